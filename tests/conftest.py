@@ -1,5 +1,7 @@
 """For all tests."""
 
+import gc
+
 import pytest
 from hypothesis import HealthCheck, settings
 
@@ -22,6 +24,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    gc.set_threshold(50_000, 20, 50)  # as in Podling's own processes
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
 
@@ -35,3 +38,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
     items[:] = filter(is_chosen, items)
+
+
+def pytest_collection_finish() -> None:
+    # Every full garbage collection would otherwise walk all test modules and their parameters.
+    gc.collect()
+    gc.freeze()

@@ -6,7 +6,21 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent
-LEFT_OUT = ["e2e", "faults", "machines", "releases"]
+LEFT_OUT = """
+    docs e2e faults house machines releases
+    aiokit/test_components.py aiokit/test_file_trees.py aiokit/test_log_rotation.py
+    aiokit/test_pidfds.py
+    controlplane/apiserver/custom_resources controlplane/apiserver/frontends
+    controlplane/apiserver/rest controlplane/apiserver/server_leases controlplane/apiserver/storage
+    controlplane/apiserver/test_every_kind.py controlplane/apiserver/test_heavy_requests.py
+    controlplane/apiserver/test_kubectl.py controlplane/apiserver/test_readiness.py
+    controlplane/apiserver/watch_cache controlplane/controllers controlplane/raft/test_simulation.py
+    controlplane/replica controlplane/store/etcd controlplane/wal
+    kube/cel/test_program.py kube/client kube/test_real_api_server.py kube/test_stopped_server.py
+    node
+    podling/cli/test_conformance.py podling/cli/test_help.py podling/cluster/test_docker_logins.py
+    podling/launcher podling/programs/adapters podling/simulate
+"""
 """Directories and files whose tests start processes or take long."""
 PROCESS_EVENTS = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn"})
 
@@ -15,7 +29,7 @@ class QuickRun:
     """A pytest plugin that leaves those out, and fails any other test that starts a process."""
 
     def __init__(self):
-        self._left_out = {ROOT / name for name in LEFT_OUT}
+        self._left_out = {ROOT / name for name in LEFT_OUT.split()}
         self._started = []
         sys.addaudithook(self._audit)
 

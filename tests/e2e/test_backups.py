@@ -65,6 +65,7 @@ def test_static_tokens_are_restored_unless_all_credentials_are_replaced(
     assert ("jane" in found.static_tokens) != new_keys
 
 
+@pytest.mark.slow
 def test_a_backup_of_a_later_format_is_refused(podling: Shell, tmp_path: Path) -> None:
     (tmp_path / "version").write_text("2\n")
     with tarfile.open(tmp_path / "later", "w:gz") as archive:

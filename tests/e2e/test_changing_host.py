@@ -11,7 +11,7 @@ from podling.cluster.layout import Layout
 from tests.e2e.shell import Shell
 from tests.e2e.test_rough_use import SMALL, run_pod
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 def test_down_ends_a_cluster_whose_directory_was_removed(podling: Shell):

@@ -45,6 +45,7 @@ def test_a_cluster_goes_down_without_a_trace_and_comes_up_with_its_objects(podli
     podling("kubectl", "wait", "--for=condition=Ready", "pod/sleeper", "--timeout=60s")
 
 
+@pytest.mark.slow
 def test_up_again_starts_only_what_is_missing(podling: Shell) -> None:
     podling("up", "--nodes", "1")
     before = podling.status()
@@ -71,6 +72,7 @@ def test_up_again_tells_which_options_it_does_not_follow(podling: Shell) -> None
     assert "for a new cluster" not in podling("up")
 
 
+@pytest.mark.slow
 def test_the_fork_server_is_replaced_without_a_loss(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     lock = json.loads((podling.root / "run" / "forkserver.lock").read_text())
@@ -82,6 +84,7 @@ def test_the_fork_server_is_replaced_without_a_loss(podling: Shell) -> None:
     podling("kubectl", "get", "nodes")
 
 
+@pytest.mark.slow
 def test_the_fork_server_and_all_replicas_are_replaced_while_a_node_lives(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     node = podling.status()["nodes"][0]["pid"]
@@ -93,6 +96,7 @@ def test_the_fork_server_and_all_replicas_are_replaced_while_a_node_lives(podlin
     assert podling.status()["nodes"][0]["pid"] == node
 
 
+@pytest.mark.slow
 def test_only_podling_writes_into_the_logs(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     logs = [path.read_text() for path in (podling.root / "logs").glob("*.log")]
@@ -101,6 +105,7 @@ def test_only_podling_writes_into_the_logs(podling: Shell) -> None:
     assert [line for line in lines if not LOG_LINE.match(line)] == []
 
 
+@pytest.mark.slow
 def test_clusters_run_side_by_side_and_the_second_is_forked_from_a_warm_server(
     podling: Shell, tmp_path: Path
 ) -> None:
@@ -130,6 +135,7 @@ def test_a_program_sees_the_cluster_over_grpc(podling: Shell) -> None:
         client.kill()
 
 
+@pytest.mark.slow
 def test_a_port_in_use_is_named(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "0")
     cluster = cluster_file.load(podling.root / "cluster.yaml")
@@ -141,6 +147,7 @@ def test_a_port_in_use_is_named(podling: Shell) -> None:
     podling("up")
 
 
+@pytest.mark.slow
 def test_a_damaged_cluster_file_is_refused(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "0")
     podling("down")
@@ -152,6 +159,7 @@ def test_a_damaged_cluster_file_is_refused(podling: Shell) -> None:
     podling("up")
 
 
+@pytest.mark.slow
 def test_a_fork_server_that_never_answers_is_ended_by_the_pytest_that_started_it(
     tmp_path: Path,
 ) -> None:
@@ -173,6 +181,7 @@ def test_a_fork_server_that_never_answers_is_ended_by_the_pytest_that_started_it
     assert not any(clusters.root.iterdir())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sent", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_a_cluster_that_is_being_started_ends_with_its_pytest(
     tmp_path: Path, sent: signal.Signals
@@ -191,6 +200,7 @@ def test_a_cluster_that_is_being_started_ends_with_its_pytest(
     eventually(lambda: not any(clusters.root.iterdir()), 60, lambda: "their folder to be empty")
 
 
+@pytest.mark.slow
 def test_a_cluster_ends_with_the_pytest_that_made_it(tmp_path: Path) -> None:
     where = tmp_path / "where"
     code = (

@@ -15,6 +15,7 @@ LEFT_OUT = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "levels",
     [

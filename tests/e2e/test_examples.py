@@ -29,6 +29,7 @@ def etcdctl(endpoint: str, *words: str) -> str:
     ).stdout
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(ETCDCTL is None, reason="etcdctl is not installed")
 def test_a_database_keeps_its_data_when_all_its_members_are_deleted(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "2")
@@ -55,6 +56,7 @@ def test_a_job_of_three_parts_is_made_from_a_cron_job(podling_namespace: Cluster
     assert sorted(said.splitlines()) == [f"part {number} is done" for number in range(3)]
 
 
+@pytest.mark.slow
 def test_a_queue_is_filled_and_emptied_by_jobs(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
     # Suspended, or they would add Jobs of their own when the test runs on the hour.
@@ -69,6 +71,7 @@ def test_a_queue_is_filled_and_emptied_by_jobs(podling_namespace: ClusterNamespa
     assert sorted(said.splitlines()) == sorted(f"task-{number} is done" for number in range(1, 13))
 
 
+@pytest.mark.slow
 def test_a_canary_gets_a_share_of_the_traffic_and_is_promoted(
     podling_namespace: ClusterNamespace,
 ) -> None:

@@ -79,6 +79,7 @@ def test_a_saved_image_is_loaded_into_another_cluster(podling: Shell, tmp_path: 
     assert podling("kubectl", "logs", "sum") == "42\n"
 
 
+@pytest.mark.slow
 def test_a_scanner_of_the_machine_gets_the_image(
     podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

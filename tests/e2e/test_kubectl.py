@@ -95,6 +95,7 @@ def test_scaling_is_followed_by_the_pods(shop: ClusterNamespace) -> None:
     )
 
 
+@pytest.mark.slow
 def test_an_image_is_rolled_out_and_undone(shop: ClusterNamespace) -> None:
     def image() -> str:
         path = "jsonpath={.spec.template.spec.containers[0].image}"
@@ -202,6 +203,7 @@ def test_a_secret_reaches_a_pod(podling_namespace: ClusterNamespace) -> None:
     assert podling_namespace.kubectl("get", "pod", "reader", "-o", code) == "3"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "stdin", "said"),
     [

@@ -13,7 +13,7 @@ from podling.testing.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
 from tests.e2e.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 SHOP = """
 apiVersion: v1

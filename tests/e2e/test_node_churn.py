@@ -221,6 +221,7 @@ NO_NODE = pytest.mark.podling(fresh=True, replicas=1, nodes=0, network="loopback
 SLOW = pytest.mark.slow, pytest.mark.timeout(900)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "rounds",
     [
@@ -238,6 +239,7 @@ async def test_no_pod_is_lost_duplicated_or_orphaned(churn: Churn, rounds: int) 
     await churn.check_nothing_is_left()
 
 
+@pytest.mark.slow
 @ONE_NODE
 async def test_down_and_up_count_as_one_restart(churn: Churn) -> None:
     for _ in range(8):

@@ -55,6 +55,7 @@ def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
     assert len(load.failures) <= 8, load.failures
 
 
+@pytest.mark.slow
 def test_a_killed_kubelet_comes_back_to_the_pods_that_went_on(
     podling_cluster: TestCluster, pod: str
 ) -> None:
@@ -78,6 +79,7 @@ def test_a_killed_kubelet_comes_back_to_the_pods_that_went_on(
     )
 
 
+@pytest.mark.slow
 def test_a_container_that_ends_while_its_kubelet_is_dead_is_seen_later(
     podling_cluster: TestCluster, pod: str
 ) -> None:

@@ -27,6 +27,7 @@ def wait_until_well(podling):
     eventually(lambda: not podling.status()["problems"], 120, lambda: podling("status"))
 
 
+@pytest.mark.slow
 def test_status_and_grpc_follow_the_loss_of_replicas(podling: Shell):
     podling("up", "--nodes=0")
     wait_until_well(podling)
@@ -53,6 +54,7 @@ def test_status_and_grpc_follow_the_loss_of_replicas(podling: Shell):
     assert "the cluster is down; start it with: podling up" in podling("status")
 
 
+@pytest.mark.slow
 def test_resume_leader_resumes_the_replica_that_was_paused(podling: Shell):
     podling("up", "--nodes=0")
     paused = podling("chaos", "pause", "leader").split()[1]
@@ -64,6 +66,7 @@ def test_resume_leader_resumes_the_replica_that_was_paused(podling: Shell):
     wait_until_well(podling)
 
 
+@pytest.mark.slow
 def test_a_store_that_crashes_comes_back_with_its_replica(podling: Shell):
     podling("up", *SMALL)
     podling("kubectl", "create", "configmap", "before")

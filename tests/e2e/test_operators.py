@@ -68,6 +68,7 @@ def test_an_operator_answers_reports_and_says_farewell(namespace: ClusterNamespa
     kubectl("wait", "--for=delete", "configmap/a", "--timeout=80s")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("namespace", [kopf], indirect=True)
 def test_a_timer_of_an_operator_goes_on(namespace: ClusterNamespace) -> None:
     namespace.kubectl("apply", "-f", "-", stdin=GREETING)

@@ -85,6 +85,7 @@ def test_no_container_can_change_the_executable_of_its_shim(
     assert not os.access(executable, os.W_OK)
 
 
+@pytest.mark.slow
 def test_a_node_keeps_a_handful_of_connections_whatever_its_pods_mount(
     podling_namespace: ClusterNamespace,
 ) -> None:
@@ -104,6 +105,7 @@ def test_a_node_keeps_a_handful_of_connections_whatever_its_pods_mount(
     assert connections(layout, "node-1") <= CONNECTIONS_MAX
 
 
+@pytest.mark.slow
 def test_a_release_that_crashes_at_once_takes_no_healthy_pod_away(
     podling_namespace: ClusterNamespace,
 ) -> None:

@@ -102,6 +102,7 @@ def test_the_official_client_applies_what_it_discovered(
     assert (seen["type"], seen["object"].data.a) == ("ADDED", "1")
 
 
+@pytest.mark.slow
 def test_a_second_candidate_leads_once_the_first_is_gone(
     podling_namespace: ClusterNamespace,
 ) -> None:

@@ -107,6 +107,7 @@ def all_applied(cluster: TestCluster) -> bool:
     return len({replica.applied_index for replica in replicas} - {None}) == 1
 
 
+@pytest.mark.slow
 async def test_a_watch_that_is_resumed_sees_every_write(podling_cluster: TestCluster) -> None:
     seen: list[str] = []
     async with writing(podling_cluster) as writer, podling_cluster.client() as client:
@@ -138,6 +139,7 @@ async def test_a_watch_that_is_resumed_sees_every_write(podling_cluster: TestClu
     assert len(seen) == len(set(seen)), "an event was delivered twice"
 
 
+@pytest.mark.slow
 def test_kubectl_goes_on_whichever_replica_is_paused(podling_cluster: TestCluster) -> None:
     for replica in ("replica-1", "replica-2", "replica-3"):
         podling_cluster.chaos.pause(replica)
@@ -149,6 +151,7 @@ def test_kubectl_goes_on_whichever_replica_is_paused(podling_cluster: TestCluste
         podling_cluster.chaos.resume(replica)
 
 
+@pytest.mark.slow
 def test_without_a_majority_writes_are_refused_and_then_work_again(
     podling_cluster: TestCluster,
 ) -> None:
@@ -165,6 +168,7 @@ def test_without_a_majority_writes_are_refused_and_then_work_again(
     assert "configmap/before" in names
 
 
+@pytest.mark.slow
 @pytest.mark.podling(fresh=True, replicas=2, nodes=0)
 def test_while_all_replicas_are_down_clients_are_refused_at_once(
     podling_cluster: TestCluster,
@@ -200,6 +204,7 @@ def created(cluster: TestCluster, name: str) -> bool:
     return True
 
 
+@pytest.mark.slow
 async def test_everything_killed_at_once_comes_back_with_every_acknowledged_write(
     podling_cluster: TestCluster,
 ) -> None:

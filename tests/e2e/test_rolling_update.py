@@ -8,6 +8,7 @@ from tests.e2e.waiting import Load
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=3, nodes=3)]
 
 
+@pytest.mark.slow
 def test_not_one_request_fails_while_the_frontends_are_replaced(
     podling_cluster: TestCluster, guestbook: str
 ) -> None:

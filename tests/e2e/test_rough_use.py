@@ -16,7 +16,7 @@ from podling.launcher.forking import process_lock
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 SMALL = ("--replicas", "1", "--nodes", "1")
 

@@ -11,6 +11,7 @@ pytestmark = pytest.mark.e2e
 EXAMPLE = Path(__file__).parents[2] / "examples" / "scheduling" / "bin-packing.yaml"
 
 
+@pytest.mark.slow
 def test_a_bad_file_is_refused_before_anything_is_made(podling: Shell, tmp_path: Path) -> None:
     bad = tmp_path / "scheduler.yaml"
     bad.write_text(EXAMPLE.read_text().replace("MostAllocated", "Fullest"))

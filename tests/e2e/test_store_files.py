@@ -14,6 +14,7 @@ from tests.e2e.waiting import eventually
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(ETCDCTL is None, reason="no etcdctl in PATH (apt install etcd-client)"),
+    pytest.mark.slow,
 ]
 
 KEYS = [f"key-{number}" for number in range(5)]

@@ -62,6 +62,7 @@ def test_what_was_acknowledged_is_there_after_a_kill(one: StoreCluster) -> None:
     assert one.etcdctl("get", "k", "--prefix", "--keys-only").count("k") == 20
 
 
+@pytest.mark.slow
 def test_one_of_three_may_be_killed(tmp_path: Path) -> None:
     with StoreCluster(tmp_path, 3, timing=FAILOVER) as cluster:
         cluster.start().eventually("put", "a", "1")
@@ -72,6 +73,7 @@ def test_one_of_three_may_be_killed(tmp_path: Path) -> None:
         assert cluster.eventually("get", "a", at=leader) == "a\n2\n"
 
 
+@pytest.mark.slow
 def test_a_leader_that_is_signalled_to_stop_hands_over_first(three: StoreCluster) -> None:
     def term_of(member: StoreMember) -> int:
         (reported,) = json.loads(three.etcdctl("endpoint", "status", "-w=json", at=member))
@@ -83,6 +85,7 @@ def test_a_leader_that_is_signalled_to_stop_hands_over_first(three: StoreCluster
     assert term_of(three.leader()) == term + 1, "one election, at once"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_member_that_waits_for_others_stops_when_signalled(tmp_path: Path, number: int) -> None:
     with StoreCluster(tmp_path, 3) as cluster:
@@ -92,6 +95,7 @@ def test_a_member_that_waits_for_others_stops_when_signalled(tmp_path: Path, num
         assert lonely.end(number) == 0
 
 
+@pytest.mark.slow
 def test_a_watch_ends_when_its_member_stops(one: StoreCluster) -> None:
     member = one.members[0]
     one.etcdctl("put", "a", "1")
@@ -110,6 +114,7 @@ def test_a_watch_ends_when_its_member_stops(one: StoreCluster) -> None:
         watch.communicate()
 
 
+@pytest.mark.slow
 def test_the_data_directory_wins_over_the_flags(one: StoreCluster) -> None:
     """As in etcd, so that a member can be started by flags that describe another beginning."""
     one.etcdctl("put", "a", "1")
@@ -122,6 +127,7 @@ def test_the_data_directory_wins_over_the_flags(one: StoreCluster) -> None:
     assert one.etcdctl("member", "list") == before
 
 
+@pytest.mark.slow
 def test_a_directory_is_used_by_one_process_at_a_time(one: StoreCluster, tmp_path: Path) -> None:
     (member,) = one.members
     command = [
@@ -136,6 +142,7 @@ def test_a_directory_is_used_by_one_process_at_a_time(one: StoreCluster, tmp_pat
     assert "is in use by another process" in again.stderr
 
 
+@pytest.mark.slow
 def test_a_port_that_is_taken_is_named(one: StoreCluster, tmp_path: Path) -> None:
     taken = one.members[0].client_url
     done = subprocess.run(
@@ -189,6 +196,7 @@ def test_flags_as_kubeadm_writes_them(tmp_path: Path) -> None:
         assert "started:" in (tmp_path / "more.log").read_text()
 
 
+@pytest.mark.slow
 def test_what_data_cost_in_memory_is_measured(tmp_path: Path) -> None:
     """etcdctl asks the first of its endpoints for metrics, and the others to take the data."""
     (metrics,) = free_ports(1)
@@ -200,6 +208,7 @@ def test_what_data_cost_in_memory_is_measured(tmp_path: Path) -> None:
         assert "PASS: Approximate system memory used" in reported
 
 
+@pytest.mark.slow
 def test_history_is_forgotten_by_itself(tmp_path: Path) -> None:
     with StoreCluster(tmp_path) as cluster:
         cluster.flags = ("--auto-compaction-retention=1s",)
@@ -207,7 +216,7 @@ def test_history_is_forgotten_by_itself(tmp_path: Path) -> None:
         cluster.etcdctl("put", "a", "1")
         cluster.etcdctl("put", "a", "2")
         wait_for(
-            lambda: "revision 3 is forgotten" in cluster.members[0].said(),
+            lambda: "compacted history up to revision 3" in cluster.members[0].said(),
             60,
             lambda: cluster.members[0].said(),
         )

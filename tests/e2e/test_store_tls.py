@@ -51,6 +51,7 @@ def test_members_and_clients_show_certificates(
     three.etcdctl("get", "a", *SOON, fails=True)
 
 
+@pytest.mark.slow
 def test_a_member_joins_by_its_certificate_only(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:
@@ -66,6 +67,7 @@ def test_a_member_joins_by_its_certificate_only(
     three.etcdctl("put", "a", "1", at=newcomer)
 
 
+@pytest.mark.slow
 def test_a_member_with_a_strange_certificate_is_no_member(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:
@@ -82,6 +84,7 @@ def test_a_member_with_a_strange_certificate_is_no_member(
     assert "deadline exceeded" in three.etcdctl(*here, *SOON, at=stranger, fails=True)
 
 
+@pytest.mark.slow
 def test_a_member_must_have_the_common_name_that_is_allowed(tmp_path: Path, pki: Pki) -> None:
     with StoreCluster(tmp_path, 3, "https") as cluster:
         cluster.flags = (*pki.flags("", "server"), "--peer-cert-allowed-cn=member")
@@ -98,6 +101,7 @@ def test_a_member_must_have_the_common_name_that_is_allowed(tmp_path: Path, pki:
         )
 
 
+@pytest.mark.slow
 def test_a_client_is_the_user_that_its_certificate_names(tmp_path: Path, pki: Pki) -> None:
     with StoreCluster(tmp_path, 1, "https") as cluster:
         cluster.flags = (*pki.flags("", "server"), *pki.flags("peer-", "member"))
@@ -115,6 +119,7 @@ def test_a_client_is_the_user_that_its_certificate_names(tmp_path: Path, pki: Pk
         assert "permission denied" in cluster.etcdctl("get", "a", fails=True)
 
 
+@pytest.mark.slow
 def test_certificates_are_made(tmp_path: Path) -> None:
     with StoreCluster(tmp_path, 3, "https") as cluster:
         cluster.flags = ("--auto-tls", "--peer-auto-tls", "--initial-cluster-token=of our own")
@@ -132,6 +137,7 @@ def test_certificates_are_made(tmp_path: Path) -> None:
         assert "deadline exceeded" in cluster.etcdctl("get", "a", *SOON, at=first, fails=True)
 
 
+@pytest.mark.slow
 def test_a_certificate_that_cannot_be_used_is_named(tmp_path: Path, pki: Pki) -> None:
     certificate, _ = pki.issue("server")
     _, key = pki.issue("another")
@@ -149,6 +155,7 @@ def test_a_certificate_that_cannot_be_used_is_named(tmp_path: Path, pki: Pki) ->
         assert expected in done.stderr and "Traceback" not in done.stderr
 
 
+@pytest.mark.slow
 def test_probes_are_answered_where_metrics_are(tmp_path: Path, pki: Pki) -> None:
     plain, secure = free_ports(2)
     with StoreCluster(tmp_path, 1, "https") as cluster:

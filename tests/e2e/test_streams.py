@@ -121,6 +121,7 @@ def test_exec_and_port_forward(kubectl: Kubectl, environment: dict[str, str]) ->
             forwarding.kill()
 
 
+@pytest.mark.slow
 def test_files_are_copied_there_and_back(kubectl: Kubectl, tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(os.urandom(2_000_000))
     folder = kubectl("exec", "web", "--", "pwd").stdout.strip()
@@ -129,6 +130,7 @@ def test_files_are_copied_there_and_back(kubectl: Kubectl, tmp_path: Path) -> No
     assert (tmp_path / "a").read_bytes() == (tmp_path / "c").read_bytes()
 
 
+@pytest.mark.slow
 def test_run_with_input_and_with_a_terminal(kubectl: Kubectl) -> None:
     run = ["run", "--rm", "--restart=Never", "--image=busybox", "--command"]
     ended = kubectl(*run, "-i", "one", "--", "sh", typed="echo got it; exit 5\n")
@@ -157,6 +159,7 @@ def test_run_attaches_a_terminal(podling_namespace: ClusterNamespace) -> None:
     os.close(ours)
 
 
+@pytest.mark.slow
 def test_a_killed_client_leaves_nothing_behind(kubectl: Kubectl) -> None:
     with kubectl.start("exec", "web", "--", "sh", "-c", "echo $$; exec sleep 600") as running:
         assert running.stdout is not None
@@ -166,6 +169,7 @@ def test_a_killed_client_leaves_nothing_behind(kubectl: Kubectl) -> None:
     eventually(lambda: kubectl(*exists).returncode == 1, 60, lambda: "the command to be gone")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [OFFICIAL, KR8S], ids=["official", "kr8s"])
 def test_python_clients(
     kubectl: Kubectl, podling_namespace: ClusterNamespace, program: str

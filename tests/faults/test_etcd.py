@@ -21,6 +21,7 @@ def members(folder: Path) -> Iterator[Members]:
         yield made
 
 
+@pytest.mark.slow
 async def test_etcd_loses_nothing_either(members: Members) -> None:
     async with Rig(members, 61) as rig:
         leader = await rig.leader()

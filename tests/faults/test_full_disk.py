@@ -58,6 +58,7 @@ def fill(member: Member) -> Path:
     return ballast
 
 
+@pytest.mark.slow
 async def test_a_leader_whose_disk_is_full_ends_and_comes_back(members: Members) -> None:
     async with Rig(members, 41) as rig:
         await rig.progress(40)

@@ -54,6 +54,7 @@ async def test_a_leader_that_is_cut_off_from_the_others_is_replaced_and_answers_
         await rig.ready()
 
 
+@pytest.mark.slow
 async def test_cuts_of_one_direction_and_a_pulled_plug_lose_nothing(
     members: Members, networks: Networks
 ) -> None:
@@ -82,6 +83,7 @@ async def test_cuts_of_one_direction_and_a_pulled_plug_lose_nothing(
         await rig.ready()
 
 
+@pytest.mark.slow
 async def test_a_stale_read_does_not_pass(members: Members, networks: Networks) -> None:
     """What the judgement is worth: a read of a member that is cut off, which it gives to who asks
     for no more, is slipped in as one that asked for the newest."""

@@ -8,6 +8,7 @@ from tests.faults.rig import Rig
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.slow
 async def test_who_was_paused_answers_nothing_old(members: Members) -> None:
     async with Rig(members, 51) as rig:
         leader = await rig.leader()

@@ -1,6 +1,7 @@
 """Checks the style rules of `docs/internals/contributing.md`: lengths, names and docstrings."""
 
 import ast
+import functools
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -27,14 +28,30 @@ def is_generated(path: Path) -> bool:
     return "_pb2" in path.name or "generated" in path.read_text()[:300].lower()
 
 
+@functools.cache
 def sources() -> list[Path]:
     """Hand-written Python files, tests included."""
     return [path for path in tracked() if path.suffix == ".py" and not is_generated(path)]
 
 
+@functools.cache
+def outline(path: Path) -> list[ast.AST]:
+    """The functions and imports of a file. Several tests need them, and parsing is slow."""
+    wanted = ast.FunctionDef | ast.AsyncFunctionDef | ast.Import | ast.ImportFrom
+    return [node for node in statements(ast.parse(path.read_text())) if isinstance(node, wanted)]
+
+
+def statements(parent: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but without expressions, which are most of a tree."""
+    for node in ast.iter_child_nodes(parent):
+        if not isinstance(node, ast.expr):
+            yield node
+            yield from statements(node)
+
+
 def functions(path: Path) -> Iterator[tuple[str, int]]:
     """Every function of a file with its length in lines, its docstring left out."""
-    for node in ast.walk(ast.parse(path.read_text())):
+    for node in outline(path):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             length = (node.end_lineno or node.lineno) - node.lineno + 1
             first = node.body[0]
@@ -97,7 +114,7 @@ def test_the_product_never_imports_tests() -> None:
         str(path.relative_to(ROOT))
         for path in sources()
         if path.relative_to(ROOT).parts[0] in FLOORS
-        for node in ast.walk(ast.parse(path.read_text()))
+        for node in outline(path)
         if (isinstance(node, ast.ImportFrom) and (node.module or "").split(".")[0] == "tests")
         or (
             isinstance(node, ast.Import)
@@ -113,9 +130,9 @@ def test_nothing_is_imported_inside_a_function(floor: str) -> None:
         f"{path.relative_to(ROOT)}:{node.lineno}"
         for path in sources()
         if path.relative_to(ROOT).parts[0] == floor
-        for function in ast.walk(ast.parse(path.read_text()))
+        for function in outline(path)
         if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef)
-        for node in ast.walk(function)
+        for node in statements(function)
         if isinstance(node, ast.Import | ast.ImportFrom)
     ]
     assert not hidden, f"imports stand at the top of a file: {hidden}"

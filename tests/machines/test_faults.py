@@ -32,6 +32,7 @@ def leader_first(machines: list[Machine]) -> list[Machine]:
     return sorted(machines, key=lambda each: each.name not in found)
 
 
+@pytest.mark.slow
 def test_the_cluster_survives_the_loss_of_its_leader(three: list[Machine]) -> None:
     lost, second, third = leader_first(three)
     register = Register(three)

@@ -63,6 +63,7 @@ def wait_for_answer(client: Machine, host: str, port: int, start: str) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lan", "way"),
     [

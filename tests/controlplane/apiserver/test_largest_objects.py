@@ -35,6 +35,7 @@ NOT_IN_PROTOBUF = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda each: each.kind.resource)
 async def test_the_largest_object_is_kept_whole(api: Api, resource: Resource) -> None:
     kind, sent = resource.kind, largest(resource.kind)
@@ -53,6 +54,7 @@ async def test_the_largest_object_is_kept_whole(api: Api, resource: Resource) ->
     assert list(lost(created, decoded, NOT_IN_PROTOBUF.get(kind.kind, ()))) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda each: each.kind.resource)
 async def test_what_changes_nothing_writes_nothing(api: Api, resource: Resource) -> None:
     kind, sent = resource.kind, largest(resource.kind)
@@ -70,6 +72,7 @@ async def test_what_changes_nothing_writes_nothing(api: Api, resource: Resource)
     assert (await api.apply(path, sent)).json == applied.json
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda each: each.kind.resource)
 async def test_a_patch_changes_what_it_names(api: Api, resource: Resource) -> None:
     kind, sent = resource.kind, largest(resource.kind)

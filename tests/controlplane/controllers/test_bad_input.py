@@ -65,6 +65,7 @@ def reasons(obj: Object) -> list[str]:
     return [one.get("reason") for one in obj["status"].get("conditions") or ()]
 
 
+@pytest.mark.slow
 @simulated()
 async def test_bad_input_is_reported_and_comes_to_rest(user: User) -> None:
     await user.create(DEPLOYMENT, "web", workload("web"))

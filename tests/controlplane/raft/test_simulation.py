@@ -120,6 +120,7 @@ FIRST_SEEDS = {
 """Where to begin, to keep the test short; a thousand seeds in a row find each."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("inject", FIRST_SEEDS, ids=lambda inject: inject.__name__)
 def test_an_injected_bug_is_found(
     inject: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch

@@ -164,7 +164,7 @@ async def test_a_long_range_is_whole_and_of_one_revision(member: Store) -> None:
     reading = asyncio.gather(
         member.range(EVERYTHING), member.range(EVERYTHING._replace(limit=RANGE_SLICE + 5))
     )
-    for key in keys[-20:]:
+    for key in reversed(keys[-20:]):  # So that every revision holds a prefix of the keys.
         await member.delete_range(rq.DeleteRangeRequest(key))
     whole, limited = await reading
     assert [kv.key for kv in whole.kvs] == keys[: len(whole.kvs)]

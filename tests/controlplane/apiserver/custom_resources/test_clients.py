@@ -74,6 +74,7 @@ async def test_kubectl_edits_it(kubectl: Kubectl) -> None:
     assert await kubectl("get", "crontab", "a", "-o", "jsonpath={.spec.replicas}") == "2"
 
 
+@pytest.mark.slow
 async def test_an_operator_holds_its_objects_and_reports_in_their_status(
     kubectl: Kubectl, tmp_path: Path
 ) -> None:

@@ -63,6 +63,7 @@ async def test_status_history_and_undo(cluster: Cluster) -> None:
     assert [line.split()[0] for line in history[2:] if line] == ["2", "3"]
 
 
+@pytest.mark.slow
 async def test_pause_resume_restart_scale_and_wait(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "deployment", "web", "--image=web:1")

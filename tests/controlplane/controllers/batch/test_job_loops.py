@@ -19,6 +19,7 @@ def starts(user: User, name: str) -> list[str]:
     return [meta.annotations(job)[SCHEDULED_AT][11:] for job in user.state.of(JOB, name)]
 
 
+@pytest.mark.slow
 @simulated(epoch=timestamps.parse_time("2026-10-24T22:00:00Z"))
 async def test_a_day_on_which_the_clocks_are_set_back(user: User) -> None:
     kept = {"successfulJobsHistoryLimit": 99, "timeZone": "Europe/Berlin"}

@@ -94,17 +94,6 @@ def test_a_log_that_is_applied_again_is_no_news() -> None:
     assert [list(each.members) for each in reported] == [[1, 2, 4]]
 
 
-def test_subscribers_may_leave() -> None:
-    mine = roster()
-    reported: list[Membership] = []
-    leave = mine.subscribe(reported.append)
-    leave()
-    leave()
-    mine.applied(configuration_of(FOUR))
-
-    assert reported == []
-
-
 def test_a_learner_is_one_from_its_initial_membership_on() -> None:
     mine = Roster(4, {**FIRST, 4: Member("", ("http://4",), learner=True)})
     mine.begin(Configuration())

@@ -134,6 +134,7 @@ async def test_keys_are_mirrored_to_another_cluster(
         await there.stop(other)
 
 
+@pytest.mark.slow
 async def test_a_lease_is_kept_alive_and_lost(members: Members, run: Run) -> None:
     """etcdctl renews it at a third of its time, and gives it up at the end by its own clock."""
     members.clock.hold()

@@ -142,6 +142,7 @@ class Requests:
         return rpc_pb2.RequestOp(**{f"request_{kind}": request})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 async def test_random_users_may_what_they_may_at_etcd(sides: list[Side], seed: int) -> None:
     requests = Requests(random.Random(seed))

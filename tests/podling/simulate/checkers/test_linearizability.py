@@ -5,6 +5,7 @@ import random
 from collections.abc import Sequence
 from dataclasses import replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -143,6 +144,7 @@ def test_keys_are_judged_on_their_own() -> None:
     assert not check([*history, done("c", Read(7), 101, 102, None)], Registers())
 
 
+@pytest.mark.slow
 def test_many_concurrent_operations_and_unknown_outcomes_are_searched_quickly() -> None:
     rng = random.Random(3)
     value, history = 0, []

@@ -4,6 +4,7 @@ import random
 import time
 from dataclasses import replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -181,6 +182,7 @@ def test_unknown_deletions_that_look_alike_are_all_tried() -> None:
     assert check(history, StoreModel(), explain=False)
 
 
+@pytest.mark.slow
 def test_many_thousand_operations_take_seconds() -> None:
     made = World(random.Random(5), unknown=0.05)
     made.run(20_000)

@@ -18,10 +18,10 @@ from podling.simulate.cluster.world import World, WorldConfig
 
 ROUGH = 5
 """A seed with the highest rates of losses and lags."""
-QUICK = ("deployments", "clock-jumps", pytest.param("node-failure", marks=pytest.mark.slow))
+SLOW = [pytest.param(name, marks=pytest.mark.slow) for name in ("clock-jumps", "node-failure")]
 
 
-@pytest.mark.parametrize("name", QUICK)
+@pytest.mark.parametrize("name", ["deployments", *SLOW])
 def test_a_scenario_ends_as_it_does_without_faults(name: str) -> None:
     outcome = runs.run(SCENARIOS[name], ROUGH)
     assert outcome.violation is None
@@ -67,6 +67,7 @@ async def replica_sets(user: User) -> None:
     await asyncio.sleep(20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "invariant"),
     [
@@ -85,6 +86,7 @@ def test_an_injected_bug_is_found(bug: str, invariant: str) -> None:
     pytest.fail("no seed finds it")
 
 
+@pytest.mark.slow
 def test_a_seed_replays_exactly() -> None:
     first, again = (runs.run(SCENARIOS["volumes"], ROUGH) for _ in range(2))
     assert first.violation is None

@@ -17,6 +17,7 @@ def test_a_cluster_starts_although_answers_take_half_an_election_timeout(members
     assert outcome.counts["leader"] <= 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("callbacks", "wait"), [(60, 0.08), (10, 0.15), (60, 0.3)])
 def test_a_cluster_whose_machine_is_starved_keeps_its_leader(callbacks: int, wait: float) -> None:
     """One of many processes: each member gets a turn now and then, and everything queues up."""

@@ -13,9 +13,10 @@ from podling.simulate.store.runs import run
 STEPS = 100
 SEEDS = 240
 SLICE = 30
+LATER = [pytest.param(first, marks=pytest.mark.slow) for first in range(SLICE, SEEDS, SLICE)]
 
 
-@pytest.mark.parametrize("first", range(0, SEEDS, SLICE))
+@pytest.mark.parametrize("first", [0, *LATER])
 def test_every_invariant_holds(first: int) -> None:
     happened: Counter[str] = Counter()
     for seed in range(first, first + SLICE):

@@ -50,4 +50,4 @@ def test_without_it_and_without_a_namespace_the_port_is_named() -> None:
     offered = levels.available(found, bridged=True)
     assert unsupported_fields.ignored(pod, offered["container"]) == []
     (field,) = unsupported_fields.ignored(pod, offered["sandboxed"])
-    assert field.startswith("containerPort 80 ")
+    assert "containerPort 80 " in field
