@@ -6,6 +6,7 @@ credential plugins".
 
 import json
 import os
+import shutil
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
@@ -36,6 +37,9 @@ def fetch(config: Mapping[str, Any], folder: Path) -> dict[str, str]:
     program = str(folder / command) if os.sep in command else command
     asked = {"apiVersion": version, "kind": "ExecCredential", "spec": {"interactive": False}}
     environment = {one["name"]: one["value"] for one in config.get("env") or ()}
+    # Running it would report "Permission denied" if some directory on the PATH is not searchable.
+    if os.sep not in program and not shutil.which(program, path=environment.get("PATH")):
+        raise _not_found(config)
     try:
         done = subprocess.run(
             [program, *(config.get("args") or ())],
@@ -47,7 +51,7 @@ def fetch(config: Mapping[str, Any], folder: Path) -> dict[str, str]:
         )
         status = json.loads(done.stdout)["status"]
     except FileNotFoundError:
-        raise ExecError(f"{command} was not found. {config.get('installHint') or ''}") from None
+        raise _not_found(config) from None
     except subprocess.CalledProcessError as error:
         said = error.stderr.decode(errors="replace").strip()
         raise ExecError(f"{command} exited with code {error.returncode}: {said}") from None
@@ -58,3 +62,7 @@ def fetch(config: Mapping[str, Any], folder: Path) -> dict[str, str]:
     if not isinstance(status, dict) or not status.keys() & {"token", "clientCertificateData"}:
         raise ExecError(f"{command} gave neither a token nor a certificate")
     return status
+
+
+def _not_found(config: Mapping[str, Any]) -> ExecError:
+    return ExecError(f"{config['command']} was not found. {config.get('installHint') or ''}")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Any, Final
@@ -53,6 +54,9 @@ def _read(path: Path) -> _Config:
 
 def _ask(program: str, server: str) -> Credentials:
     """Get credentials from a helper, by the protocol of docker/docker-credential-helpers."""
+    # Running it would report "Permission denied" if some directory on the PATH is not searchable.
+    if not shutil.which(program):
+        raise LoginError(f"the credential helper {program} is not on the PATH")
     try:
         done = subprocess.run(
             [program, "get"],
@@ -63,8 +67,6 @@ def _ask(program: str, server: str) -> Credentials:
             timeout=HELPER_SECONDS,
             check=False,
         )
-    except FileNotFoundError:
-        raise LoginError(f"the credential helper {program} is not on the PATH") from None
     except (OSError, subprocess.TimeoutExpired) as error:
         raise LoginError(f"the credential helper {program} failed: {error}") from None
     if done.returncode and "credentials not found" in done.stdout:
