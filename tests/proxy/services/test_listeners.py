@@ -2,8 +2,10 @@
 
 import asyncio
 import contextlib
+import ctypes
 import errno
 import socket
+import struct
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from ipaddress import ip_network
@@ -205,6 +207,16 @@ async def test_new_endpoints_take_over_without_a_new_listener(
     assert await name_of_answering(frontend) == "b"
 
 
+def may_filter_tcp() -> bool:
+    accept_all = ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0xFFFFFFFF))
+    program, so_attach_filter = struct.pack("HP", 1, ctypes.addressof(accept_all)), 26
+    with socket.socket() as trial, contextlib.suppress(PermissionError):
+        trial.setsockopt(socket.SOL_SOCKET, so_attach_filter, program)
+        return True
+    return False
+
+
+@pytest.mark.skipif(not may_filter_tcp(), reason="this kernel lets only root filter TCP sockets")
 async def test_where_only_some_clients_have_endpoints_the_others_cannot_connect(
     listeners: Listeners, backends: list[Backend], frontend: Frontend
 ) -> None:

@@ -373,7 +373,8 @@ async def test_a_damaged_record_is_named(node: Node, name: str) -> None:
 async def test_records_with_secrets_are_for_this_user_only(node: Node) -> None:
     await node.run("sleep", "60", envs=[cri.KeyValue(key="PASSWORD", value=b"hush")])
     for path in (node.folder / "cri.sock", *(node.folder / "runtime").rglob("*.json")):
-        assert path.stat().st_mode & 0o077 == 0, path
+        if not any(part.startswith("changes-") for part in path.parts):  # The container's files.
+            assert path.stat().st_mode & 0o077 == 0, path
 
 
 async def test_containers_run_as_the_user_that_is_asked_for(node: Node) -> None:
@@ -382,14 +383,17 @@ async def test_containers_run_as_the_user_that_is_asked_for(node: Node) -> None:
     container = await node.create(
         await node.sandbox(), "sh", "-c", "id -u; id -G; touch here && ls", linux=linux
     )
-    if os.getuid() != 0:
+    status = await node.cri.Status(cri.StatusRequest(verbose=True))
+    if os.getuid() != 0 and json.loads(status.info["capabilities"])["mount_namespace"] == "none":
         await refused(
             node.start_container(container), grpc.StatusCode.UNKNOWN, "cannot run as user 12345"
         )
         return
     await node.start_container(container)
     assert (await node.ended(container)).exit_code == 0
-    assert node.log() == "12345\n0\nhere\n"
+    uid, groups, listed = node.log().splitlines()
+    assert (uid, listed) == ("12345", "here")
+    assert groups == "0" or os.getuid() != 0  # Only root can drop its supplementary groups.
     sleeper = await node.run("sleep", "60", name="sleeper", linux=linux)
     pid = await process_id(node, sleeper)
     node.shim.end(signal.SIGKILL)
