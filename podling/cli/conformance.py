@@ -2,7 +2,6 @@
 
 import importlib.util
 import os
-import shutil
 import sys
 from pathlib import Path
 
@@ -10,6 +9,7 @@ import click
 
 import podling
 from podling.cli.options import directory
+from podling.cluster import kubectl_program
 from podling.cluster.layout import Layout
 
 TEST_SECONDS = 300
@@ -77,9 +77,8 @@ def conformance(
             f"{', '.join(missing)} missing; install Podling with its extra `conformance`, "
             "as in: pip install '.[conformance]'"
         )
-    beside = Path(sys.executable).with_name("kubectl")
-    if beside.exists() or shutil.which("kubectl") is None:
-        os.environ.setdefault("KUBECTL", str(beside))
+    if kubectl := kubectl_program.find():
+        os.environ.setdefault("KUBECTL", kubectl)
     if kubeconfig is None and layout.kubeconfig.exists():
         kubeconfig = layout.kubeconfig
     if kubeconfig is not None:

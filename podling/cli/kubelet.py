@@ -11,8 +11,7 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from podling.aiokit import durations
-from podling.cli.options import directory
+from podling.cli.options import directory, duration
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.kube.encoding.config_files import FileError
@@ -27,11 +26,6 @@ CONFIG = "podling.kubelet.config"
 FILE = click.Path(exists=True, dir_okay=False, resolve_path=True, path_type=Path)
 DIRECTORY = click.Path(file_okay=False, resolve_path=True, path_type=Path)
 PERCENT = click.IntRange(0, 100)
-
-
-def duration(text: str) -> float:
-    """Parse a flag's duration, such as `1m30s`, into seconds."""
-    return durations.parse(text)
 
 
 def size(text: str) -> int:

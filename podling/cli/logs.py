@@ -37,6 +37,8 @@ def logs(layout: Layout, component: str, follow: bool, tail: int | None) -> None
     """
     with contextlib.closing(LogReader(layout, component)) as reader:
         lines = reader.read()
+        if not lines:
+            click.echo(f"{component or 'the cluster'} has logged nothing so far", err=True)
         _print(lines if tail is None else lines[max(0, len(lines) - tail) :])
         with contextlib.suppress(KeyboardInterrupt):
             while follow:

@@ -73,3 +73,7 @@ def test_following_survives_half_lines_rotation_and_new_processes(layout):
         layout.log("node-2").write_text(record(8, "node-2", "node.kubelet", "i"))
         assert [line.text[-1] for line in reader.read()] == ["g", "h", "i"]
         assert reader.read() == []
+
+
+def test_a_silent_component_is_said_to_be_silent(layout):
+    assert logs(layout, "controllers").output == "controllers has logged nothing so far\n"
