@@ -4,7 +4,7 @@ import random
 from collections.abc import Sequence
 from pathlib import Path
 
-from podling.controlplane.raft.messages import AppendRequest, AppendResponse, Message
+from podling.controlplane.raft.messages import AppendRequest, AppendResponse, Heartbeat, Message
 from podling.controlplane.replica.members.membership import Member
 from podling.simulate.store.network import Delay, MemoryNetwork
 from tests.controlplane.replica.group import Group
@@ -22,7 +22,8 @@ class Usurper(MemoryNetwork):
         """The first leader's term."""
 
     def deliver(self, messages: Sequence[Message]) -> None:
-        said = next((each for each in messages if isinstance(each, AppendRequest)), None)
+        # A heartbeat that got through would make the followers ignore candidates for a timeout.
+        said = next((m for m in messages if isinstance(m, AppendRequest | Heartbeat)), None)
         if said is not None and self.deposed in (0, said.term):
             self.deposed = said.term
             answer = AppendResponse(said.to, said.sender, said.term + 1, 0, rejected=True)
