@@ -5,21 +5,13 @@ import gc
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import quick
-
-# How long an example takes depends on what else the machine does. The examples are the same in
-# every run, so that what is said of a change depends on nothing but the change; to look for others,
-# run with `--hypothesis-profile=search`.
-for name, same in (("podling", True), ("search", False)):
-    settings.register_profile(
-        name, deadline=None, derandomize=same, suppress_health_check=[HealthCheck.too_slow]
-    )
-settings.load_profile("podling")
+from tests import properties, quick
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--slow", action="store_true", help="also run the tests marked `slow`")
     parser.addoption("--foreign", metavar="NAME", help="run only the tests marked `foreign(NAME)`")
+    parser.addoption("--new-examples", action="store_true", help="give property tests random seeds")
     parser.addoption("--quick", action="store_true", help="run only what tests/quick.py allows")
 
 
@@ -27,6 +19,16 @@ def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(50_000, 20, 50)  # as in Podling's own processes
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
+    # How long an example takes depends on what else the machine does. The examples are the same in
+    # every run, so that a result depends on nothing but the code.
+    settings.register_profile(
+        "podling",
+        deadline=None,
+        derandomize=not config.getoption("--new-examples"),
+        max_examples=properties.FULL if config.getoption("--slow") else properties.FULL // 4,
+        suppress_health_check=[HealthCheck.too_slow],
+    )
+    settings.load_profile("podling")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

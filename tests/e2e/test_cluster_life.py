@@ -64,6 +64,7 @@ def test_up_again_starts_only_what_is_missing(podling: Shell) -> None:
     )
 
 
+@pytest.mark.slow
 def test_up_again_tells_which_options_it_does_not_follow(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     said = podling("up", "--replicas", "3", "--nodes", "1")

@@ -61,6 +61,7 @@ def test_from_a_config_file_to_a_purge(podling, tmp_path, monkeypatch):
     assert yaml.safe_load(own.read_text())["contexts"] == []
 
 
+@pytest.mark.slow
 async def test_doctor_and_a_pull_need_no_cluster(podling):
     async with serving() as registry:
         name = registry.push("shop:1", made_images.image([made_images.layer({"a": b"a"})]))

@@ -145,6 +145,7 @@ def test_changes_are_watched(podling_namespace: ClusterNamespace) -> None:
     assert seen == [f"configmap/number-{n}" for n in range(3)]
 
 
+@pytest.mark.slow
 def test_labels_are_set_and_selected_by(podling_namespace: ClusterNamespace) -> None:
     podling_namespace.kubectl("create", "configmap", "settings", "--from-literal=a=b")
     podling_namespace.kubectl("label", "configmap", "settings", "team=blue")
@@ -155,6 +156,7 @@ def test_labels_are_set_and_selected_by(podling_namespace: ClusterNamespace) -> 
     assert found.split() == []
 
 
+@pytest.mark.slow
 def test_deleting_a_deployment_takes_its_pods(shop: ClusterNamespace) -> None:
     shop.kubectl("delete", "deployment", "storage", "--cascade=foreground", "--timeout=80s")
     eventually(
@@ -164,6 +166,7 @@ def test_deleting_a_deployment_takes_its_pods(shop: ClusterNamespace) -> None:
     )
 
 
+@pytest.mark.slow
 def test_applying_again_changes_nothing(shared: ClusterNamespace) -> None:
     version = "jsonpath={.metadata.resourceVersion}"
     before = shared.kubectl("get", "service", "frontend", "-o", version)

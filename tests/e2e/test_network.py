@@ -82,6 +82,7 @@ def wait_for_answer(name: str, host: str, port: int) -> None:
     eventually(lambda: answers() == [name, name], 60, lambda: f"{host}:{port}: {answers()}")
 
 
+@pytest.mark.slow
 def test_pods_of_all_levels_share_a_port_and_see_each_other(network: Network) -> None:
     names = ("a", "b", "process")
     for caller in ("a", "process"):
@@ -136,6 +137,7 @@ def test_all_proxies_keep_a_client_with_its_pod(network: Network) -> None:
     assert len({ask(address, PORT) for _ in range(40)}) == 1
 
 
+@pytest.mark.slow
 def test_pods_keep_their_network_when_the_agent_is_killed(network: Network) -> None:
     launcher = network.cluster.launcher
     os.kill(launcher.pid("node-1"), signal.SIGKILL)

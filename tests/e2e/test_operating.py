@@ -106,6 +106,7 @@ def test_a_cluster_comes_back_when_its_full_disk_is_freed(tmp_path):
         subprocess.run(["umount", "--lazy", tmp_path], check=True)
 
 
+@pytest.mark.slow
 def test_up_restarts_old_code_and_keeps_the_pods(podling: Shell):
     podling("up", *SMALL)
     run_pod(podling, "sleep", "1000")

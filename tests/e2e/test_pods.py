@@ -46,6 +46,7 @@ def connections(layout: Layout, process: str) -> int:
     return sum(line[3] == ESTABLISHED and f"socket:[{line[9]}]" in opened for line in lines)
 
 
+@pytest.mark.slow
 def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
     podling_namespace: ClusterNamespace,
 ) -> None:

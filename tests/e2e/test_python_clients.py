@@ -65,6 +65,7 @@ def official(podling_namespace: ClusterNamespace) -> Iterator[client.ApiClient]:
         yield api
 
 
+@pytest.mark.slow
 def test_the_official_client_watches_a_deployment_grow(
     official: client.ApiClient, podling_namespace: ClusterNamespace
 ) -> None:

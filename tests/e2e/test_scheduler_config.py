@@ -20,6 +20,7 @@ def test_a_bad_file_is_refused_before_anything_is_made(podling: Shell, tmp_path:
     assert not podling.root.exists()
 
 
+@pytest.mark.slow
 def test_a_running_cluster_takes_a_profile_that_packs_pods_and_allocates_devices(
     podling: Shell,
 ) -> None:

@@ -17,6 +17,7 @@ __all__ = ["provider", "published"]
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("option", "words"),
     [

@@ -110,6 +110,7 @@ class Writer:
                 self.failures.append(str(error))
 
 
+@pytest.mark.slow
 def test_members_join_and_leave_while_others_write(one: StoreCluster) -> None:
     with Writer(one, [one.members[0].client_url]).running() as writer:
         writer.wrote(3)

@@ -163,6 +163,7 @@ def test_flags_that_are_wrong_are_reported_in_a_line(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_directory_of_etcd_is_left_alone(tmp_path: Path) -> None:
     (tmp_path / "data" / "member").mkdir(parents=True)
     assert "is a data directory of etcd" in refused(tmp_path)
@@ -177,6 +178,7 @@ def test_a_stop_is_heard_while_the_log_is_read(tmp_path: Path) -> None:
         assert member.terminate() in (0, -signal.SIGTERM)
 
 
+@pytest.mark.slow
 def test_flags_as_kubeadm_writes_them(tmp_path: Path) -> None:
     """Former names of flags, booleans with a value, probes on an address of their own."""
     (metrics,) = free_ports(1)

@@ -37,6 +37,7 @@ def three(tmp_path: Path, pki: Pki) -> Iterator[StoreCluster]:
         yield cluster.start()
 
 
+@pytest.mark.slow
 def test_members_and_clients_show_certificates(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:

@@ -15,7 +15,7 @@ GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
 @pytest.mark.parametrize(
     ("section", "lan"),
     [
-        ("Three machines", 0),
+        pytest.param("Three machines", 0, marks=pytest.mark.slow),
         ("Two machines", USER),
         pytest.param("Three machines", USER, marks=pytest.mark.slow),
         pytest.param("Two machines", 0, marks=pytest.mark.slow),

@@ -41,6 +41,7 @@ def wheel(tmp_path_factory):
     return build(source, "wheel", scratch / "wheel")
 
 
+@pytest.mark.slow
 def test_the_wheel_of_the_sdist_has_every_file_and_the_version(wheel):
     floors = ("aiokit", "kube", "controlplane", "node", "proxy")
     tracked = {f"podling/{name}" for name in run("git", "ls-files", *floors, cwd=ROOT).split()}

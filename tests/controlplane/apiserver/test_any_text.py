@@ -17,6 +17,7 @@ from podling.kube.encoding import protobuf_encoder
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, Reply, pod, running_api
 from tests.controlplane.apiserver.largest import largest
 from tests.kube.json_values import VALUES
+from tests.properties import examples
 
 TOKEN_REVIEWS = "/apis/authentication.k8s.io/v1/tokenreviews"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases?dryRun=All"
@@ -161,7 +162,7 @@ def server() -> Iterator[Server]:
 def test_any_text_gets_a_status(server: Server, what: str) -> None:
     texts, request_with = TEXTS[what]
 
-    @settings(max_examples=EXAMPLES)
+    @settings(max_examples=examples(EXAMPLES))
     @given(texts)
     def check(text: Any) -> None:
         reply = server.ask(request_with(text))

@@ -56,6 +56,7 @@ async def test_apply_creates_changes_and_leaves_alone(kubectl: Kubectl) -> None:
     assert await kubectl("get", "deployment", "web", "-o", image) == "nginx:2"
 
 
+@pytest.mark.slow
 async def test_get_prints_the_servers_tables(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     lines = (await kubectl("get", "deploy,svc")).splitlines()
@@ -66,6 +67,7 @@ async def test_get_prints_the_servers_tables(kubectl: Kubectl) -> None:
     assert "deployment.apps/web" in everything
 
 
+@pytest.mark.slow
 async def test_describe_label_scale_delete(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     assert "RollingUpdate" in await kubectl("describe", "deployment", "web")
@@ -117,6 +119,7 @@ async def test_get_watch_shows_changes(kubectl: Kubectl) -> None:
         await watching.communicate()
 
 
+@pytest.mark.slow
 async def test_wait_for_deletion(kubectl: Kubectl) -> None:
     await kubectl("create", "configmap", "one")
     await kubectl(
@@ -137,6 +140,7 @@ async def test_wait_for_deletion(kubectl: Kubectl) -> None:
         await waiting.communicate()
 
 
+@pytest.mark.slow
 async def test_mistakes_are_explained(kubectl: Kubectl) -> None:
     code, _, errors = await kubectl.run("get", "pod", "nobody")
     assert (code, errors) == (1, 'Error from server (NotFound): pods "nobody" not found\n')
@@ -151,6 +155,7 @@ async def test_mistakes_are_explained(kubectl: Kubectl) -> None:
     assert (code, "may not be deleted" in errors) == (1, True)
 
 
+@pytest.mark.slow
 async def test_diff_and_dry_run_change_nothing(kubectl: Kubectl) -> None:
     await kubectl("apply", "-f", "-", stdin=DEPLOYMENT)
     await kubectl("apply", "--dry-run=server", "-f", "-", stdin=DEPLOYMENT.replace("nginx", "n:2"))

@@ -181,6 +181,7 @@ async def test_nodes_get_networks_by_their_number() -> None:
         await world.until("both have their networks", both)
 
 
+@pytest.mark.slow
 async def test_pods_of_a_silent_node_are_unready_then_replaced() -> None:
     async with running() as world, TaskSet("agents") as tasks:
         agents = Agents(world, tasks)

@@ -20,9 +20,10 @@ from tests.controlplane.raft.simulation import Simulation
 STEPS = 4000
 
 
-def test_invariants_hold_under_many_seeds() -> None:
+@pytest.mark.parametrize("seeds", [30, pytest.param(120, marks=pytest.mark.slow)])
+def test_invariants_hold_under_many_seeds(seeds: int) -> None:
     happened: Counter[str] = Counter()
-    for seed in range(120):
+    for seed in range(seeds):
         simulation = Simulation(seed)
         try:
             simulation.run(STEPS)
@@ -31,7 +32,7 @@ def test_invariants_hold_under_many_seeds() -> None:
         happened += simulation.steps
 
     for event in ("crash", "compact", "cut_off", "reconfigured"):
-        assert happened[event] > 300, event
+        assert happened[event] > 2.5 * seeds, event
 
 
 def test_a_seed_replays_exactly() -> None:

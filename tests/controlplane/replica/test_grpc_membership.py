@@ -46,6 +46,7 @@ async def removed(group: Group, number: int) -> None:
     await group.replicas.pop(number).stop()
 
 
+@pytest.mark.slow
 async def test_a_member_that_was_added_finds_the_cluster_and_gets_a_snapshot(
     group: Group, peers: Peers
 ) -> None:

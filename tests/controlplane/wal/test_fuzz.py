@@ -20,6 +20,7 @@ from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.records import RecordKind
 from podling.controlplane.wal.segments import Identity, SegmentHead
 from podling.simulate.store.disk import MemoryDisk
+from tests.properties import examples
 
 ME = Identity(0xC1, 0xA)
 WAL = Path("/wal")
@@ -33,7 +34,9 @@ PAYLOADS = st.binary(max_size=80) | st.builds(
     lambda head, rest: head + rest, st.sampled_from([HEAD, bytes(24)]), st.binary(max_size=60)
 )
 RECORDS = st.lists(st.tuples(KINDS, PAYLOADS), max_size=6)
-quick = settings(max_examples=80, suppress_health_check=[HealthCheck.too_slow], deadline=None)
+quick = settings(
+    max_examples=examples(80), suppress_health_check=[HealthCheck.too_slow], deadline=None
+)
 
 
 def disk_with(path: Path, data: bytes) -> MemoryDisk:
@@ -129,6 +132,7 @@ def is_prefix(found: LogContents) -> bool:
     return found.entries == WHOLE.entries[: len(found.entries)]
 
 
+@pytest.mark.slow
 def test_a_bit_that_flips_anywhere_is_noticed() -> None:
     data = bytearray(LOG)
     for offset in range(len(data)):

@@ -29,7 +29,7 @@ UNSUPPORTED = {
 
 
 def table(name: str) -> Any:
-    return yaml.safe_load((HERE / f"{name}.yaml").read_text())
+    return yaml.load((HERE / f"{name}.yaml").read_text(), yaml.CSafeLoader)
 
 
 def errors(case: dict[str, Any], expression: str) -> str:

@@ -80,6 +80,7 @@ async def test_a_server_that_is_away_for_a_moment_gets_the_event_later(
     await recording.stop()
 
 
+@pytest.mark.slow
 async def test_too_much_is_dropped_and_said(
     client: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -107,6 +108,7 @@ def pod(name: str, namespace: str = "default") -> Object:
     return {**POD, "metadata": {"name": name, "namespace": namespace, "uid": name}}
 
 
+@pytest.mark.slow
 async def test_a_burst_is_written_whole_in_few_transactions(
     server: MemoryApiServer, client: Client
 ) -> None:

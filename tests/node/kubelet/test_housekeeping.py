@@ -40,6 +40,7 @@ async def test_a_log_is_rotated_and_its_oldest_files_are_removed(real: Node) -> 
     await real.until(rotated_twice, "two rotations")
 
 
+@pytest.mark.slow
 async def test_only_images_that_are_unused_and_can_be_pulled_again_go(
     real: Node, tmp_path: Path
 ) -> None:

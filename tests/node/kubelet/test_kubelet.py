@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import grpc
+import pytest
 
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
@@ -313,6 +314,7 @@ async def test_a_pod_whose_runtime_lost_everything_starts_again(ready_node: Node
     assert (last["exitCode"], last["reason"]) == (137, "ContainerStatusUnknown")
 
 
+@pytest.mark.slow
 async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
     for number in range(40):
         await ready_node.create(pod(name=f"p{number}"))

@@ -120,6 +120,7 @@ spec:
 """
 
 
+@pytest.mark.slow
 async def test_kubectl_sees_the_whole_life_of_a_pod(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "configmap", "settings", "--from-literal=greeting=hello")
@@ -147,6 +148,7 @@ async def test_kubectl_sees_the_whole_life_of_a_pod(cluster: Cluster) -> None:
     assert "NotFound" in errors
 
 
+@pytest.mark.slow
 async def test_kubectl_follows_a_log_until_its_container_ends(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     pod = POD.replace("readinessProbe", "x-readinessProbe").split("    env:")[0]

@@ -141,6 +141,7 @@ async def test_sigterm_comes_first_and_sigkill_after_the_grace_period(
     await real.until_gone()
 
 
+@pytest.mark.slow
 async def test_a_crashing_container_is_restarted(real: Node, tmp_path: Path) -> None:
     seen = tmp_path / "seen"
     await real.create(
@@ -216,6 +217,7 @@ async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> 
     assert "example.com/unknown:1" in state["message"]
 
 
+@pytest.mark.slow
 async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> None:
     if not real.mounts_files:
         pytest.skip("this machine lets nobody mount files")
@@ -236,6 +238,7 @@ async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> No
     await real.until(lambda: _log_of(real, b"green"), "the second colour")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("script", "policy", "message"),
     [
@@ -288,6 +291,7 @@ async def test_a_restarted_kubelet_sees_the_exit_of_a_process_it_did_not_start(
     assert state_of(failed)["terminated"]["exitCode"] == 143
 
 
+@pytest.mark.slow
 async def test_twenty_pods_run_at_once(real: Node) -> None:
     for number in range(20):
         await real.create(pod(shell("exec sleep 60"), name=f"p{number}"))
@@ -309,6 +313,7 @@ async def _log_of(real: Node, text: bytes) -> bool:
     return text in b"".join([piece async for piece in logs.read(log, logs.options({}))])
 
 
+@pytest.mark.slow
 async def test_what_pods_use_is_measured(real: Node) -> None:
     """A busy pod uses about a core, or what the machine has left for it; a sleeping one nothing."""
     certificates = real.certificates

@@ -80,6 +80,7 @@ def test_ten_times_as_many_definitions_cost_at_most_twelve_times_as_much(groups)
     assert many[1] <= 12 * few[1]
 
 
+@pytest.mark.slow
 async def test_a_deleted_definition_is_freed_without_the_cycle_collector():
     """A replica freezes its old objects, so a cycle among them would never be freed."""
 

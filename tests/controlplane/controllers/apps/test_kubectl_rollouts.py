@@ -83,6 +83,7 @@ async def test_pause_resume_restart_scale_and_wait(cluster: Cluster) -> None:
     assert "ScalingReplicaSet" in described
 
 
+@pytest.mark.slow
 async def test_deletion_is_waited_for(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     await kubectl("create", "namespace", "shop")

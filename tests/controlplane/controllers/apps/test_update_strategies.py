@@ -42,6 +42,7 @@ async def test_no_pod_terminating_is_said_as_zero(user: User) -> None:
         assert user.state.of(kind)[0]["status"]["terminatingReplicas"] == 0
 
 
+@pytest.mark.slow
 @simulated()
 async def test_members_begin_at_their_ordinal_and_wait_for_min_ready_seconds(user: User) -> None:
     spec = specs.workload("db", replicas=2, ordinals={"start": 5}, minReadySeconds=30)
@@ -54,6 +55,7 @@ async def test_members_begin_at_their_ordinal_and_wait_for_min_ready_seconds(use
     assert 30 <= second - first <= 31
 
 
+@pytest.mark.slow
 @simulated()
 async def test_a_stuck_rollout_is_scaled_in_proportion_and_rolled_over(user: User) -> None:
     """The example of the Kubernetes document "Deployments"."""

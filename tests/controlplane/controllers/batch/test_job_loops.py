@@ -37,6 +37,7 @@ async def test_a_day_on_which_the_clocks_are_set_back(user: User) -> None:
     assert starts(user, "punctual") == ["06:00:00+01:00", "18:00:00+01:00"]
 
 
+@pytest.mark.slow
 @simulated()
 async def test_of_many_missed_runs_only_the_last_is_started(user: User) -> None:
     await user.create(CRON_JOB, "often", specs.cron_job("* * * * *", suspend=True))

@@ -156,6 +156,7 @@ async def test_a_node_whose_instance_is_gone_is_deleted() -> None:
         assert not await world.gone(kinds.NODE, "by-hand")
 
 
+@pytest.mark.slow
 @simulated(max_nodes=3)
 async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(user: User) -> None:
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]

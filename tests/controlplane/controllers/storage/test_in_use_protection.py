@@ -1,3 +1,5 @@
+import pytest
+
 from podling.kube import kinds
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
@@ -14,6 +16,7 @@ POD: Object = {
 }
 
 
+@pytest.mark.slow
 async def test_a_claim_goes_after_the_last_pod_that_uses_it() -> None:
     claim = kinds.PERSISTENT_VOLUME_CLAIM
     async with running() as world:

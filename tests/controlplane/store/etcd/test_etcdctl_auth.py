@@ -47,6 +47,7 @@ async def test_a_user_may_what_the_roles_allow(run: Run) -> None:
     assert await run("get", "/b/1") == "/b/1\n1\n"
 
 
+@pytest.mark.slow
 async def test_users_and_roles_are_listed_changed_and_removed(run: Run) -> None:
     await run("user", "add", "alice:pass")
     await run("role", "add", "writer")

@@ -25,6 +25,7 @@ from tests.controlplane.store.etcd.clients import Client, refusal
 from tests.controlplane.store.etcd.direct import messages
 from tests.controlplane.store.etcd.wild_messages import messages_of
 from tests.controlplane.store.members import PATIENCE, Members, insist
+from tests.properties import examples
 
 #: Nothing changes by itself: no lease ends.
 STILL = StoreConfig(
@@ -35,7 +36,7 @@ STILL = StoreConfig(
 A_MOMENT = 0.02
 
 fuzz = settings(
-    max_examples=60,
+    max_examples=examples(60),
     deadline=None,
     suppress_health_check=[
         HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large,

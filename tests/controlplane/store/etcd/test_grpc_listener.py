@@ -51,6 +51,7 @@ async def test_calls_and_bytes_are_counted(client: Client, members: Members) -> 
     assert (watched.started, watched.succeeded) == (1, 0)
 
 
+@pytest.mark.slow
 async def test_a_burst_of_calls_is_served(client: Client) -> None:
     """The library would end some as CANCELLED as soon as a thousand wait for their turn."""
     request = rpc_pb2.RangeRequest(key=b"a", serializable=True)

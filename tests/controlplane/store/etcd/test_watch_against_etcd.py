@@ -189,6 +189,7 @@ async def test_a_client_that_half_closes_still_gets_its_events(either: Client) -
     stream.call.cancel()
 
 
+@pytest.mark.slow
 async def test_a_reader_that_is_slow_misses_nothing(either: Client) -> None:
     """Far more than the transport holds on its way waits to be read."""
     stream = await either.watching(key=b"a")

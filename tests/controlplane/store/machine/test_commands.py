@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.machine import commands
+from tests.properties import examples
 
 NUMBERS = st.integers(-(2**63), 2**63 - 1)
 DATA = st.binary(max_size=8)
@@ -91,13 +92,13 @@ def plain(value: object) -> object:
     return tuple(map(plain, value)) if isinstance(value, (list, tuple)) else value
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(COMMANDS)
 def test_what_is_encoded_is_what_is_decoded(command: commands.Command) -> None:
     assert plain(commands.decode(commands.encode(command))) == plain(command)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(COMMANDS, st.data())
 def test_a_command_cut_short_or_too_long_is_refused(
     command: commands.Command, data: st.DataObject
@@ -109,7 +110,7 @@ def test_a_command_cut_short_or_too_long_is_refused(
             commands.decode(damaged)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(st.binary(max_size=60))
 def test_random_bytes_are_refused_or_are_a_command(data: bytes) -> None:
     try:

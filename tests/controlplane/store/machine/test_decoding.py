@@ -17,8 +17,9 @@ from podling.controlplane.store.requests import (
     RangeRequest,
     TxnRequest,
 )
+from tests.properties import examples
 
-quick = settings(max_examples=200, deadline=None)
+quick = settings(max_examples=examples(200), deadline=None)
 NUMBERS = st.integers(-(2**63), 2**63 - 1) | st.integers(0, 9)
 RECORDS = st.builds(
     lambda numbers, key, value: (

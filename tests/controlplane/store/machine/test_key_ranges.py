@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from podling.controlplane.store.machine.key_ranges import KeyRanges, is_valid_range
 from podling.controlplane.store.machine.mvcc import in_range
+from tests.properties import examples
 
 LETTERS = b"\0ab"
 KEYS = [bytes(letters) for size in (1, 2, 3) for letters in itertools.product(LETTERS, repeat=size)]
@@ -19,7 +20,7 @@ def members(start: bytes, range_end: bytes) -> set[bytes]:
     return {key for key in KEYS if in_range(key, start, range_end)}
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(st.lists(RANGES, max_size=4), RANGES)
 def test_it_covers_what_is_in_the_union(granted: list[tuple[bytes, bytes]], asked: object) -> None:
     key, range_end = asked  # type: ignore[misc]

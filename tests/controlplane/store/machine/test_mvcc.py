@@ -11,6 +11,7 @@ from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.machine import snapshots
 from podling.controlplane.store.machine.leases import Leases
 from podling.controlplane.store.machine.mvcc import Mvcc, in_range
+from tests.properties import examples
 
 KEYS = st.sampled_from([b"a", b"b", b"bb", b"c", b"d"])
 ENDS = st.sampled_from([b"", b"\0", b"a", b"b", b"c", b"e"])
@@ -92,7 +93,7 @@ def act(store: Mvcc, model: Model, action: tuple[object, ...]) -> Mvcc:
     return store
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(st.lists(ACTIONS, max_size=30), KEYS, ENDS, st.integers(0, 3))
 def test_every_readable_revision_reads_as_the_model_does(
     actions: list[tuple[object, ...]], key: bytes, end: bytes, limit: int
@@ -111,7 +112,7 @@ def test_every_readable_revision_reads_as_the_model_does(
             store.range(key, end, revision=revision)
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(st.lists(ACTIONS, max_size=30))
 def test_history_is_the_difference_between_successive_states(
     actions: list[tuple[object, ...]],
@@ -130,7 +131,7 @@ def test_history_is_the_difference_between_successive_states(
             assert event.deleted or event.kv == after[key]
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(st.lists(ACTIONS, max_size=20))
 def test_sweeping_everything_leaves_only_what_can_be_read(
     actions: list[tuple[object, ...]],

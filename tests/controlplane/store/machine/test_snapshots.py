@@ -14,6 +14,7 @@ from podling.controlplane.store.machine.auth.auth_store import AuthStore
 from podling.controlplane.store.machine.leases import Leases
 from podling.controlplane.store.machine.mvcc import Mvcc
 from podling.controlplane.store.requests import Alarm, AlarmType
+from tests.properties import examples
 
 
 def filled(keys: int = 700) -> Mvcc:
@@ -93,7 +94,7 @@ def test_an_abandoned_snapshot_lets_the_store_be_swept() -> None:
     assert store.sweep(10) == 5
 
 
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 @given(st.integers(1, 200))
 def test_chunks_may_be_cut_anywhere(size: int) -> None:
     store = filled(20)
@@ -102,7 +103,7 @@ def test_chunks_may_be_cut_anywhere(size: int) -> None:
     assert digest(snapshots.read(pieces).store) == digest(store)
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(st.data())
 def test_any_flipped_bit_or_missing_tail_is_refused(data: st.DataObject) -> None:
     whole = bytearray(b"".join(snapshots.write(filled(5), Leases())))
@@ -152,7 +153,7 @@ def test_what_needs_no_newer_format_is_written_in_the_old_one() -> None:
     assert not old.alarms
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(st.data())
 def test_any_damage_to_users_and_roles_is_refused(data: st.DataObject) -> None:
     whole = bytearray(b"".join(snapshots.write(Mvcc(), Leases(), 2, guarded())))

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from podling.controlplane.store.key_values import Event
 from podling.controlplane.store.machine.mvcc import Mvcc, in_range
 from podling.controlplane.store.machine.watchers import Batch, Watcher, Watchers
+from tests.properties import examples
 
 KEYS = [b"a", b"b", b"c"]
 STEPS = st.one_of(
@@ -33,7 +34,7 @@ def take_all(watchers: Watchers, watcher: Watcher) -> list[Batch]:
     return batches
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(st.lists(STEPS, max_size=40), st.integers(0, 12))
 def test_every_watcher_is_sent_everything_once_in_order(
     steps: list[tuple[str, object]], start: int

@@ -21,9 +21,12 @@ from tests.controlplane.store.offline.directories import (
     configuration,
     put,
 )
+from tests.properties import examples
 
 PATH = Path("/m1")
-quick = settings(max_examples=50, suppress_health_check=[HealthCheck.too_slow], deadline=None)
+quick = settings(
+    max_examples=examples(50), suppress_health_check=[HealthCheck.too_slow], deadline=None
+)
 
 
 def written() -> dict[Path, bytes]:

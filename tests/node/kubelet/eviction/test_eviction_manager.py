@@ -25,6 +25,7 @@ async def message(node: Node, name: str) -> str:
     return str(evicted["status"]["message"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("signal", "kind", "script"),
     [

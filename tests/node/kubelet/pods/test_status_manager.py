@@ -74,6 +74,7 @@ async def test_the_last_status_is_followed_by_the_deletion(
     await idle_node.until_gone()
 
 
+@pytest.mark.slow
 async def test_the_last_status_is_written_even_if_it_comes_while_another_is_on_its_way(
     idle_node: Node, manager: StatusManager
 ) -> None:

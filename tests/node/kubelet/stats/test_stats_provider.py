@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 import aiohttp
+import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from podling.kube import kinds
@@ -53,6 +54,7 @@ async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) ->
     assert 2 * MIB <= detailed["container_fs_usage_bytes"] < 3 * MIB
 
 
+@pytest.mark.slow
 async def test_a_claim_has_the_figures_of_its_file_system(real: Node, tmp_path: Path) -> None:
     size, modes = {"storage": "1Gi"}, {"accessModes": ["ReadWriteOnce"]}
     claim = {

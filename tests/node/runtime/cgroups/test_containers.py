@@ -57,6 +57,7 @@ async def update(node: Node, container: str, **resources: Any) -> None:
     )
 
 
+@pytest.mark.slow
 async def test_a_container_over_its_memory_limit_is_oom_killed(node: Node, root: Cgroup) -> None:
     script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
     container, cgroup = await run(node, root, script, memory_limit_in_bytes=128 * MIB)

@@ -29,6 +29,7 @@ async def test_a_start_that_a_stopping_shim_refuses_is_no_restart(node: Node) ->
     assert (await node.status(refused)).state == cri.CONTAINER_CREATED
 
 
+@pytest.mark.slow
 async def test_fast_output_is_slowed_down_and_not_lost(node: Node) -> None:
     lines = 2 * ShimLimits().log_rate // PREFIX
     began = time.perf_counter()

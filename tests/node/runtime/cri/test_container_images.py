@@ -69,6 +69,7 @@ async def test_a_container_runs_what_its_image_says(
     assert node.log().endswith("blue\nhello blue\n")
 
 
+@pytest.mark.slow
 async def test_a_container_keeps_its_image_and_nothing_is_left_of_it(
     node: Node, registry: TestRegistry, shop: MadeImage
 ) -> None:
@@ -127,6 +128,7 @@ async def test_no_container_is_created_that_could_not_be_stopped(
         await node.create(await node.sandbox(), "sh", image=cri.ImageSpec(image=name))
 
 
+@pytest.mark.slow
 async def test_a_volume_of_the_image_keeps_its_files_and_owner_in_a_read_only_root(
     node: Node, registry: TestRegistry
 ) -> None:

@@ -92,6 +92,7 @@ async def sleeper(node: Node, sandbox: str, script: str) -> tuple[str, str]:
     return container, f"sleep\0{seconds}"
 
 
+@pytest.mark.slow
 async def test_the_nodes_files_are_copy_on_write(node: Node) -> None:
     paths = [f"{top}/{node.folder.name}" for top in ("", "/etc", "/var/log", "/tmp", "/run")]
     listed, sandbox = " ".join(paths), await pod(node)
@@ -290,6 +291,7 @@ async def test_the_shims_executable_cannot_be_the_command(node: Node) -> None:
             await node.cri.ExecSync(cri.ExecSyncRequest(container_id=container, cmd=[command]))
 
 
+@pytest.mark.slow
 async def test_a_pod_without_a_network_namespace_cannot_capture_the_nodes_packets(
     node: Node,
 ) -> None:

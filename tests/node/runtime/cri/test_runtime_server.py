@@ -316,6 +316,7 @@ async def test_the_server_restarts_without_touching_a_container(node: Node) -> N
     assert (await node.cri.PodSandboxStatus(request)).status.network.ip == "127.1.65.5"
 
 
+@pytest.mark.slow
 async def test_a_lost_shim_is_said_and_its_containers_are_seen_to_have_ended(
     node: Node,
 ) -> None:
@@ -347,6 +348,7 @@ async def test_processes_without_a_record_are_ended(node: Node) -> None:
     await until(lambda: not list(processes.iterdir()), "the process to be ended and forgotten")
 
 
+@pytest.mark.slow
 async def test_records_that_a_loss_of_power_left_empty_do_not_stop_the_node(node: Node) -> None:
     await node.run("sleep", "60")
     await node.stop()
@@ -409,6 +411,7 @@ async def test_a_socket_left_by_a_killed_server_is_no_hindrance(node: Node) -> N
     await node.sandbox()
 
 
+@pytest.mark.slow
 async def test_the_shim_stops_with_its_containers(node: Node, shim: ShimProcess) -> None:
     container = await node.run("sleep", "60")
     assert shim.end(signal.SIGTERM) == 0

@@ -293,6 +293,7 @@ async def test_a_killed_shim_takes_its_containers_along(
     assert not alive(daemon)
 
 
+@pytest.mark.slow
 async def test_a_new_shim_remembers_what_ended_and_what_was_lost(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -350,6 +351,7 @@ async def test_a_damaged_state_file_is_named(folder: Path, content: str) -> None
     assert "Traceback" not in text
 
 
+@pytest.mark.slow
 async def test_a_second_shim_on_the_same_state_is_refused(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:
@@ -385,6 +387,7 @@ async def test_without_mounts_a_bind_is_refused_unless_it_changes_nothing(folder
         launched.close()
 
 
+@pytest.mark.slow
 async def test_many_at_once_all_end_with_everything_they_left(
     shim: ShimProcess, watcher: Watcher, folder: Path
 ) -> None:

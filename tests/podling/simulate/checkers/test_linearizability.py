@@ -18,6 +18,7 @@ from podling.simulate.checkers.linearizability import (
     Write,
     check,
 )
+from tests.properties import examples
 
 
 def done(client: str, request: object, begun: float, ended: float, answer: object) -> Operation:
@@ -71,13 +72,13 @@ def operations(draw: st.DrawFn) -> Operation:
 
 
 @given(st.lists(operations(), max_size=6))
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 def test_the_verdict_is_that_of_all_orders(history: list[Operation]) -> None:
     assert bool(check(history, Registers())) == has_an_order(history, Registers())
 
 
 @given(st.lists(operations(), max_size=6))
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 def test_the_operations_blamed_are_of_the_history_and_cannot_go_together(
     history: list[Operation],
 ) -> None:

@@ -20,6 +20,7 @@ from podling.simulate.checkers.linearizability import check
 from podling.simulate.checkers.revision_order import RevisionOrder, check_revisions
 from podling.simulate.checkers.store_model import StoreModel
 from tests.podling.simulate.store_histories import EVERYTHING, World
+from tests.properties import examples
 
 SEEDS = st.integers(0, 2**32)
 PUT = PutRequest(b"a", b"unique")
@@ -32,7 +33,7 @@ def world(seed: int, count: int = 10) -> World:
 
 
 @given(SEEDS)
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 def test_a_correct_store_is_accepted_by_both(seed: int) -> None:
     made = world(seed)
     history = made.finish()
@@ -42,7 +43,7 @@ def test_a_correct_store_is_accepted_by_both(seed: int) -> None:
 
 
 @given(SEEDS, st.integers(0, 9), st.integers(-2, 2), st.booleans())
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 def test_both_judge_a_spoilt_history_alike(
     seed: int, position: int, shift: int, late: bool
 ) -> None:
@@ -60,7 +61,7 @@ def test_both_judge_a_spoilt_history_alike(
 
 
 @given(SEEDS)
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 def test_a_stale_read_is_refused(seed: int) -> None:
     made = world(seed)
     before = made.answer(EVERYTHING)
@@ -76,7 +77,7 @@ def test_a_stale_read_is_refused(seed: int) -> None:
 
 
 @given(SEEDS)
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 def test_a_stale_read_that_lies_about_its_revision_is_refused(seed: int) -> None:
     made = world(seed)
     before = made.answer(RangeRequest(b"a"))
@@ -86,7 +87,7 @@ def test_a_stale_read_that_lies_about_its_revision_is_refused(seed: int) -> None
 
 
 @given(SEEDS)
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 def test_a_lost_write_is_refused(seed: int) -> None:
     made = world(seed)
     made.do(PUT, lost=True)
@@ -98,7 +99,7 @@ def test_a_lost_write_is_refused(seed: int) -> None:
 
 
 @given(SEEDS)
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 def test_a_write_that_happened_twice_is_refused(seed: int) -> None:
     made = world(seed)
     made.do(PUT, known=True)
@@ -193,7 +194,7 @@ def test_many_thousand_operations_take_seconds() -> None:
 
 
 @given(SEEDS)
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 def test_a_history_in_parts_is_judged_as_one(seed: int) -> None:
     made = World(random.Random(seed), overlap=0.4)
     order = RevisionOrder()

@@ -11,6 +11,7 @@ from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.machine import commands, ranges
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.simulate.checkers.store_model import Evaluation, Timeline, comparable
+from tests.properties import examples
 
 KEYS = (b"a", b"b", b"ba", b"c")
 ENDS = (b"", b"", b"b", b"c", rq.NO_END)
@@ -90,7 +91,7 @@ class Requests:
 
 
 @given(st.integers(0, 2**32))
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=examples(150), deadline=None)
 def test_both_answer_alike(seed: int) -> None:
     machine = StoreStateMachine(lambda: 0.0, max_pending_bytes=2**20)
     timeline = Timeline()

@@ -33,6 +33,7 @@ def test_every_invariant_holds(first: int) -> None:
     assert min(happened["damage-refused"], happened["alarm"], happened["users"]) > SLICE / 10
 
 
+@pytest.mark.slow
 def test_a_seed_replays_to_the_byte_whatever_the_hashes_of_strings() -> None:
     command = [sys.executable, "-c", "from podling.cli.main import main; main()"]
     options = ["simulate", "store", "--seed", "20", "--steps", "200", "--trace"]
