@@ -124,6 +124,7 @@ def test_clusters_run_side_by_side_and_the_second_is_forked_from_a_warm_server(
         other("down", "--purge")
 
 
+@pytest.mark.slow
 def test_a_program_sees_the_cluster_over_grpc(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
     with subprocess.Popen(

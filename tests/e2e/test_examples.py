@@ -47,6 +47,7 @@ def test_a_database_keeps_its_data_when_all_its_members_are_deleted(podling: She
     assert etcdctl(member(), "get", "city", "--print-value-only") == "Bern\n"
 
 
+@pytest.mark.slow
 def test_a_job_of_three_parts_is_made_from_a_cron_job(podling_namespace: ClusterNamespace) -> None:
     kubectl = podling_namespace.kubectl
     kubectl("apply", "-f", str(EXAMPLES / "report.yaml"))

@@ -138,6 +138,7 @@ def test_kr8s_waits_scales_and_deletes(podling_namespace: ClusterNamespace) -> N
     deployment.wait("delete", timeout=60)
 
 
+@pytest.mark.slow
 def test_lightkube_applies_waits_and_lists(podling_namespace: ClusterNamespace) -> None:
     kubeconfig = lightkube.KubeConfig.from_file(podling_namespace.kubeconfig)
     kube = lightkube.Client(

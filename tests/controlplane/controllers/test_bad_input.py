@@ -105,6 +105,7 @@ async def test_what_a_quota_refuses_is_reported_and_created_when_it_is_lifted(us
     await user.until_condition(DEPLOYMENT, "web", "Progressing")
 
 
+@pytest.mark.slow
 @simulated()
 async def test_metrics_that_no_api_serves_are_reported(user: User) -> None:
     source = {"metric": {"name": "load"}, "target": {"type": "AverageValue", "averageValue": "1"}}

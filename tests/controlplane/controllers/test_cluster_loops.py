@@ -240,6 +240,7 @@ async def test_pods_of_a_silent_node_are_unready_then_replaced() -> None:
         await world.until("the node is as before", healed)
 
 
+@pytest.mark.slow
 async def test_pods_leave_a_node_that_is_tainted_by_hand_when_their_time_is_up() -> None:
     async with running() as world, TaskSet("agents") as tasks:
         await Agents(world, tasks).join("node-1")
@@ -278,6 +279,7 @@ async def test_an_agent_that_posts_its_status_is_alive() -> None:
         await world.until("the taints go", welcome)
 
 
+@pytest.mark.slow
 async def test_nobody_is_evicted_while_every_node_is_silent() -> None:
     async with running() as world, TaskSet("agents") as tasks:
         agents = Agents(world, tasks)
@@ -361,6 +363,7 @@ async def test_slices_that_lost_their_owner_are_replaced() -> None:
         await world.until("another has taken its place", replaced)
 
 
+@pytest.mark.slow
 async def test_custom_objects_go_with_their_owners_and_their_namespace() -> None:
     async with running() as world:
         await world.client.create(kinds.CUSTOM_RESOURCE_DEFINITION, definition())

@@ -1,5 +1,7 @@
 """Deployments and ReplicaSets, running against the real API server."""
 
+import pytest
+
 from podling.controlplane.controllers.apps import revisions
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
@@ -190,6 +192,7 @@ async def test_a_replica_set_adopts_and_releases() -> None:
         await world.until("another takes its place", replaced)
 
 
+@pytest.mark.slow
 async def test_a_deleted_pod_is_replaced() -> None:
     async with running() as world:
         world.run_pods()

@@ -41,6 +41,7 @@ async def test_reads_are_linearizable_on_every_replica(group: Group) -> None:
         assert group.ledgers[reader].commands[-1] == b"%d" % number
 
 
+@pytest.mark.slow
 async def test_all_survives_a_restart_of_every_member(group: Group) -> None:
     for number in range(20):
         await (await group.leader()).propose(b"%d" % number)
@@ -68,6 +69,7 @@ async def test_a_follower_gets_a_snapshot_over_the_wire(group: Group) -> None:
     assert group.ledgers[away].restored >= 1
 
 
+@pytest.mark.slow
 async def test_stopping_the_leader_costs_no_write(group: Group) -> None:
     leader = await group.leader_id()
     survivors = [replica for number, replica in group.replicas.items() if number != leader]

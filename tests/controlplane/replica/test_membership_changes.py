@@ -391,6 +391,7 @@ async def test_a_member_that_was_away_while_all_others_were_replaced_finds_them(
         await all_know(group, *sorted([away, 4, 5]))
 
 
+@pytest.mark.slow
 async def test_nothing_is_lost_while_members_change_under_load(tmp_path: Path) -> None:
     async with changing_group(tmp_path, **SMALL_LOG) as (group, _), TaskSet("load") as tasks:
         written: list[bytes] = []

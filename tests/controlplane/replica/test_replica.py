@@ -131,6 +131,7 @@ async def test_snapshots_of_leaders_do_not_pile_up(tmp_path: Path) -> None:
         await until(lambda: len(list(kept.glob("*.snap"))) <= 2, "older ones are removed")
 
 
+@pytest.mark.slow
 async def test_a_restart_from_a_snapshot_finds_the_same_state(tmp_path: Path) -> None:
     settings = {"snapshot_count": 20, "catch_up_entries": 5}
     async with memory_group(tmp_path, **settings) as (group, _):

@@ -1,5 +1,7 @@
 import asyncio
 
+import pytest
+
 from podling.controlplane.replica.ticker import Ticker
 from tests.waiting import until
 
@@ -37,6 +39,7 @@ async def test_a_stall_counts_as_one_tick_and_lets_others_go_first() -> None:
     assert events == ["message", "tick"]
 
 
+@pytest.mark.slow
 async def test_a_loop_that_is_always_late_still_ticks() -> None:
     loop = asyncio.get_running_loop()
     ticks: list[float] = []

@@ -105,6 +105,7 @@ async def test_members_are_not_changed_before_all_know_how(upgrading: Upgrading)
     assert await group.equal() == [b"welcome"]
 
 
+@pytest.mark.slow
 async def test_who_cannot_read_a_snapshot_gets_it_when_it_is_upgraded(
     upgrading: Upgrading, caplog: pytest.LogCaptureFixture
 ) -> None:

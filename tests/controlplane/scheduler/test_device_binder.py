@@ -89,6 +89,7 @@ async def test_pods_that_are_decided_at_once_share_a_claim_but_never_a_device(wo
     await world.until("the claim is released", is_released)
 
 
+@pytest.mark.slow
 async def test_an_unused_allocation_that_keeps_a_pod_from_every_node_is_replaced(
     world: World,
 ) -> None:
@@ -101,6 +102,7 @@ async def test_an_unused_allocation_that_keeps_a_pod_from_every_node_is_replaced
     await bound(world.client, late="n2")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "spec"),
     [

@@ -3,6 +3,8 @@
 from dataclasses import replace
 from random import Random
 
+import pytest
+
 from podling.controlplane.scheduler.domain_counts import PodQuery
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
 from podling.controlplane.scheduler.pod_info import PodInfo
@@ -99,6 +101,7 @@ def test_removing_what_is_not_there_makes_no_room() -> None:
     assert not cluster("n1").remove_pod("default/none")
 
 
+@pytest.mark.slow
 def test_the_books_are_right_after_any_story() -> None:
     rng = Random(3)
     books = cluster("n1", "n2")

@@ -119,6 +119,7 @@ async def checked(store: Store, times: int) -> None:
     machine.on_hash_check = on_check
 
 
+@pytest.mark.slow
 async def test_members_with_equal_keys_raise_nothing(members: Members) -> None:
     servers = await members.start(3, CHECKING)
     await members.upgraded()

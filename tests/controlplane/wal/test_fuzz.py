@@ -149,6 +149,7 @@ def test_a_bit_that_flips_anywhere_is_noticed() -> None:
         data[offset] ^= 1 << offset % 8
 
 
+@pytest.mark.slow
 def test_a_log_that_is_cut_anywhere_ends_there_and_says_so() -> None:
     for size in range(len(LOG)):
         if size < RECORD_ENDS[0]:

@@ -102,6 +102,7 @@ async def test_a_moved_name_leaves_the_old_image_until_it_is_removed(
     assert not list((tmp_path / "images/blobs/sha256").iterdir())
 
 
+@pytest.mark.slow
 async def test_pulls_of_one_image_at_once_agree(
     registry: TestRegistry, store: ImageStore, puller: Puller
 ) -> None:

@@ -190,6 +190,7 @@ async def test_the_next_pull_goes_on_where_one_failed(registry, store, puller, i
     assert asked == (["bytes=1000-"] if intact else ["bytes=1000-", None])
 
 
+@pytest.mark.slow
 async def test_nodes_that_share_a_store_download_a_layer_once(registry, store, executor) -> None:
     pullers = [Puller(ImageStore(store.folder), executor) for _ in range(2)]
     await asyncio.gather(*(each.pull(push(registry)) for each in pullers * 3))

@@ -38,6 +38,7 @@ async def test_a_step_back_does_not_prolong_a_crash_loop_delay(idle_node: Node) 
     await until_restarted(node, 2)
 
 
+@pytest.mark.slow
 async def test_containers_that_were_all_restarted_after_a_step_back_stay(ready_node: Node) -> None:
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [88]}}]
     await ready_node.create(pod(container_spec(restartPolicy="Never", restartPolicyRules=rules)))
@@ -50,6 +51,7 @@ async def test_containers_that_were_all_restarted_after_a_step_back_stay(ready_n
     assert not ready_node.runtime.calls["StopContainer"]
 
 
+@pytest.mark.slow
 async def test_a_deadline_that_passed_during_sleep_is_noticed_on_waking(ready_node: Node) -> None:
     await ready_node.create(pod(activeDeadlineSeconds=HOUR))
     await ready_node.until_ready()

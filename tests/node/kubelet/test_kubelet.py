@@ -108,6 +108,7 @@ async def test_a_crash_loop_backs_off(ready_node: Node) -> None:
     await ready_node.until(lambda: ready_node.runtime.running("web"), "the next restart")
 
 
+@pytest.mark.slow
 async def test_a_pod_that_never_restarts_succeeds_or_fails(ready_node: Node) -> None:
     for name, code, phase in (("good", 0, "Succeeded"), ("bad", 1, "Failed")):
         await ready_node.create(pod(name=name, restartPolicy="Never"))
@@ -126,6 +127,7 @@ async def test_a_deleted_pod_is_stopped_gracefully_and_disappears(ready_node: No
     await ready_node.until_event("Killing")
 
 
+@pytest.mark.slow
 async def test_readiness_is_kept_while_a_pod_takes_its_time_to_end(ready_node: Node) -> None:
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod(terminationGracePeriodSeconds=1))
@@ -138,6 +140,7 @@ async def test_readiness_is_kept_while_a_pod_takes_its_time_to_end(ready_node: N
     await ready_node.until_gone()
 
 
+@pytest.mark.slow
 async def test_a_forced_deletion_does_not_wait_for_a_long_grace_period(ready_node: Node) -> None:
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod(terminationGracePeriodSeconds=3600))
@@ -161,6 +164,7 @@ async def test_init_containers_run_first(ready_node: Node) -> None:
     assert condition(running, "Initialized") == "True"
 
 
+@pytest.mark.slow
 async def test_a_lost_sandbox_is_replaced(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -172,6 +176,7 @@ async def test_a_lost_sandbox_is_replaced(ready_node: Node) -> None:
     await ready_node.until_event("SandboxChanged")
 
 
+@pytest.mark.slow
 async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) -> None:
     spec = container_spec(envFrom=[{"configMapRef": {"name": "settings"}}])
     await ready_node.create(pod(spec))
@@ -207,6 +212,7 @@ async def test_an_image_that_cannot_be_pulled_is_reported(ready_node: Node) -> N
     await ready_node.until_running()
 
 
+@pytest.mark.slow
 async def test_an_image_that_cannot_be_used_is_tried_ever_more_seldom(ready_node: Node) -> None:
     reason = "ErrImagePull: no command"
     ready_node.runtime.refuse("CreateContainer", grpc.StatusCode.NOT_FOUND, reason)
@@ -220,6 +226,7 @@ async def test_an_image_that_cannot_be_used_is_tried_ever_more_seldom(ready_node
     await ready_node.until_running()
 
 
+@pytest.mark.slow
 async def test_a_container_that_cannot_be_created_is_tried_again(ready_node: Node) -> None:
     ready_node.runtime.refuse("CreateContainer", grpc.StatusCode.INTERNAL, "no command")
     await ready_node.create(pod())
@@ -231,6 +238,7 @@ async def test_a_container_that_cannot_be_created_is_tried_again(ready_node: Nod
     await ready_node.until_running()
 
 
+@pytest.mark.slow
 async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node) -> None:
     healthy = False
     ready_node.runtime.execute = lambda name, command: (0 if healthy else 1, "not yet")
@@ -243,6 +251,7 @@ async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node)
     await ready_node.until_ready()
 
 
+@pytest.mark.slow
 async def test_a_failing_liveness_probe_restarts_the_container(ready_node: Node) -> None:
     ready_node.runtime.execute = lambda name, command: (1, "stuck")
     probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 2}
@@ -280,6 +289,7 @@ async def test_an_exit_while_the_kubelet_was_away_is_seen_when_it_is_back(
     assert state_of(failed)["terminated"]["exitCode"] == 5
 
 
+@pytest.mark.slow
 async def test_a_pod_deleted_while_the_kubelet_was_away_is_ended(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -298,6 +308,7 @@ async def test_a_runtime_that_was_away_is_listed_again(ready_node: Node) -> None
     await ready_node.until_pod(phase_is("Succeeded"), "the end to be seen")
 
 
+@pytest.mark.slow
 async def test_a_pod_whose_runtime_lost_everything_starts_again(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -322,6 +333,7 @@ async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
         await ready_node.until_running(f"p{number}")
 
 
+@pytest.mark.slow
 async def test_a_volume_whose_object_is_missing_is_waited_for(ready_node: Node) -> None:
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
     volume = {"name": "v", "secret": {"secretName": "login"}}
@@ -379,6 +391,7 @@ async def test_a_volume_follows_the_labels_of_its_pod(ready_node: Node) -> None:
     await ready_node.until(lambda: shown.read_text() == "shop", "the new label to be shown")
 
 
+@pytest.mark.slow
 async def test_a_pod_that_names_its_node_is_refused_what_another_one_has(ready_node: Node) -> None:
     node = ready_node
     spec = container_spec(ports=[{"containerPort": 80, "hostPort": 8080}])
@@ -432,6 +445,7 @@ async def test_a_sidecar_starts_first_and_ends_last(ready_node: Node) -> None:
     await ready_node.until(lambda: not ready_node.runtime.running("web"), "the sidecar to end")
 
 
+@pytest.mark.slow
 async def test_a_node_whose_runtime_fails_is_not_ready_until_it_works_again(
     idle_node: Node,
 ) -> None:

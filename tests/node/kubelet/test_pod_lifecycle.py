@@ -82,6 +82,7 @@ async def test_an_ephemeral_container_joins_its_target_and_runs_once(ready_node:
     assert (status["state"]["terminated"]["exitCode"], status["restartCount"]) == (1, 0)
 
 
+@pytest.mark.slow
 async def test_sidecars_run_their_hooks_at_once_and_end_in_reverse_order(ready_node: Node) -> None:
     runtime, hook = ready_node.runtime, {"preStop": {"exec": {"command": ["drain"]}}}
     runtime.stubborn |= {"app", "b"}
@@ -97,6 +98,7 @@ async def test_sidecars_run_their_hooks_at_once_and_end_in_reverse_order(ready_n
     await ready_node.until_gone()
 
 
+@pytest.mark.slow
 async def test_a_pod_deleted_by_force_is_killed_after_a_short_grace(ready_node: Node) -> None:
     ready_node.runtime.stubborn.add("app")
     await ready_node.create(pod(terminationGracePeriodSeconds=600))
@@ -126,6 +128,7 @@ async def test_a_container_restarts_though_its_config_map_is_gone(ready_node: No
     await ready_node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
 
 
+@pytest.mark.slow
 async def test_a_volume_is_set_up_when_a_container_first_needs_it(ready_node: Node) -> None:
     await ready_node.create(pod(volumes=[SETTINGS, {"name": "n", "nfs": NFS}]))
     await ready_node.until_ready()
@@ -147,6 +150,7 @@ async def set_image(node: Node, image: str) -> None:
     await node.client.patch(kinds.POD, "web", patch, "default")
 
 
+@pytest.mark.slow
 async def test_a_new_image_is_run_whatever_the_restart_policy(ready_node: Node) -> None:
     await ready_node.create(pod(restartPolicy="Never"))
     await ready_node.until_running()
@@ -181,6 +185,7 @@ def runs(found: Object, restarts: int) -> bool:
     )
 
 
+@pytest.mark.slow
 async def test_with_upstream_s_timings_a_quick_change_of_image_is_one_step(idle_node: Node) -> None:
     idle_node.changes = {"report_unsettled": False, "settle_time": 0.5}
     await idle_node.ready()
@@ -206,6 +211,7 @@ async def test_a_failed_liveness_probe_is_a_failure_whatever_the_exit_code(
     assert found["status"]["phase"] == phase
 
 
+@pytest.mark.slow
 async def test_a_sleep_hook_ends_with_its_container(ready_node: Node) -> None:
     spec = container_spec(lifecycle={"preStop": {"sleep": {"seconds": 500}}})
     await ready_node.create(pod(spec, terminationGracePeriodSeconds=600))

@@ -170,6 +170,7 @@ async def test_kubectl_follows_a_log_until_its_container_ends(cluster: Cluster) 
     assert 'previous terminated container "app" in pod "web" not found' in errors
 
 
+@pytest.mark.slow
 async def test_the_token_of_a_pod_is_renewed_while_it_runs(cluster: Cluster) -> None:
     client = cluster.client
     await client.create(kinds.SERVICE_ACCOUNT, {"metadata": {"name": "default"}}, "default")

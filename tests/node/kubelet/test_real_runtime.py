@@ -201,6 +201,7 @@ async def test_a_secrets_bytes_arrive_as_they_are(real: Node) -> None:
     assert state_of(failed)["terminated"]["message"] == 3 * checksum
 
 
+@pytest.mark.slow
 async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> None:
     await real.create(pod(container_spec(image="example.com/unknown:1")))
     waiting = await real.until_pod(
@@ -335,6 +336,7 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
     assert summary["node"]["cpu"]["usageNanoCores"] >= total
 
 
+@pytest.mark.slow
 async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
     if not real.mounts_files:
         pytest.skip("this node has no mount namespaces")

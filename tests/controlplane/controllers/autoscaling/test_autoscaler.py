@@ -217,6 +217,7 @@ def node() -> Object:
 FAST = replace(CONFIG, autoscaler=AutoscalerConfig(0.05, 0.2), node_monitor_grace_period=600.0)
 
 
+@pytest.mark.slow
 async def test_a_deployment_follows_its_load_up_and_down() -> None:
     load = Load()
     async with running(FAST, nodes=load) as world:
@@ -240,6 +241,7 @@ async def test_a_deployment_follows_its_load_up_and_down() -> None:
         assert f"New size: 3; reason: {reason}" in events
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("container", "each", "expected", "winner"),
     [

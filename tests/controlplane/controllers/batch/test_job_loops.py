@@ -48,6 +48,7 @@ async def test_of_many_missed_runs_only_the_last_is_started(user: User) -> None:
     assert events(user, "often", "TooManyMissedTimes")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("field", "off", "on"), [("suspend", True, False), ("parallelism", 0, 1)])
 @simulated()
 async def test_a_pod_that_its_job_deletes_has_not_failed(
@@ -61,6 +62,7 @@ async def test_a_pod_that_its_job_deletes_has_not_failed(
     await user.until_status(JOB, "work", succeeded=1, failed=0)
 
 
+@pytest.mark.slow
 @simulated()
 async def test_a_pod_that_is_deleted_before_it_has_a_node_is_replaced(user: User) -> None:
     await user.change(NODE, "node-1", unschedulable=True)
@@ -70,6 +72,7 @@ async def test_a_pod_that_is_deleted_before_it_has_a_node_is_replaced(user: User
     await user.until_status(JOB, "work", active=1, failed=1)
 
 
+@pytest.mark.slow
 @simulated()
 async def test_a_success_policy_ends_a_job_early(user: User) -> None:
     policy = {"rules": [{"succeededCount": 2}]}
@@ -79,6 +82,7 @@ async def test_a_success_policy_ends_a_job_early(user: User) -> None:
     assert user.state.get(JOB, "work")["status"]["completedIndexes"] == "0,1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ["Forbid", "Replace"])
 @simulated()
 async def test_a_job_started_by_hand_is_not_one_of_the_active(user: User, policy: str) -> None:
@@ -92,6 +96,7 @@ async def test_a_job_started_by_hand_is_not_one_of_the_active(user: User, policy
     assert events(user, "often", "UnexpectedJob")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("deadline", "failed"), [(30, 3), (0, 0)])
 @pytest.mark.parametrize("replaced", ["Failed", "TerminatingOrFailed"])
 @simulated()
@@ -105,6 +110,7 @@ async def test_the_pods_that_a_deadline_ends_have_failed(
     await user.until_count(POD, "work", 0)
 
 
+@pytest.mark.slow
 @simulated()
 async def test_the_back_off_grows_although_the_failed_pods_are_gone(user: User) -> None:
     ignore = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}

@@ -56,6 +56,7 @@ async def test_an_owner_that_never_was_is_found_out() -> None:
         await world.until("it is gone", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
 
 
+@pytest.mark.slow
 async def test_a_deleted_deployment_takes_replica_sets_and_pods_with_it() -> None:
     async with running() as world:
         world.run_pods()
@@ -198,6 +199,7 @@ async def until_recorded(world: World) -> None:
     await world.until("the owner's kind is recorded", recorded)
 
 
+@pytest.mark.slow
 async def test_deleting_a_definition_collects_what_its_objects_owned() -> None:
     async with running() as world:
         name = await owned_by_custom_object(world, 200)
@@ -205,6 +207,7 @@ async def test_deleting_a_definition_collects_what_its_objects_owned() -> None:
         await until_no_dependents(world)
 
 
+@pytest.mark.slow
 async def test_the_next_leader_collects_after_a_definition_that_went_between_terms() -> None:
     async with running() as world:
         name = await owned_by_custom_object(world, 3)

@@ -53,6 +53,7 @@ async def test_the_cluster_is_told_and_signed(cluster: World) -> None:
     assert data[f"jws-kubeconfig-{ID}"] == cluster_info.signature(data["kubeconfig"], ID, SECRET)
 
 
+@pytest.mark.slow
 async def test_a_token_whose_time_is_over_goes(cluster: World) -> None:
     old = token(expiration="2020-01-01T00:00:00Z")
     await cluster.make(kinds.SECRET, old, namespace="kube-system")

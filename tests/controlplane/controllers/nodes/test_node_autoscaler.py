@@ -173,6 +173,7 @@ async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(use
     await user.until_count(kinds.NODE, "", 1)
 
 
+@pytest.mark.slow
 @simulated(max_nodes=2)
 async def test_an_instance_that_never_registers_is_replaced(user: User) -> None:
     await user.create(kinds.POD, "full", specs.pod(cpu="4"))

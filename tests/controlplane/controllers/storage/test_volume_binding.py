@@ -105,6 +105,7 @@ async def test_a_volume_of_the_default_class_is_made_on_the_node_of_the_pod(
     assert not folder.exists()
 
 
+@pytest.mark.slow
 async def test_what_is_to_be_retained_is(world: World, tmp_path: Path) -> None:
     await world.client.create(CLAIM, a_claim(storageClassName="podling-shared"))
     name = (await in_phase(world, CLAIM, "data", "Bound"))["spec"]["volumeName"]
@@ -171,6 +172,7 @@ async def test_what_cannot_be_provisioned_is_said(world: World) -> None:
         assert text in await said(world, name, reason)
 
 
+@pytest.mark.slow
 async def test_a_bound_claim_may_grow(world: World) -> None:
     await world.client.create(CLAIM, a_claim(storageClassName="podling-shared"))
     name = (await in_phase(world, CLAIM, "data", "Bound"))["spec"]["volumeName"]
@@ -207,6 +209,7 @@ async def test_an_ephemeral_volume_belongs_to_its_pod(world: World) -> None:
     await world.until("the claim is gone", lambda: world.gone(CLAIM, "web-scratch"))
 
 
+@pytest.mark.slow
 @simulated()
 async def test_a_retained_volume_is_deleted_when_its_policy_is_changed(user: User) -> None:
     claims, volumes = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME

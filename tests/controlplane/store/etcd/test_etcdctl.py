@@ -54,6 +54,7 @@ async def test_a_watch_replays_history_and_ends_where_it_is_compacted(run: Run) 
     assert "compacted" in await run("watch", "a", "--rev=1", fails=True)
 
 
+@pytest.mark.slow
 async def test_a_lease_takes_its_keys_along(run: Run) -> None:
     granted = await run("lease", "grant", "60")
     lease = granted.split()[1]
@@ -107,6 +108,7 @@ async def test_a_leader_is_elected_and_followed_by_the_next(members: Members, ru
             await listener.says("second")
 
 
+@pytest.mark.slow
 async def test_a_lock_passes_on_when_its_holder_is_interrupted(members: Members, run: Run) -> None:
     async with running(members.endpoints, "lock", "mutex") as first:
         held = await first.line()

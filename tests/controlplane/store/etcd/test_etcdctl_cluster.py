@@ -71,6 +71,7 @@ async def test_leadership_is_moved(members: Members, run: Run) -> None:
     assert {each["Status"]["leader"] for each in found} == {successor}
 
 
+@pytest.mark.slow
 async def test_a_full_store_raises_an_alarm_until_it_is_disarmed(
     members: Members, run: Run
 ) -> None:

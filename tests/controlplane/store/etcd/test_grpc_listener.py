@@ -253,6 +253,7 @@ async def test_stopping_notifies_watchers_at_once(members: Members) -> None:
         assert await refusal(watch.call.read()) == stopped
 
 
+@pytest.mark.slow
 async def test_many_keys_are_all_there(client: Client) -> None:
     for hundred in range(45):
         puts = [rpc_pb2.PutRequest(key=b"%d-%d" % (hundred, each)) for each in range(100)]
@@ -263,6 +264,7 @@ async def test_many_keys_are_all_there(client: Client) -> None:
     assert [kv.key for kv in found.kvs] == sorted(kv.key for kv in found.kvs)
 
 
+@pytest.mark.slow
 async def test_who_does_not_read_is_not_written_to(members: Members) -> None:
     """What waits for a slow client waits in the history, not in the library's buffers."""
     config = StoreConfig(max_pending_bytes=100_000, min_lease_ttl=1)

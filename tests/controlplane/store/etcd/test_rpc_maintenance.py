@@ -58,6 +58,7 @@ async def test_a_snapshot_says_how_much_is_to_come(client: DirectClient, member:
     assert last.remaining_bytes == 0
 
 
+@pytest.mark.slow
 async def test_a_snapshot_is_of_one_revision_whatever_happens_meanwhile(
     client: DirectClient, member: Store
 ) -> None:
@@ -71,6 +72,7 @@ async def test_a_snapshot_is_of_one_revision_whatever_happens_meanwhile(
     assert restored.revision == 601
 
 
+@pytest.mark.slow
 async def test_dropping_a_snapshot_lets_history_go(client: DirectClient, member: Store) -> None:
     await put(member, *[b"x" * 1000] * 600)
     stream: Any = client.stream("Maintenance/Snapshot", rpc_pb2.SnapshotRequest())
@@ -81,6 +83,7 @@ async def test_dropping_a_snapshot_lets_history_go(client: DirectClient, member:
     assert member.status().size < before / 10
 
 
+@pytest.mark.slow
 async def test_a_snapshot_that_no_client_reads_is_given_up(member: Store) -> None:
     await put(member, *[b"x" * 1000] * 600)
     writer = ResponseWriter(1, 1, lambda: 1)

@@ -1,5 +1,7 @@
 """A halted node stops its containers as a deletion would, and keeps their pods."""
 
+import pytest
+
 from podling.kube import kinds
 from podling.node.kubelet.planning.pod_view import Halt
 from tests.node.kubelet.builders import container_spec, pod
@@ -53,6 +55,7 @@ async def test_a_kubelet_that_has_not_read_its_pods_stops_them_in_the_same_way(r
         await expect_orderly_stop(node, commands)
 
 
+@pytest.mark.slow
 async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
     node = ready_node
     commands = await start_database(node)
@@ -63,6 +66,7 @@ async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
     assert commands == [["flush"]]
 
 
+@pytest.mark.slow
 async def test_a_job_that_exits_with_zero_on_sigterm_runs_again_after_the_next_start(ready_node):
     node = ready_node
     node.runtime.stubborn.add("app")

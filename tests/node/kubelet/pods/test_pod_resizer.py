@@ -92,6 +92,7 @@ async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(smal
     await until_resized(small, sized("2"))
 
 
+@pytest.mark.slow
 async def test_room_goes_to_the_deferred_resize_of_the_higher_priority(small: Node) -> None:
     await small.create(pod(app(sized("1")), name="other"))
     await small.create(pod(app(sized()), name="urgent", priority=1))
@@ -114,6 +115,7 @@ async def test_room_goes_to_the_deferred_resize_of_the_higher_priority(small: No
     assert quota(small) == 50_000
 
 
+@pytest.mark.slow
 async def test_what_the_runtime_refuses_is_shown_and_retried(small: Node) -> None:
     small.runtime.refuse("UpdateContainerResources", grpc.StatusCode.UNKNOWN, "busy")
     await resize(small, sized("1"))
