@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
+from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.request.options import DeleteOptions, WriteOptions
 from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import Kind
@@ -45,6 +46,10 @@ class Admission(Struct):
     @property
     def dry_run(self) -> bool:
         return self.options.dry_run
+
+    def annotate(self, key: str, value: str) -> None:
+        """Add an annotation to the request's audit event, if it is audited."""
+        audit_annotations.annotate(key, value)
 
     def forbidden(self, message: str) -> errors.Forbidden:
         """Return the error that rejects this request."""

@@ -1,0 +1,13 @@
+"""Annotations that admission adds to the audit event of the request being served."""
+
+from contextvars import ContextVar
+
+# The annotations of the current request, or None if it is not audited.
+current: ContextVar[dict[str, str] | None] = ContextVar("audit_annotations", default=None)
+
+
+def annotate(key: str, value: str) -> None:
+    """Add an annotation to the current request's audit event. A key keeps its first value."""
+    annotations = current.get()
+    if annotations is not None:
+        annotations.setdefault(key, value)
