@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.watch_cache.indexes import Index
+from podling.controlplane.apiserver.watch_cache.kind_cache import Snapshot
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.objects.meta import Object
 
@@ -30,3 +32,11 @@ class Existing:
         if self._cache.loaded.is_set() and len(cache := self._cache.of(self._resource)):
             for entry in cache.snapshot(self._resource.storage_range(namespace)):
                 yield entry.decode()
+
+    def snapshot(self, namespace: str) -> Snapshot:
+        """Return the cached objects of a namespace, still encoded. The cache must have loaded."""
+        return self._cache.of(self._resource).snapshot(self._resource.storage_range(namespace))
+
+    def feed(self, index: Index) -> None:
+        """Keep `index` equal to the cached objects. Call this before the cache starts."""
+        self._cache.add_index(index, [self._resource])

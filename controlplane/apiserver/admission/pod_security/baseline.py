@@ -99,7 +99,9 @@ def host_ports(pod: Pod) -> Violation | None:
     found: Values = {
         name: ports
         for name, container in pod.containers.items()
-        if (ports := [str(p["hostPort"]) for p in container.get("ports") or () if p.get("hostPort")])
+        if (
+            ports := [str(p["hostPort"]) for p in container.get("ports") or () if p.get("hostPort")]
+        )
     }
     if not (numbers := _all_of(found)):
         return None

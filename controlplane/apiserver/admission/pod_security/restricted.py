@@ -28,7 +28,9 @@ def capabilities(pod: Pod) -> Violation | None:
     if pod.is_windows:
         return None
     given = pod.settings("capabilities")
-    names = [name for name in pod.containers if "ALL" not in (given.get(name, {}).get("drop") or ())]
+    names = [
+        name for name in pod.containers if "ALL" not in (given.get(name, {}).get("drop") or ())
+    ]
     causes = [
         f'{setters(names)} must set securityContext.capabilities.drop=["ALL"]' if names else "",
         baseline.added_capabilities(pod, ("NET_BIND_SERVICE",)),
