@@ -81,8 +81,12 @@ def tools() -> Path:
     """Create protoc's own virtual environment on first use, and return its `bin` directory."""
     marker = TOOLS / "pins"
     if not marker.exists() or marker.read_text() != "\n".join(PINS):
-        venv.create(TOOLS, clear=True, with_pip=True)
-        subprocess.run([TOOLS / "bin" / "pip", "install", "--quiet", *PINS], check=True)
+        # scripts/environment installs uv beside this Python where it can, and it is much faster.
+        uv = Path(sys.executable).with_name("uv")
+        venv.create(TOOLS, clear=True, with_pip=not uv.exists())
+        with_uv = [uv, "pip", "install", "--python", TOOLS]
+        install = with_uv if uv.exists() else [TOOLS / "bin" / "pip", "install"]
+        subprocess.run([*install, "--quiet", *PINS], check=True)
         marker.write_text("\n".join(PINS))
     return TOOLS / "bin"
 

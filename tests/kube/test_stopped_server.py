@@ -100,6 +100,7 @@ def connections(address: str) -> int:
     return sum((remote[-5:], state) == (port, ESTABLISHED) for _, _, remote, state, *_ in lines)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["a watch", "a request"])
 async def test_what_is_given_up_while_the_server_is_stopped_is_closed_with_the_transport(
     tmp_path: Path, what: str

@@ -59,6 +59,7 @@ async def test_a_flow_keeps_its_endpoint_until_that_is_withdrawn(rig: Rig) -> No
         assert await rig.ask(one) == "b 1"
 
 
+@pytest.mark.slow
 async def test_among_too_many_flows_the_longest_silent_ends(rig: Rig) -> None:
     with listen(HOST, 0, "UDP") as busy, listen(HOST, 0, "UDP") as silent:
         await rig.ask(silent)

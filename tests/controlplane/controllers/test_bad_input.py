@@ -88,6 +88,7 @@ async def test_bad_input_is_reported_and_comes_to_rest(user: User) -> None:
         await asyncio.wait_for(user.evict(meta.name(bystanders[0])), 1 * MINUTES)
 
 
+@pytest.mark.slow
 @simulated()
 async def test_what_a_quota_refuses_is_reported_and_created_when_it_is_lifted(user: User) -> None:
     none = dict.fromkeys(("count/replicasets.apps", "persistentvolumeclaims"), "0")

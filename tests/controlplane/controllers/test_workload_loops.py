@@ -44,6 +44,7 @@ async def test_a_deployment_gets_its_pods_and_says_so() -> None:
         assert len(await world.list(kinds.POD)) == 3
 
 
+@pytest.mark.slow
 async def test_a_new_template_rolls_out_and_back_again() -> None:
     async with running() as world:
         world.run_pods()

@@ -93,6 +93,7 @@ async def test_a_member_joins_and_gets_all_that_was_written(tmp_path: Path) -> N
         await all_know(group, 1, 2, 3, 4)
 
 
+@pytest.mark.slow
 async def test_a_cluster_grows_from_one_to_five_and_shrinks_again(tmp_path: Path) -> None:
     async with changing_group(tmp_path, size=1) as (group, _):
         for number in range(2, 6):

@@ -90,6 +90,7 @@ async def test_members_are_upgraded_one_after_another_and_no_write_is_lost(
     await until(lambda: spoken(group, 1) == {2: wire.VERSION, 3: wire.VERSION}, "all new")
 
 
+@pytest.mark.slow
 async def test_members_are_not_changed_before_all_know_how(upgrading: Upgrading) -> None:
     group = upgrading.group
     await upgrading.upgrade(2)

@@ -63,6 +63,7 @@ async def test_a_pod_waits_for_all_that_its_claim_needs_and_leaves_its_device_to
     await world.until("its claim goes", lambda: world.gone(kinds.RESOURCE_CLAIM, meta.name(claim)))
 
 
+@pytest.mark.slow
 async def test_pods_that_are_decided_at_once_share_a_claim_but_never_a_device(world: World) -> None:
     client = world.client
     sharing = [user(f"shares{number}", resourceClaimName="claim") for number in range(4)]

@@ -146,6 +146,7 @@ async def test_a_mirror_is_asked_first_and_gets_no_password(
         assert (await puller.pull(name, login)).manifest.digest == SHOP.digest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encrypted", [False, True])
 async def test_plain_http_or_an_unknown_authority_takes_an_insecure_registry(
     store: ImageStore, executor: Executor, tmp_path: Path, encrypted: bool

@@ -42,6 +42,7 @@ async def test_a_bound_pod_runs_and_is_reported(ready_node: Node) -> None:
         await ready_node.until_event(reason)
 
 
+@pytest.mark.slow
 async def test_a_container_is_ready_when_it_was_seen_to_live_for_a_moment(idle_node: Node) -> None:
     idle_node.changes = {"settle_time": 3600.0}
     await idle_node.ready()
@@ -56,6 +57,7 @@ async def test_a_container_is_ready_when_it_was_seen_to_live_for_a_moment(idle_n
     await idle_node.until_ready()
 
 
+@pytest.mark.slow
 async def test_with_upstream_timings_a_pod_is_ready_as_soon_as_it_runs(idle_node: Node) -> None:
     idle_node.changes = {"settle_time": 0.3, "report_unsettled": False}
     await idle_node.ready()
@@ -63,6 +65,7 @@ async def test_with_upstream_timings_a_pod_is_ready_as_soon_as_it_runs(idle_node
     assert condition(await idle_node.until_running(), "Ready") == "True"
 
 
+@pytest.mark.slow
 async def test_an_end_is_told_before_readiness_though_no_event_came(idle_node: Node) -> None:
     idle_node.changes = {"settle_time": 0.3}
     await idle_node.ready()
@@ -93,6 +96,7 @@ async def test_a_container_that_ends_is_restarted_and_its_end_kept(ready_node: N
     assert last["reason"] == "Error"
 
 
+@pytest.mark.slow
 async def test_a_crash_loop_backs_off(ready_node: Node) -> None:
     await ready_node.create(pod())
     for _ in range(3):
@@ -117,6 +121,7 @@ async def test_a_pod_that_never_restarts_succeeds_or_fails(ready_node: Node) -> 
         await ready_node.until_pod(phase_is(phase), f"{name} to be {phase}", name)
 
 
+@pytest.mark.slow
 async def test_a_deleted_pod_is_stopped_gracefully_and_disappears(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -151,6 +156,7 @@ async def test_a_forced_deletion_does_not_wait_for_a_long_grace_period(ready_nod
     await ready_node.until_gone()
 
 
+@pytest.mark.slow
 async def test_init_containers_run_first(ready_node: Node) -> None:
     await ready_node.create(pod(initContainers=[container_spec("setup")]))
     await ready_node.until(lambda: ready_node.runtime.running("web") == ["setup"], "the init")
@@ -201,6 +207,7 @@ async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) ->
     assert ("POD_IP", b"127.9.64.2") in {(env.key, env.value) for env in made.envs}
 
 
+@pytest.mark.slow
 async def test_an_image_that_cannot_be_pulled_is_reported(ready_node: Node) -> None:
     ready_node.runtime.absent_images.add("app:1")
     await ready_node.create(pod())
@@ -260,71 +267,6 @@ async def test_a_failing_liveness_probe_restarts_the_container(ready_node: Node)
     await ready_node.until_event("Killing")
 
 
-async def test_a_restarted_kubelet_adopts_its_pods_and_sees_their_later_exits(
-    ready_node: Node,
-) -> None:
-    await ready_node.create(pod())
-    before = await ready_node.until_ready()
-    await ready_node.stop_kubelet()
-    calls = dict(ready_node.runtime.calls)
-    await ready_node.ready()
-    assert ready_node.runtime.running("web") == ["app"]
-    assert ready_node.runtime.calls["StartContainer"] == calls["StartContainer"]
-    after = await ready_node.pod()
-    assert after is not None
-    assert after["status"] == before["status"]
-    ready_node.runtime.exit("web", "app", code=4)
-    await ready_node.until_pod(lambda p: "'exitCode': 4" in str(p["status"]), "the exit")
-
-
-async def test_an_exit_while_the_kubelet_was_away_is_seen_when_it_is_back(
-    ready_node: Node,
-) -> None:
-    await ready_node.create(pod(restartPolicy="Never"))
-    await ready_node.until_running()
-    await ready_node.stop_kubelet()
-    ready_node.runtime.exit("web", "app", code=5)
-    await ready_node.ready()
-    failed = await ready_node.until_pod(phase_is("Failed"), "the pod to have failed")
-    assert state_of(failed)["terminated"]["exitCode"] == 5
-
-
-@pytest.mark.slow
-async def test_a_pod_deleted_while_the_kubelet_was_away_is_ended(ready_node: Node) -> None:
-    await ready_node.create(pod())
-    await ready_node.until_running()
-    await ready_node.stop_kubelet()
-    await ready_node.client.delete(kinds.POD, "web", "default", grace_period_seconds=0)
-    await ready_node.ready()
-    await ready_node.until(lambda: not ready_node.runtime.sandboxes, "the sandbox to be removed")
-
-
-async def test_a_runtime_that_was_away_is_listed_again(ready_node: Node) -> None:
-    await ready_node.create(pod(restartPolicy="Never"))
-    await ready_node.until_running()
-    await ready_node.runtime.stop()
-    ready_node.runtime.exit("web", "app", code=0)
-    await ready_node.runtime.start(str(ready_node.directory / "cri.sock"))
-    await ready_node.until_pod(phase_is("Succeeded"), "the end to be seen")
-
-
-@pytest.mark.slow
-async def test_a_pod_whose_runtime_lost_everything_starts_again(ready_node: Node) -> None:
-    await ready_node.create(pod())
-    await ready_node.until_running()
-    await ready_node.stop_kubelet()
-    ready_node.runtime.sandboxes.clear()
-    await ready_node.ready()
-    again = await ready_node.until_pod(
-        lambda p: (
-            p["status"]["containerStatuses"][0]["restartCount"] == 1 and "running" in state_of(p)
-        ),
-        "the pod to run again",
-    )
-    last = again["status"]["containerStatuses"][0]["lastState"]["terminated"]
-    assert (last["exitCode"], last["reason"]) == (137, "ContainerStatusUnknown")
-
-
 @pytest.mark.slow
 async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
     for number in range(40):
@@ -357,6 +299,7 @@ async def test_a_volume_whose_object_is_missing_is_waited_for(ready_node: Node) 
     await ready_node.until(lambda: not Path(mount.host_path).exists(), "the volume to be removed")
 
 
+@pytest.mark.slow
 async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
     ready_node: Node,
 ) -> None:
@@ -379,6 +322,7 @@ async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
         await node.client.create(kinds.CONFIG_MAP, config_map("one"))
 
 
+@pytest.mark.slow
 async def test_a_volume_follows_the_labels_of_its_pod(ready_node: Node) -> None:
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
     items = [{"path": "app", "fieldRef": {"fieldPath": "metadata.labels['app']"}}]
@@ -427,6 +371,7 @@ async def test_labels_that_the_kubelet_has_not_heard_of_yet_count(ready_node: No
     await node.until_running()
 
 
+@pytest.mark.slow
 async def test_a_pod_past_its_deadline_is_failed_and_stopped(ready_node: Node) -> None:
     await ready_node.create(pod(activeDeadlineSeconds=1))
     failed = await ready_node.until_pod(phase_is("Failed"), "the deadline")
@@ -434,6 +379,7 @@ async def test_a_pod_past_its_deadline_is_failed_and_stopped(ready_node: Node) -
     await ready_node.until(lambda: not ready_node.runtime.running("web"), "its end")
 
 
+@pytest.mark.slow
 async def test_a_sidecar_starts_first_and_ends_last(ready_node: Node) -> None:
     sidecar = container_spec("mesh", restartPolicy="Always")
     await ready_node.create(pod(initContainers=[sidecar], restartPolicy="Never"))
@@ -466,6 +412,7 @@ async def test_a_node_whose_runtime_fails_is_not_ready_until_it_works_again(
     await node.until(lambda: ready_is("True"), "the node to be Ready again")
 
 
+@pytest.mark.slow
 async def test_a_node_that_cannot_mount_says_what_that_means(ready_node: Node) -> None:
     await ready_node.stop_kubelet()
     ready_node.runtime.capabilities = (
@@ -485,6 +432,7 @@ async def test_a_node_that_cannot_mount_says_what_that_means(ready_node: Node) -
     assert not ready_node.runtime.container("web", "app").config.mounts
 
 
+@pytest.mark.slow
 async def test_a_changed_image_restarts_the_container_with_it(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()

@@ -48,6 +48,7 @@ async def test_rules_and_policy_of_a_container_come_before_the_pod_s(
     assert found["status"]["phase"] == phase
 
 
+@pytest.mark.slow
 async def test_a_rule_restarts_all_containers_in_the_same_sandbox(ready_node: Node) -> None:
     watcher = container_spec("watch", **rule("RestartAllContainers", "NotIn", 0, policy="Always"))
     init = [container_spec("setup"), watcher]
@@ -64,6 +65,7 @@ async def test_a_rule_restarts_all_containers_in_the_same_sandbox(ready_node: No
     assert ready_node.runtime.calls["RunPodSandbox"] == 1
 
 
+@pytest.mark.slow
 async def test_an_ephemeral_container_joins_its_target_and_runs_once(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_ready()
@@ -161,6 +163,7 @@ async def test_a_new_image_is_run_whatever_the_restart_policy(ready_node: Node) 
     assert found["status"]["phase"] == "Running"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", ["ErrImagePull", "CrashLoopBackOff"])
 async def test_a_new_image_does_not_wait_out_the_back_off_of_the_old(
     idle_node: Node, reason: str
@@ -237,6 +240,7 @@ async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: N
     assert ready_node.runtime.container("web", "app").config.envs[0].value == b"two\nlines"
 
 
+@pytest.mark.slow
 async def test_a_runtime_that_is_away_fails_no_liveness_probe(ready_node: Node) -> None:
     ready_node.runtime.refuse("ExecSync", grpc.StatusCode.UNAVAILABLE, "restarting")
     probe = {"exec": {"command": ["true"]}, "periodSeconds": 1, "failureThreshold": 1}

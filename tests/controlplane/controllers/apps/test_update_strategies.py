@@ -33,6 +33,7 @@ async def test_on_delete_a_pod_is_updated_only_when_it_is_deleted(user: User, ki
         await user.until_status(kind, "app", currentRevision=revision, currentReplicas=1)
 
 
+@pytest.mark.slow
 @simulated()
 async def test_no_pod_terminating_is_said_as_zero(user: User) -> None:
     """`kubectl wait --for=jsonpath` cannot wait for a field to go."""

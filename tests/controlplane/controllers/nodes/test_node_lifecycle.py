@@ -1,5 +1,7 @@
 import asyncio
 
+import pytest
+
 from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of
@@ -27,6 +29,7 @@ async def test_a_lease_that_lasts_longer_than_the_grace_period_is_given_its_time
     assert await ready() == "Unknown"
 
 
+@pytest.mark.slow
 @simulated(nodes=0)
 async def test_nobody_is_evicted_while_no_node_is_ready(user: User) -> None:
     def evicts() -> bool:

@@ -40,6 +40,7 @@ async def test_every_member_reports_its_status(members: Members, run: Run) -> No
     await run("defrag")
 
 
+@pytest.mark.slow
 async def test_all_members_have_the_same_keys(members: Members, run: Run) -> None:
     for value in "123":
         await run("put", "a", value)

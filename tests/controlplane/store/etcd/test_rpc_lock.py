@@ -115,6 +115,7 @@ async def test_who_stops_waiting_leaves_the_line_and_no_watch_behind(
     assert member.status().watchers == 0
 
 
+@pytest.mark.slow
 async def test_a_lease_is_kept_while_its_owner_waits(
     members: Members, client: DirectClient, member: Store
 ) -> None:

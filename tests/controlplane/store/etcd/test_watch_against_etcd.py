@@ -126,6 +126,7 @@ async def test_each_event_belongs_to_the_watches_that_want_it(either: Client) ->
     stream.call.cancel()
 
 
+@pytest.mark.slow
 async def test_a_revision_is_never_split_unless_allowed(either: Client) -> None:
     """Of values of 1 MB each, in one revision, with the revision before."""
     for number in range(6):

@@ -45,6 +45,7 @@ async def test_hooks_run_sidecars_stop_last_and_nothing_starts_until_the_halt_en
     assert not {"Failed", "BackOff"} & set(await node.reasons())
 
 
+@pytest.mark.slow
 async def test_a_kubelet_that_has_not_read_its_pods_stops_them_in_the_same_way(ready_node):
     node = ready_node
     commands = await start_database(node)

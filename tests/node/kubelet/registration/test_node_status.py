@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from tests.node.kubelet.certificates import Certificates
@@ -47,6 +49,7 @@ async def test_labels_and_amounts_can_be_given(certificates: Certificates) -> No
     assert found["status"]["capacity"]["cpu"] == "64"
 
 
+@pytest.mark.slow
 async def test_the_node_s_address_may_come_from_its_range(certificates: Certificates) -> None:
     async with node(certificates, addresses=()) as made:
         await made.start_kubelet()

@@ -64,6 +64,7 @@ async def test_a_query_may_be_as_long_as_a_script(asker: Asker) -> None:
     assert await asker.get(f"/healthz?command={'a' * 100_000}") == (200, "ok")
 
 
+@pytest.mark.slow
 async def test_metrics_are_told(talking_pod: Node, asker: Asker) -> None:
     status, text = await asker.get("/metrics")
     assert status == 200
@@ -75,6 +76,7 @@ async def test_metrics_are_told(talking_pod: Node, asker: Asker) -> None:
     } <= set(text.splitlines())
 
 
+@pytest.mark.slow
 async def test_running_pods_are_those_of_the_runtime(talking_pod: Node, asker: Asker) -> None:
     (found,) = json.loads((await asker.get("/runningpods/"))[1])["items"]
     assert found["metadata"]["name"] == "web"
@@ -99,6 +101,7 @@ async def test_nobody_comes_in_without_a_certificate_or_a_token(ready_node: Node
             assert (await asker.get(path))[0] == 401
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kubelet_changes", [{"anonymous": AnonymousLimits(connections_max=2)}])
 async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
     talking_pod: Node, asker: Asker
@@ -117,6 +120,7 @@ async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
         assert await log.content.readline() == b"and more\n"
 
 
+@pytest.mark.slow
 async def test_a_log_is_given_whole_or_in_part(talking_pod: Node, asker: Asker) -> None:
     path = "/containerLogs/default/web/app"
     whole = "".join(f"line {number}\n" for number in range(5))
@@ -128,6 +132,7 @@ async def test_a_log_is_given_whole_or_in_part(talking_pod: Node, asker: Asker) 
     assert stamped.endswith("Z line 4\n")
 
 
+@pytest.mark.slow
 async def test_a_followed_log_grows_and_ends_with_its_container(
     talking_pod: Node, asker: Asker
 ) -> None:
@@ -154,6 +159,7 @@ async def test_a_followed_log_that_is_left_leaves_nothing_behind(
     await talking_pod.until(lambda: not followers, "the follower to be forgotten")
 
 
+@pytest.mark.slow
 async def test_the_log_before_a_restart_is_kept(talking_pod: Node, asker: Asker) -> None:
     path = "/containerLogs/default/web/app"
     status, text = await asker.get(f"{path}?previous=true")
@@ -172,6 +178,7 @@ async def test_the_log_before_a_restart_is_kept(talking_pod: Node, asker: Asker)
     assert (status, text) == (200, "line 4\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "status", "text"),
     [
@@ -202,6 +209,7 @@ async def test_a_container_that_waits_has_no_log(ready_node: Node, asker: Asker)
     await ready_node.until(told, "the reason in the answer")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "status", "text"),
     [

@@ -404,6 +404,7 @@ def test_fs_group_owns_the_files(tmp_path: Path, volume: Object, name: str, mode
     assert outside.stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.slow
 def test_a_volume_of_any_depth_gets_its_fs_group_and_is_measured(tmp_path: Path) -> None:
     disk, of = tmp_path / "disk", with_volume(persistentVolumeClaim={})
     depth = make_deep_tree(disk)

@@ -156,6 +156,7 @@ async def test_a_stream_without_credit_waits_alone(server: socket.socket, tmp_pa
             assert await peer.receive() == (Type.DATA, 1, b"later")
 
 
+@pytest.mark.slow
 async def test_credit_does_not_fill_memory_while_the_peer_does_not_read(
     server: socket.socket, tmp_path: Path
 ) -> None:

@@ -66,11 +66,13 @@ async def test_a_container_over_its_memory_limit_is_oom_killed(node: Node, root:
     assert not exists(cgroup)
 
 
+@pytest.mark.slow
 async def test_a_cpu_limit_throttles(node: Node, root: Cgroup) -> None:
     _, cgroup = await run(node, root, "while :; do :; done", cpu_quota=5000)
     await until(lambda: cgroup.usage().throttled_periods > 1, "throttling")
 
 
+@pytest.mark.slow
 async def test_commands_share_the_limits_of_their_container(node: Node, root: Cgroup) -> None:
     container, _ = await run(
         node, root, "sleep 600", memory_limit_in_bytes=32 * MIB, oom_score_adj=900
@@ -80,6 +82,7 @@ async def test_commands_share_the_limits_of_their_container(node: Node, root: Cg
     assert greedy.exit_code == 137
 
 
+@pytest.mark.slow
 async def test_a_container_sees_its_own_cgroup_and_cannot_change_it(
     node: Node, root: Cgroup
 ) -> None:
@@ -91,6 +94,7 @@ async def test_a_container_sees_its_own_cgroup_and_cannot_change_it(
     assert (await execute(node, container, script)).stdout == b"%d\n/\n" % (32 * MIB)
 
 
+@pytest.mark.slow
 async def test_a_memory_limit_changes_but_not_to_below_usage(node: Node, root: Cgroup) -> None:
     container, cgroup = await run(node, root, HOLD_32_MIB, memory_limit_in_bytes=64 * MIB)
     await until(lambda: cgroup.usage().working_set > 32 * MIB, "the memory to be used")
@@ -104,6 +108,7 @@ async def test_a_memory_limit_changes_but_not_to_below_usage(node: Node, root: C
     assert shown.memory_limit_in_bytes == int(cgroup.read(file)) == 48 * MIB
 
 
+@pytest.mark.slow
 async def test_a_fork_bomb_stays_in_its_pod_and_ends_with_it(node: Node, root: Cgroup) -> None:
     few = cri.LinuxContainerResources(unified={"pids.max": "30"})
     sandbox = await node.sandbox("bomb", linux=cri.LinuxPodSandboxConfig(resources=few))
@@ -121,6 +126,7 @@ async def test_a_fork_bomb_stays_in_its_pod_and_ends_with_it(node: Node, root: C
     await until(lambda: not any(map(alive, processes)), "all of it to end")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["container stopped", "shim stopped", "shim killed"])
 async def test_no_daemon_and_no_cgroup_is_left(node: Node, root: Cgroup, end: str) -> None:
     container, cgroup = await run(node, root, DAEMON)
@@ -138,6 +144,7 @@ async def test_no_daemon_and_no_cgroup_is_left(node: Node, root: Cgroup, end: st
     await until(lambda: not any(map(alive, processes)), "the daemon to end")
 
 
+@pytest.mark.slow
 async def test_without_cgroups_rlimits_stop_a_runaway(folder: Path) -> None:
     node = Node(folder, ShimProcess(folder))
     assert node.shim.start("no-cgroups")

@@ -55,6 +55,7 @@ async def small(folder: Path) -> AsyncIterator[Node]:
         subprocess.run(["umount", "--lazy", folder], check=True)  # noqa: ASYNC221
 
 
+@pytest.mark.slow
 async def test_on_a_full_disk_containers_run_on_and_can_be_removed(small: Node) -> None:
     sandbox = await small.sandbox()
     script = "trap 'seq 100000; exit 7' TERM; echo up; while :; do sleep 0.05; done"

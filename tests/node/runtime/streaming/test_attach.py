@@ -1,5 +1,7 @@
 """Clients of a container's own process."""
 
+import pytest
+
 from podling.node.cripb import api_pb2 as cri
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import connected
@@ -28,6 +30,7 @@ async def test_what_is_typed_and_printed_until_the_process_ends(node: Node) -> N
     assert sorted(node.log().splitlines()[:2]) == ["got a", "no"]
 
 
+@pytest.mark.slow
 async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:
     container = await node.run("cat", stdin=True)
     for text in (b"one\n", b"two\n"):
@@ -39,6 +42,7 @@ async def test_input_outlives_a_client_unless_it_is_for_one(node: Node) -> None:
     assert (await node.status(container)).state == cri.CONTAINER_RUNNING
 
 
+@pytest.mark.slow
 async def test_a_container_with_a_terminal(node: Node) -> None:
     container = await node.run("sh", stdin=True, stdin_once=True, tty=True)
     at = await url(node, container, stdin=True, stdout=True, tty=True)

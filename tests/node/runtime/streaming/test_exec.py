@@ -39,6 +39,7 @@ async def test_output_and_exit_code(node: Node) -> None:
     assert 'exec: "no-such": executable file not found in $PATH' in status["message"]
 
 
+@pytest.mark.slow
 async def test_input_ends_when_the_client_says_so(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "sh", "-c", "cat; echo end", stdin=True, stdout=True)
@@ -50,6 +51,7 @@ async def test_input_ends_when_the_client_says_so(node: Node) -> None:
         assert session.heard[1] == b"typed\nend\n"
 
 
+@pytest.mark.slow
 async def test_a_terminal_has_a_size_and_signals(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "sh", stdin=True, stdout=True, tty=True)
@@ -65,6 +67,7 @@ async def test_a_terminal_has_a_size_and_signals(node: Node) -> None:
         assert (await session.status())["details"]["causes"][0]["message"] == "7"
 
 
+@pytest.mark.slow
 async def test_a_client_that_goes_leaves_nothing_behind(node: Node) -> None:
     container = await node.run("sleep", "60")
     seconds = f"612.{os.getpid()}"
@@ -76,6 +79,7 @@ async def test_a_client_that_goes_leaves_nothing_behind(node: Node) -> None:
         await until(lambda: not marked(f"sleep\0{seconds}"), "the command to be gone")
 
 
+@pytest.mark.slow
 async def test_a_url_serves_one_client_who_speaks_its_protocol(node: Node) -> None:
     container = await node.run("sleep", "60")
     at = await url(node, container, "true")
@@ -90,6 +94,7 @@ async def test_a_url_serves_one_client_who_speaks_its_protocol(node: Node) -> No
             assert refused.value.status == status
 
 
+@pytest.mark.slow
 async def test_no_url_for_what_does_not_run(node: Node) -> None:
     container = await node.create(await node.sandbox(), "sleep", "60")
     with pytest.raises(grpc.aio.AioRpcError, match="not running"):

@@ -176,6 +176,7 @@ def test_connections_are_refused_while_no_process_would_answer_them(
             pass
 
 
+@pytest.mark.slow
 def test_a_fork_server_knows_what_one_before_it_forked(
     layout: Layout, listener: socket.socket
 ) -> None:
@@ -187,6 +188,7 @@ def test_a_fork_server_knows_what_one_before_it_forked(
         wait_for(lambda: is_refused(listener.getsockname()), 30, lambda: "a refusal")
 
 
+@pytest.mark.slow
 def test_whatever_runs_is_killed_when_the_tether_is_cut(
     layout: Layout, listener: socket.socket
 ) -> None:

@@ -81,6 +81,7 @@ def test_it_forks_a_fork_server_with_the_callers_environment_and_descriptors(
     os.close(read)
 
 
+@pytest.mark.slow
 def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
     request_fork = (
         "import sys, tempfile; from pathlib import Path; "
@@ -123,6 +124,7 @@ def test_without_one_there_is_no_answer(tmp_path: Path) -> None:
     assert warm_server.request_fork(f"podling-test-{tmp_path}", tmp_path, Descriptors(0, 0)) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["umask 0", "ulimit -n 100", "export LC_ALL=C", "true"])
 def test_only_a_process_like_the_first_finds_it(change: str) -> None:
     found = {

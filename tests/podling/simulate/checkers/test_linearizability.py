@@ -89,6 +89,7 @@ def test_the_operations_blamed_are_of_the_history_and_cannot_go_together(
         assert not has_an_order(verdict.operations, Registers())
 
 
+@pytest.mark.slow
 def test_a_stale_read_is_explained_by_the_two_writes_and_the_read() -> None:
     history = [done("writer", Write("a", n), n, n + 0.5, None) for n in range(1, 40)]
     history += [done("reader", Read("a"), n + 0.6, n + 0.9, n) for n in range(1, 39)]

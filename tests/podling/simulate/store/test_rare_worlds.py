@@ -123,6 +123,7 @@ def test_a_member_with_a_damaged_file_does_not_start_or_does_without_it() -> Non
     assert 0 < happened["damage-refused"] < happened["damage"] == 12
 
 
+@pytest.mark.slow
 def test_a_removed_member_comes_back_slowly_when_all_is_over() -> None:
     events = (
         Event(1.0, "crash", {"member": 3, "power": True}),

@@ -52,6 +52,7 @@ def test_a_seed_replays_to_the_byte_whatever_the_hashes_of_strings() -> None:
     assert len(printed[0].splitlines()) > 300
 
 
+@pytest.mark.slow
 def test_seeds_differ() -> None:
     traces = {tuple(run(generate(seed, 20)).trace) for seed in range(5)}
 

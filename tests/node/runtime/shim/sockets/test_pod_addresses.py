@@ -88,6 +88,7 @@ def port() -> int:
     return free_ports(1)[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("host", "family"), [("", "AF_INET"), ("::", "AF_INET6"), ("localhost", "AF_INET")]
 )
@@ -103,6 +104,7 @@ async def test_pods_that_bind_everything_share_a_port(
     assert ask("127.0.0.1", port) == "", "the machine's own localhost is free"
 
 
+@pytest.mark.slow
 async def test_localhost_is_the_pod_s_own_and_others_see_its_address(
     watcher: Watcher, port: int
 ) -> None:
@@ -121,6 +123,7 @@ async def test_localhost_is_the_pod_s_own_and_others_see_its_address(
     assert await said("a", "127.1.70.3") == "b 127.1.70.2"
 
 
+@pytest.mark.slow
 async def test_errors_are_the_program_s_own(watcher: Watcher, port: int) -> None:
     script = f"""
 import json, os, socket
@@ -137,6 +140,7 @@ except OSError as error:
     assert json.loads(result.stdout) == 98, result.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "script",
     [
