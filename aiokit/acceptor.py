@@ -45,17 +45,19 @@ class Acceptor:
         anonymous: AnonymousPeers,
         timeouts: PeerTimeouts | None = None,
         on_death: OnDeath | None = None,
+        allows: Callable[[str], bool] | None = None,
     ) -> None:
         """`serve` creates the protocol that handles a connection. Without `context`, TLS is off.
 
         The server must report requests to `anonymous`. `on_death` is called if the accept loop
-        fails.
+        fails. Connections from an IP address that `allows` rejects are closed unread.
         """
         self.begun = 0
         """Number of handshakes started so far."""
         self._listener = listener
         self._context = context
         self._serve = serve
+        self._allows = allows
         self._anonymous = anonymous
         self._timeouts = timeouts or PeerTimeouts()
         self._accepting = TaskSet("connections", on_death)
@@ -74,7 +76,7 @@ class Acceptor:
         loop = asyncio.get_running_loop()
         while True:
             try:
-                connection, _ = await loop.sock_accept(self._listener)
+                connection, (address, *_) = await loop.sock_accept(self._listener)
             except OSError as error:
                 log.warning("cannot accept a connection: %s", error)
                 self._anonymous.give_up_oldest()
@@ -83,7 +85,10 @@ class Acceptor:
             if self._context is not None and has_left(connection):
                 connection.close()
                 continue
-            self._connecting.spawn(self._connect(connection), name="connect")
+            if self._allows is not None and not self._allows(address):
+                connection.close()
+            else:
+                self._connecting.spawn(self._connect(connection), name="connect")
             await asyncio.sleep(0)
 
     async def _connect(self, connection: socket.socket) -> None:

@@ -26,6 +26,11 @@ def random_u64() -> int:
     return secrets.randbits(64) or 1
 
 
+def random_bytes(count: int) -> bytes:
+    """Return unpredictable bytes, for keys and nonces."""
+    return secrets.token_bytes(count)
+
+
 def random_word(length: int) -> str:
     """Return a random secret of lowercase letters and digits."""
     return "".join(secrets.choice(string.ascii_lowercase + string.digits) for _ in range(length))

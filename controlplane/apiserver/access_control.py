@@ -13,12 +13,14 @@ from podling.controlplane.apiserver.authorization import impersonation, node_gra
 from podling.controlplane.apiserver.authorization.authz import (
     Attributes,
     AuthorizerChain,
+    Decision,
     forbidden,
 )
 from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
 from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
 from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
 from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
@@ -66,7 +68,7 @@ class AccessControl:
         """Raise errors.Forbidden if the request is denied, or the error of a failed cache
         refresh.
         """
-        if not self.authorizer.authorize(attributes).allowed:
+        if not self._decide(attributes).allowed:
             await self.settle(attributes.user, lambda: self._require(attributes))
 
     async def impersonate(self, wanted: User, request: Attributes) -> User:
@@ -79,6 +81,13 @@ class AccessControl:
         )
 
     def _require(self, attributes: Attributes) -> None:
-        decision = self.authorizer.authorize(attributes)
+        decision = self._decide(attributes)
         if not decision.allowed:
             raise forbidden(attributes, decision.reason)
+
+    def _decide(self, attributes: Attributes) -> Decision:
+        decision = self.authorizer.authorize(attributes)
+        if (annotations := audit_annotations.current.get()) is not None:
+            annotations[audit_annotations.DECISION] = "allow" if decision.allowed else "forbid"
+            annotations[audit_annotations.REASON] = decision.reason
+        return decision

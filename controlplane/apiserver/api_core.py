@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.allocators.service_addresses import (
 )
 from podling.controlplane.apiserver.allocators.service_node_ports import ServiceNodePorts
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
+from podling.controlplane.apiserver.audit.audit_log import AuditLog
 from podling.controlplane.apiserver.authentication.config import (
     Authentication,
 )
@@ -33,6 +34,8 @@ from podling.controlplane.apiserver.custom_resources.definition_controller impor
     DefinitionController,
     DefinitionDependencies,
 )
+from podling.controlplane.apiserver.encryption.encrypted_storage import EncryptedStorage
+from podling.controlplane.apiserver.encryption.keyring import Keyring
 from podling.controlplane.apiserver.event_batches import EventBatches
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.readiness import Readiness
@@ -96,11 +99,15 @@ class ApiCore:
     ) -> None:
         self._config = config
         self._dependencies = dependencies
-        self._storage = storage
         self._tasks = TaskSet(self.name, dependencies.on_death)
         self._stopping = False
         self.heavy = dependencies.heavy
         self.catalogue = Catalogue(built_in(StrategyConfig(config.allow_loopback_endpoints)))
+        self._keys = config.encryption and Keyring(
+            config.encryption, self.catalogue, dependencies.entropy
+        )
+        self._storage = storage = EncryptedStorage(storage, self._keys) if self._keys else storage
+        self._audit = AuditLog(config.audit, dependencies.clock, dependencies.metrics)
         self.cache = WatchCache(
             storage, self.catalogue, config.watch_cache, self._backoff(), dependencies.on_death
         )
@@ -146,6 +153,9 @@ class ApiCore:
     async def start(self) -> None:
         """Start the background tasks without waiting, since the store may not have a quorum yet."""
         await self.cache.start()
+        self._audit.start()
+        if self._keys:
+            self._tasks.spawn(self._keys.follow(), name="keys")
         await self._webhooks.start()
         await self._definitions.start()
         self._tasks.spawn(self._begin(), name="begin")
@@ -177,6 +187,7 @@ class ApiCore:
         await self._definitions.stop()
         await self._webhooks.stop()
         await self.cache.stop()
+        await self._audit.stop()
         self.heavy.close()
 
     def event_batches(self) -> EventBatches:
@@ -358,6 +369,7 @@ class ApiCore:
             self.in_flight,
             self.metrics,
             self.readiness,
+            self._audit.auditor,
         ).handler()
 
     def _cluster_ip(self, namespace: str, name: str) -> str:

@@ -1,5 +1,6 @@
 """The configuration and the dependencies of `ApiCore`."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
 from typing import Protocol
@@ -7,11 +8,13 @@ from typing import Protocol
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import WallClock
-from podling.aiokit.ids import IdSource
+from podling.aiokit.ids import IdSource, random_bytes
 from podling.aiokit.tasks import OnDeath
+from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
 )
+from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.rest.handlers.logs import NodeLogs, NodeStreams
 from podling.controlplane.apiserver.rest.handlers.proxy import ProxyClient
@@ -69,6 +72,8 @@ class ApiCoreConfig:
     110,000. A request body may have more, so that any object that was read can be sent back."""
     in_flight: InFlightConfig = field(default_factory=InFlightConfig)
     watch_cache: WatchCacheConfig = field(default_factory=WatchCacheConfig)
+    audit: AuditConfig = field(default_factory=AuditConfig)
+    encryption: EncryptionFile | None = None
 
 
 class NodeClient(NodeLogs, NodeStreams, ProxyClient, Protocol):
@@ -90,3 +95,5 @@ class ApiCoreDependencies:
     store: StoreReports = field(default_factory=StoreReports)
     """Supplies the store's part of /debug/state and /metrics."""
     heavy: HeavyWork = field(default_factory=HeavyWork)
+    entropy: Callable[[int], bytes] = random_bytes
+    """The source of nonces and keys for encryption at rest."""

@@ -5,6 +5,7 @@ from functools import partial
 
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
+from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.authentication.config import (
     Authentication,
 )
@@ -66,6 +67,7 @@ class RestAssembly:
     in_flight: InFlight
     metrics: ApiMetrics
     readiness: Readiness
+    auditor: Auditor | None
 
     def handler(self) -> RequestHandler:
         dependencies = self.dependencies
@@ -115,7 +117,9 @@ class RestAssembly:
             subresources,
             handlers,
             paths,
-            Responses(self.dependencies.heavy, dependencies.ids, self.metrics.observe),
+            Responses(
+                self.dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
+            ),
         )
 
     def _subresources(self, objects: RestObjects) -> RestSubresources:

@@ -9,9 +9,11 @@ from typing import Any
 import click
 
 from podling.cli.authentication_options import authentication_options
+from podling.cli.security_options import security_options
 from podling.cluster.errors import LauncherError
 from podling.programs.standalone.apiserver.apiserver_settings import ApiServerFlags, settings
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
+from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
 PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 
@@ -142,13 +144,19 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
     "controller creates ServiceAccounts.",
 )
 @authentication_options
+@security_options
 def apiserver(**values: Any) -> None:
     """Run an API server in the foreground, on a real etcd or on `podling store`."""
     try:
         authentication = AuthenticationFlags(
             **{each.name: values.pop(each.name) for each in fields(AuthenticationFlags)}
         )
-        checked = settings(ApiServerFlags(**values, authentication=authentication))
+        security = SecurityFlags(
+            **{each.name: values.pop(each.name) for each in fields(SecurityFlags)}
+        )
+        checked = settings(
+            ApiServerFlags(**values, security=security, authentication=authentication)
+        )
         # What goes wrong with a connection is logged by us, once, and not at every attempt.
         os.environ.setdefault("GRPC_VERBOSITY", "NONE")
         sys.exit(importlib.import_module(PROCESS).run(checked))

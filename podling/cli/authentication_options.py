@@ -64,7 +64,7 @@ _OPTIONS = (
         help="Keep the tokens that are mounted into pods valid for a year, for clients that do not "
         "reload them.",
     ),
-    setting_options("static_tokens", "oidc"),
+    setting_options("anonymous_auth", "static_tokens", "oidc"),
 )
 
 

@@ -1,12 +1,13 @@
 """The command `podling backup`, and the restore step of `podling up --restore`."""
 
+import sys
 from dataclasses import replace
 from pathlib import Path
 
 import click
 from click.core import ParameterSource
 
-from podling.admin.backups import archive, schedule
+from podling.admin.backups import archive, passphrases, schedule
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import Administration
 from podling.aiokit.clock import system_wall_clock
@@ -37,10 +38,21 @@ from podling.cluster.waiting import Deadline
     metavar="N",
     help="With --every, the number of scheduled backups to keep.",
 )
+@click.option(
+    "--passphrase-file",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Encrypt the backup with the first line of this file, which scheduled backups read each "
+    "time (default: not encrypted, although it contains the keys of all Secrets).",
+)
 @click.option("--scheduled", is_flag=True, hidden=True)
 @click.pass_obj
 def backup(
-    layout: Layout, path: Path | None, every: float | None, keep: int, scheduled: bool
+    layout: Layout,
+    path: Path | None,
+    every: float | None,
+    keep: int,
+    passphrase_file: Path | None,
+    scheduled: bool,
 ) -> None:
     """Back up the cluster's objects and keys to the file or directory PATH.
 
@@ -50,6 +62,7 @@ def backup(
     context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
     layout.check_owner()
     path = path or layout.backups
+    secret = str(passphrase_file.absolute()) if passphrase_file else ""
     if not every and context.get_parameter_source("keep") == ParameterSource.COMMANDLINE:
         say("warning: --keep has no effect without --every")
     with locked(layout.busy("backup"), Deadline(LOCK_SECONDS, say), "another backup"):
@@ -59,14 +72,16 @@ def backup(
         elif every is None:
             if path == layout.backups:
                 path.mkdir(mode=0o700, exist_ok=True)
-            name = schedule.file_name("podling", system_wall_clock())
-            _save(layout, path / name if path.is_dir() else path)
+            name = schedule.file_name("podling", system_wall_clock(), encrypted=bool(secret))
+            _save(layout, path / name if path.is_dir() else path, secret)
         elif every:
             prefix = (
                 f"{cluster.machine.name if cluster.machine else 'podling'}-{cluster.cluster_id:x}"
             )
             path.mkdir(mode=0o700, parents=True, exist_ok=True)
-            _follow(layout, Schedule(every, keep, str(path.absolute()), prefix))
+            _follow(
+                layout, Schedule(every, keep, str(path.absolute()), prefix, passphrase_file=secret)
+            )
         else:
             layout.backup_schedule.unlink(missing_ok=True)
             if cluster.machine and roster.load(layout).has_lost_backups:
@@ -77,23 +92,36 @@ def backup(
 def _follow(layout: Layout, planned: Schedule) -> None:
     """Make a scheduled backup, and delete old ones only after the new one is on disk."""
     now = system_wall_clock()
-    _save(layout, planned.next_file(now), planned)
+    _save(layout, planned.next_file(now), planned.passphrase_file, planned)
     planned.prune()
     schedule.save(layout, replace(planned, last=now))
 
 
-def _save(layout: Layout, path: Path, planned: Schedule | None = None) -> None:
-    archive.save(layout, path, say, planned, progress)
+def _save(layout: Layout, path: Path, secret: str, planned: Schedule | None = None) -> None:
+    passphrase = passphrases.read_file(Path(secret)) if secret else b""
+    archive.save(layout, path, say, planned, progress, passphrase)
     click.echo(f"saved {path}")
 
 
 @click.command()
 @click.pass_obj
-def restore(layout: Layout, path: Path, spec: ClusterSpec, given: set[str], new_keys: bool) -> None:
+def restore(
+    layout: Layout,
+    path: Path,
+    spec: ClusterSpec,
+    given: set[str],
+    new_keys: bool,
+    passphrase_file: Path | None,
+) -> None:
     """Restore a backup. This is a separate command so that `up` imports the store only for it."""
+    passphrase = passphrases.read_file(passphrase_file) if passphrase_file else b""
+    if not passphrase and passphrases.is_encrypted(path) and sys.stdin.isatty():
+        passphrase = click.prompt("Passphrase", hide_input=True, err=True).encode()
     say(f"restoring {path}")
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
     with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
-        former = archive.restore(layout, path, spec, given, new_keys=new_keys)
+        former = archive.restore(
+            layout, path, spec, given, new_keys=new_keys, passphrase=passphrase
+        )
     if former is not None:
         say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")

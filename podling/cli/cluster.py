@@ -71,10 +71,23 @@ def local_cluster(layout: Layout) -> LocalCluster:
     is_flag=True,
     help="With --restore, generate new keys, which invalidates all earlier credentials.",
 )
+@click.option(
+    "--passphrase-file",
+    cls=SectionOption,
+    section=Section.RESTORE.value,
+    type=FILE,
+    help="With --restore, file whose first line decrypts the backup (default: ask on a terminal).",
+)
 @directory
 @click.pass_context
 def up(
-    context: click.Context, /, timeout: float, restore: Path | None, new_keys: bool, **options: Any
+    context: click.Context,
+    /,
+    timeout: float,
+    restore: Path | None,
+    new_keys: bool,
+    passphrase_file: Path | None,
+    **options: Any,
 ) -> None:
     """Create or start a cluster, and wait until it is Ready.
 
@@ -89,12 +102,22 @@ def up(
     spec = ClusterSpec(**defaults | given)
     if restore is not None:
         command = load_command("podling.cli.backup:restore")
-        context.invoke(command, path=restore, spec=spec, given=set(given), new_keys=new_keys)
-    elif new_keys:
-        raise click.UsageError("--new-keys needs --restore FILE")
+        context.invoke(
+            command,
+            path=restore,
+            spec=spec,
+            given=set(given),
+            new_keys=new_keys,
+            passphrase_file=passphrase_file,
+        )
+    elif new_keys or passphrase_file:
+        flag = "--new-keys" if new_keys else "--passphrase-file"
+        raise click.UsageError(f"{flag} needs --restore FILE")
     if layout.cluster_file.exists():
         _prepare_existing(context, layout, given)
     cluster = local_cluster(layout).up(spec, timeout)
+    if new_keys and layout.encryption.exists():
+        context.invoke(load_command("podling.cli.encryption:rotate"))
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")

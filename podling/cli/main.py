@@ -38,6 +38,7 @@ SECTIONS = {
         "supervise": "podling.cli.maintenance:supervise",
         "upgrade": "podling.cli.maintenance:upgrade",
         "backup": "podling.cli.backup:backup",
+        "encryption": "podling.cli.encryption:encryption",
     },
     "Run one component in the foreground": {
         "server": "podling.cli.processes:server",

@@ -34,17 +34,20 @@ def _option(row: Setting, flag: Flag, *, for_up: bool) -> Decorator:
     notes = " Repeatable." if flag.repeatable else ""
     if for_up and row.restarts and flag is row.flags[0]:
         notes += f" A change restarts the {row.restarts.value}."
+    metavar = flag.metavar or ("N" if flag.limits else None)
+    # As in Go programs, a switch is turned off with --NAME=false.
+    switch: dict[str, Any] = {"is_flag": False, "flag_value": True, "metavar": "[true|false]"}
     return click.option(
         f"--{flag.key}",
         cls=SectionOption,
         section=row.section.value,
         help=flag.help + notes,
-        metavar=flag.metavar or ("N" if flag.limits else None),
         type=_type(row, flag),
         multiple=flag.repeatable,
         default=() if flag.repeatable else flag.default,
         show_default=bool(flag.default),
         callback=_joining(row) if flag.repeatable and not row.read else None,
+        **(switch if isinstance(flag.default, bool) else {"metavar": metavar}),
     )
 
 

@@ -9,7 +9,16 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
-from podling.cluster import addresses, cluster_file, etcd_urls, membership, roster, settings
+from podling.cluster import (
+    addresses,
+    cluster_file,
+    etcd_urls,
+    membership,
+    roster,
+    secret_keys,
+    security_files,
+    settings,
+)
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_network import ClusterNetwork, check_pool
 from podling.cluster.errors import LauncherError
@@ -84,6 +93,11 @@ def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
     for name, copy in etcd_files(layout).items():
         if (source := getattr(spec, name)) is not None:
             write_private(copy, source.read_bytes(), durable=True)
+    if spec.encryption_provider_config:
+        keys = security_files.read(spec.encryption_provider_config, security_files.ENCRYPTION)
+        write_private(layout.encryption, keys, durable=True)
+    elif spec.encrypt_secrets and not spec.etcd_servers:
+        write_private(layout.encryption, secret_keys.first_file(), durable=True)
     if spec.shared_volumes:
         Path(spec.shared_volumes, own_volumes.SHARED).mkdir(exist_ok=True)
     if cluster.machine is not None:
@@ -106,6 +120,10 @@ def _validate(spec: ClusterSpec) -> None:
         )
     if spec.name and not spec.advertise:
         raise LauncherError("--name is only for a cluster of several machines: add --advertise")
+    if spec.encryption_provider_config:
+        if not spec.encrypt_secrets:
+            raise LauncherError("--encrypt-secrets=false excludes --encryption-provider-config")
+        security_files.read(spec.encryption_provider_config, security_files.ENCRYPTION)
     _validate_etcd(spec)
 
 

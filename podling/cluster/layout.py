@@ -8,9 +8,11 @@ images/                      pulled images, as an OCI image layout
 pki/ca.crt, pki/ca.key       the cluster's own certificate authority
 pki/NAME.crt, pki/NAME.key   one certificate for each identity
 pki/sa.key                   signs the tokens of service accounts
+pki/encryption.yaml          the keys with which Secrets are stored
 data/NAME/                   a replica's log and snapshots; a node's pods and their state
 data/volumes/DRIVER/         the volumes that claims are bound to
 logs/NAME.log                each process's log; older parts are NAME.log.1 and NAME.log.2
+logs/NAME-audit.jsonl        each replica's audit log
 run/NAME.lock                held by the running process, holds its pid
 run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
@@ -105,6 +107,11 @@ class Layout:
     def images(self) -> Path:
         return self.root / "images.yaml"
 
+    @property
+    def encryption(self) -> Path:
+        """The EncryptionConfiguration, with the keys of stored Secrets. It may not exist."""
+        return self.pki / "encryption.yaml"
+
     def certificate(self, name: str) -> Path:
         return self.pki / f"{name}.crt"
 
@@ -126,6 +133,9 @@ class Layout:
 
     def log(self, name: str) -> Path:
         return self.root / "logs" / f"{name}.log"
+
+    def audit_log(self, replica: str) -> Path:
+        return self.root / "logs" / f"{replica}-audit.jsonl"
 
     def lock(self, name: str) -> Path:
         return self.root / "run" / f"{name}.lock"

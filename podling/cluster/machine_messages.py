@@ -9,6 +9,8 @@
     POST   /v1/dial            administrators   Machine -> those of its ports that are closed
     DELETE /v1/machines/NAME   administrators
     PUT    /v1/volumes         administrators   a volume's `csi`: make its folder; DELETE removes it
+    GET    /v1/encryption      kubernetes-admin the text of `pki/encryption.yaml`
+    PUT    /v1/encryption      kubernetes-admin {"expected": TEXT, "text": TEXT}: replace it
 
 An error is `{"message": ...}`; 503 means "try again". Machines of two versions talk to each other:
 unknown fields are ignored, so a new field needs a default.
@@ -46,6 +48,8 @@ class JoinRequest:
     version: str
     signing_requests: dict[str, str] = field(default_factory=dict)
     """A CSR in PEM for each identity of the joining machine."""
+    decrypts: bool = False
+    """Whether its version can read encrypted Secrets."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
 from typing import Any
 
 from podling.cluster import membership, settings
@@ -45,6 +46,9 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
         if name in files:
             if not (files[name].exists() and files[name].read_bytes() == value.read_bytes()):
                 yield f"{fixed} reads {files[name]} when it starts"
+        elif name in ("encrypt_secrets", "encryption_provider_config"):
+            if not _is_in_effect(layout.encryption, value):
+                yield f"{fixed} is changed with: podling encryption rotate"
         elif row.restarts is None:
             current = row.current(cluster) if row.current else getattr(cluster, name)
             current = "" if current is None else current
@@ -52,3 +56,9 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
                 yield f"{fixed} keeps its own: {'none' if current == '' else current}"
                 if name == "advertise" and cluster.machine is not None:
                     yield membership.how_to_move(cluster.machine)
+
+
+def _is_in_effect(keys: Path, wanted: bool | Path) -> bool:
+    if isinstance(wanted, bool):
+        return keys.exists() == wanted
+    return keys.exists() and keys.read_bytes() == wanted.read_bytes()

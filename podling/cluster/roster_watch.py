@@ -31,6 +31,8 @@ class RosterWatch:
         """The name and address of each machine's node."""
         self.replicas: set[str] = set()
         """The name of each machine's replica."""
+        self.addresses: set[str] = set()
+        """The address of each machine."""
         self.subscribers: list[Callable[[], None]] = []
         """The callback that runs after each change."""
 
@@ -56,6 +58,8 @@ class RosterWatch:
             self.revoked_groups.update(MACHINE_UID + uid for uid in current.revoked)
             self.nodes.clear()
             self.nodes.update((m.node_name, m.address) for m in current.machines if m.has_node)
+            self.addresses.clear()
+            self.addresses.update(m.address for m in current.machines)
             self.replicas.clear()
             self.replicas.update(m.replica.name for m in current.replicas)
             for subscriber in self.subscribers:

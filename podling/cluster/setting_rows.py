@@ -16,6 +16,7 @@ class Section(Enum):
     NETWORK = "Network and images"
     MACHINES = "Several machines"
     USERS = "Authentication"
+    SECURITY = "Access, auditing and encryption"
     ETCD = "External etcd"
     RESTORE = "Restore from a backup"
 

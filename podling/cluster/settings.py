@@ -9,8 +9,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.cluster import allowed_clients, security_files, user_flags
 from podling.cluster import scheduler_config as scheduler_files
-from podling.cluster import user_flags
 from podling.cluster.setting_rows import Restart, Section, rows, setting
 from podling.cluster.timings import PROFILES
 from podling.controlplane.apiserver.authentication import token_file
@@ -75,6 +75,18 @@ class CreationSettings:
         "Name of this machine; needs --advertise (default: its hostname).",
         metavar="NAME",
         current=lambda cluster: cluster.machine and cluster.machine.name,
+    )
+    encrypt_secrets: bool = setting(
+        True,
+        Section.SECURITY,
+        "Encrypt Secrets in the built-in store with a generated key. For an existing cluster or an "
+        "external etcd, use `podling encryption rotate`.",
+    )
+    encryption_provider_config: Path | None = setting(
+        None,
+        Section.SECURITY,
+        "EncryptionConfiguration to copy into the cluster and use instead of a generated key.",
+        path="file",
     )
     etcd_cafile: Path | None = setting(
         None,
@@ -180,6 +192,46 @@ class Settings:
         Section.USERS,
         flags=user_flags.OIDC_FLAGS,
         read=user_flags.read_oidc,
+        restarts=Restart.REPLICAS,
+    )
+    anonymous_auth: bool = setting(
+        True,
+        Section.SECURITY,
+        "Let clients without credentials read the API's health and version.",
+        restarts=Restart.REPLICAS,
+    )
+    allow_from: str = setting(
+        "",
+        Section.SECURITY,
+        "Address range from which clients may connect to the API. The cluster's own machines and "
+        "pods always may (default: every address).",
+        metavar="CIDR",
+        repeatable=True,
+        check=allowed_clients.parse,
+        restarts=Restart.REPLICAS,
+    )
+    audit_log: bool = setting(
+        True,
+        Section.SECURITY,
+        "Write each replica's audit log to the directory `logs` of the cluster.",
+        restarts=Restart.REPLICAS,
+    )
+    audit_policy_file: str = setting(
+        "",
+        Section.SECURITY,
+        "Audit Policy file (default: the metadata of writes and of reads of Secrets).",
+        path="file",
+        store=security_files.audit_policy,
+        restarts=Restart.REPLICAS,
+    )
+    """The path of the file in a `ClusterSpec`, and its text in a `Cluster`."""
+    audit_webhook_config_file: str = setting(
+        "",
+        Section.SECURITY,
+        "Kubeconfig of a webhook that also receives the audit events. Every machine with a replica "
+        "needs it at this path (default: none).",
+        path="file",
+        store=security_files.audit_webhook,
         restarts=Restart.REPLICAS,
     )
     etcd_servers: str = setting(

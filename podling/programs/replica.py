@@ -14,6 +14,7 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.cluster import addresses, credentials, roster
+from podling.cluster.allowed_clients import AllowedClients
 from podling.cluster.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.cluster.layout import Layout
 from podling.cluster.roster_watch import RosterWatch
@@ -28,6 +29,7 @@ from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.discovery import issuer
+from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.controlplane.apiserver.frontends.grpc.server import (
     ClusterReport,
     GrpcServer,
@@ -58,6 +60,7 @@ from podling.kube.control.leader_election import LeaderElectionConfig, LeaderEle
 from podling.kube.control.standby_informers import StandbyInformers
 from podling.kube.encoding.protobuf_encoder import has_message
 from podling.launcher.forking import process_lock
+from podling.programs import replica_audit
 from podling.programs.adapters import cluster_report
 from podling.programs.adapters.external_etcd import ExternalEtcd
 from podling.programs.adapters.local_cloud_provider import ThisMachine
@@ -95,7 +98,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     )
     server = ApiServer(_api_config(layout, cluster, entry, listener, machines), store, dependencies)
     machines.subscribers.append(server.disconnect_revoked)
-    programs = _grpc_server(layout, cluster, entry, server, store)
+    programs = _grpc_server(layout, cluster, entry, server, store, machines)
     managers = Managers(layout, cluster, name, server, stop)
     parts: list[Component] = [
         LoopLag(metrics),
@@ -157,16 +160,20 @@ def _api_config(
                 bootstrap_tokens=True,
                 oidc=cluster.oidc,
                 revoked_groups=machines.revoked_groups,
+                anonymous=cluster.anonymous_auth,
             ),
             disabled_plugins=_disabled_plugins(cluster),
             not_ready_toleration_seconds=toleration,
             unreachable_toleration_seconds=toleration,
+            audit=replica_audit.config(layout, cluster, entry.name),
+            encryption=EncryptionFile(layout.encryption),
         ),
         http=HttpServerConfig(
             tls=_tls_files(layout, entry),
             address=entry.address,
             port=entry.api_port,
             listener_fd=listener,
+            allows=_allowed_clients(cluster, machines),
         ),
         kubelet_client=KubeletClientFiles(
             str(layout.certificate(credentials.KUBELET_CLIENT)),
@@ -190,6 +197,7 @@ def _grpc_server(
     entry: ReplicaEntry,
     server: ApiServer,
     store: StorageClient | EtcdStorage,
+    machines: RosterWatch,
 ) -> GrpcServer:
     async def report() -> ClusterReport:
         if isinstance(store, EtcdStorage):
@@ -203,8 +211,15 @@ def _grpc_server(
         podling_version=__version__,
         # In a multi-machine cluster, the machine agent listens on that address and forwards.
         shared_address="" if cluster.machine else addresses.grpc_target(cluster),
+        allows=_allowed_clients(cluster, machines),
     )
     return GrpcServer(config, server.core, report)
+
+
+def _allowed_clients(cluster: Cluster, machines: RosterWatch) -> AllowedClients | None:
+    if not cluster.allow_from:
+        return None
+    return AllowedClients(cluster.allow_from, cluster.network, machines.addresses)
 
 
 def _tls_files(layout: Layout, entry: ReplicaEntry) -> TlsFiles:

@@ -36,9 +36,12 @@ class Authenticators:
         tokens: Sequence[TokenAuthenticator],
         audiences: Sequence[str],
         revoked_groups: Set[str] = frozenset(),
+        *,
+        anonymous: bool = True,
     ) -> None:
         """`audiences` are the token audiences that this API accepts (--api-audiences)."""
         self._tokens = tokens
+        self._anonymous = anonymous
         self.audiences = tuple(audiences)
         self._revoked_groups = revoked_groups
 
@@ -55,10 +58,12 @@ class Authenticators:
         user = users.identify(certificate)
         if self.is_revoked(user):
             raise errors.Unauthorized()
-        if not authorization:
+        if user is not users.ANONYMOUS_USER:
             return user
         scheme, _, token = authorization.strip().partition(" ")
-        if user != users.ANONYMOUS_USER or scheme.lower() != "bearer" or not token.strip():
+        if scheme.lower() != "bearer" or not token.strip():
+            if not self._anonymous:
+                raise errors.Unauthorized()
             return user
         try:
             return (await self.token(token.strip(), self.audiences)).user

@@ -37,6 +37,8 @@ class AuthenticationConfig:
 
     The set may grow at run time; see `ApiServer.disconnect_revoked`.
     """
+    anonymous: bool = True
+    """Whether a request without credentials is served as `system:anonymous` (--anonymous-auth)."""
 
 
 class Authentication:
@@ -66,4 +68,6 @@ class Authentication:
             found.append(BootstrapTokens(objects, audiences, clock))
         if config.oidc.issuer_url:
             found.append(OidcTokens(config.oidc, audiences, clock))
-        self.callers = Authenticators(found, audiences, config.revoked_groups)
+        self.callers = Authenticators(
+            found, audiences, config.revoked_groups, anonymous=config.anonymous
+        )

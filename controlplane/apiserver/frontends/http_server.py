@@ -90,6 +90,8 @@ class HttpServerConfig:
     """The most bytes that the bodies of all requests in progress may use together."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     timeouts: PeerTimeouts = field(default_factory=PeerTimeouts)
+    allows: Callable[[str], bool] | None = None
+    """Decides by its IP address whether a client may connect (default: all may)."""
 
 
 def server_context(files: TlsFiles) -> ssl.SSLContext:
@@ -180,7 +182,13 @@ class HttpServer:
             listeners.append(own)
         for listener in listeners:
             acceptor = Acceptor(
-                listener, context, protocol, self._anonymous, config.timeouts, self._on_death
+                listener,
+                context,
+                protocol,
+                self._anonymous,
+                config.timeouts,
+                self._on_death,
+                config.allows,
             )
             self._acceptors.append(acceptor)
             acceptor.start()
@@ -261,6 +269,7 @@ def _head(request: web.BaseRequest, user: User, refusal: errors.ApiError | None)
         impersonated=impersonation.wanted_user(request.headers.items()) if impersonates else None,
         raw_query=raw_query,
         refusal=refusal,
+        source=request.remote or "",
     )
 
 

@@ -2,6 +2,8 @@
 
 from contextvars import ContextVar
 
+DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason"
+
 # The annotations of the current request, or None if it is not audited.
 current: ContextVar[dict[str, str] | None] = ContextVar("audit_annotations", default=None)
 

@@ -37,6 +37,8 @@ class ApiRequest(Struct, frozen=True):
     """The percent-encoded query, for parameters that may be repeated."""
     refusal: ApiError | None = None
     """The error to respond with, if the caller's credentials are invalid."""
+    source: str = ""
+    """The client's IP address; empty for a caller in the same process."""
 
     def header(self, name: str) -> str:
         return self.headers.get(name, "")

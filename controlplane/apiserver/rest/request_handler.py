@@ -1,13 +1,14 @@
 """The REST API as one function from a request to a response; it never raises.
 
-    parse the route -> limit requests in flight -> impersonate, authorize -> read the body -> verb
+    parse the route -> audit -> limit requests in flight -> authorize -> read the body -> verb
 
 Every error becomes a `Status`. The frontend has already authenticated the caller.
 """
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Protocol
 
 from msgspec.structs import replace
@@ -40,6 +41,10 @@ log = logging.getLogger(__name__)
 
 REQUEST_SECONDS = 60.0
 """Seconds within which a response must begin (upstream's --request-timeout)."""
+ABANDONED = json_response(
+    errors.Timeout("the client left before the response; the outcome is unknown").to_status(), 504
+)
+"""What the audit log records as the response to a request that was canceled."""
 
 
 class Paths(Protocol):
@@ -62,6 +67,7 @@ class RequestHandler:
         paths: Paths,
         responses: Responses,
     ) -> None:
+        self._auditor = responses.auditor
         self._catalogue = catalogue
         self._access = access
         self._in_flight = in_flight
@@ -90,15 +96,41 @@ class RequestHandler:
         loop = asyncio.get_running_loop()
         began = loop.time()
         route = routes.parse(request.method, request.path, request.query)
+        audit_id = self._responses.audit_id(request)
+        record = self._auditor and self._auditor.begin(request, route, audit_id)
+        response = ABANDONED
         try:
-            response = await self._answer(request, route, body)
-            response = await self._responses.finish(request, route, response)
+            response = await self._answer(request, route, record.received(body) if record else body)
         except Exception as error:  # noqa: BLE001 - it becomes a Status
             response = error_response(_as_api_error(request, error))
-            response = await self._responses.finish(request, route, response)
+        finally:
+            if record:
+                response = record.end(response)
+        try:
+            response = await self._responses.finish(request, route, response, audit_id)
+        except Exception as error:  # noqa: BLE001 - it becomes a Status
+            response = error_response(_as_api_error(request, error))
+            response = await self._responses.finish(request, route, response, audit_id)
         known = route.is_resource and serving.find(self._catalogue, route) is not None
         self._responses.observe(route, known, response.status, loop.time() - began)
         return response
+
+    @contextmanager
+    def audited(self, request: ApiRequest, route: Route) -> Iterator[None]:
+        """Audit a request that a frontend serves without `handle`, up to its response."""
+        audit_id, response = self._responses.audit_id(request), ABANDONED
+        record = self._auditor and self._auditor.begin(request, route, audit_id)
+        try:
+            if record:
+                record.received(None)
+            yield
+            response = ApiResponse(200)
+        except (ApiError, StorageError) as error:
+            response = error_response(_as_api_error(request, error))
+            raise
+        finally:
+            if record:
+                record.end(response)
 
     async def _answer(self, request: ApiRequest, route: Route, body: Body | None) -> ApiResponse:
         if request.refusal is not None:

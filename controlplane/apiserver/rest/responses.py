@@ -12,6 +12,7 @@ from collections.abc import Callable
 import orjson
 from msgspec.structs import replace
 
+from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
@@ -44,9 +45,12 @@ seconds until the response began.
 
 
 class Responses:
-    """Encodes and compresses responses, and holds the observer that records request metrics."""
+    """Encodes and compresses responses, and holds what records them for metrics and auditing."""
 
-    def __init__(self, heavy: HeavyWork, ids: Callable[[], str], observe: Observer) -> None:
+    def __init__(
+        self, heavy: HeavyWork, ids: Callable[[], str], observe: Observer, auditor: Auditor | None
+    ) -> None:
+        self.auditor = auditor
         self.observe = observe
         self._heavy = heavy
         self._server = ids()[:-12]
@@ -55,11 +59,17 @@ class Responses:
         """
         self._count = 0
 
-    async def finish(self, request: ApiRequest, route: Route, response: ApiResponse) -> ApiResponse:
-        """Return the response in its final form, with headers, media type and compression."""
+    def audit_id(self, request: ApiRequest) -> str:
+        """Return the ID that connects a response with the audit events of its request."""
         self._count += 1
+        return request.headers.get("audit-id") or f"{self._server}{self._count:012x}"
+
+    async def finish(
+        self, request: ApiRequest, route: Route, response: ApiResponse, audit_id: str
+    ) -> ApiResponse:
+        """Return the response in its final form, with headers, media type and compression."""
         headers = {
-            "Audit-Id": request.header("audit-id") or f"{self._server}{self._count:012x}",
+            "Audit-Id": audit_id,
             "Cache-Control": "no-cache, private",
             **response.headers,
         }

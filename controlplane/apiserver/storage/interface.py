@@ -15,6 +15,8 @@ from typing import NamedTuple, Protocol
 
 TRANSACTION_MAX = 128
 """Keys that one transaction may write: etcd's default for --max-txn-ops."""
+ENCRYPTED = b"k8s:enc:"
+"""The beginning of every encrypted value. In a list, it marks one that could not be decrypted."""
 
 
 class KeyValue(NamedTuple):
@@ -124,6 +126,10 @@ class TooLarge(StorageError):
 
 class NoSpace(StorageError):
     """The store is over its quota and rejects writes until space is freed."""
+
+
+class Undecryptable(StorageError):
+    """A key for encryption at rest is wrong or missing, or its KMS plugin does not respond."""
 
 
 class Watch(Protocol):

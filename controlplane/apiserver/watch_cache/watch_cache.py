@@ -5,8 +5,9 @@ is then served from memory (kube-apiserver's "consistent reads from cache"). One
 all kinds, because one watch feeds them all in order.
 
 If the store becomes unavailable, the cache keeps its content and resumes its watch later. It
-reloads everything only if the store has compacted that revision meanwhile; all watches then end, so
-that clients list again. The watches of a custom kind also end when the spec of its CRD changes.
+reloads everything only if the store has compacted that revision meanwhile, or when objects cease or
+begin to be decryptable; all watches then end, so that clients list again.
+The watches of a custom kind also end when the spec of its CRD changes.
 """
 
 import asyncio
@@ -28,11 +29,13 @@ from podling.controlplane.apiserver.storage.interface import (
     Storage,
     StorageError,
     Unavailable,
+    Undecryptable,
     Watch,
     WatchBatch,
 )
 from podling.controlplane.apiserver.watch_cache.indexes import Index, Indexes
 from podling.controlplane.apiserver.watch_cache.kind_cache import KindCache, Stored, encode_all
+from podling.controlplane.apiserver.watch_cache.unreadable import Unreadable
 from podling.controlplane.apiserver.watch_cache.watchers import End, Watcher, Watchers
 
 log = logging.getLogger(__name__)
@@ -44,6 +47,8 @@ SLICE = 0.005
 """Seconds of work after which the cache yields to the event loop."""
 PROGRESS_PERIOD = 0.1
 """Seconds between progress requests while a reader waits; kube-apiserver's figure."""
+UNREADABLE_PERIOD = 1.0
+"""Seconds between attempts to read objects that could not be decrypted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +100,7 @@ class WatchCache:
         """Set when there are objects to re-encode."""
         self._to_encode: dict[bytes, None] = {}
         """The storage prefixes of the kinds that have objects to re-encode."""
+        self._unreadable = Unreadable(storage)
         self._backoff = backoff
         self._tasks = TaskSet(self.name, on_death)
         self._watch: Watch | None = None
@@ -183,7 +189,12 @@ class WatchCache:
         await arrived
 
     async def encoded(self, resource: Resource) -> None:
-        """Wait until a redefined kind is re-encoded, so that listing it does not block the loop."""
+        """Wait until a redefined kind is re-encoded, so that listing it does not block the loop.
+
+        Raises Undecryptable if the cache lacks some objects of the kind.
+        """
+        if self._unreadable.keys:
+            self._unreadable.check(resource.storage_prefix.encode(), resource.kind.resource)
         while not self.of(resource).is_encoded:
             await self._encoded.wait()
 
@@ -254,11 +265,26 @@ class WatchCache:
             except Compacted:
                 log.warning("the store compacted revision %d: listing everything again",
                             self.revision)  # fmt: skip
-                self.loaded.clear()
-                self._end_watches(End.EXPIRED)
+                self._unload()
+            except Undecryptable as error:
+                log.error("%s; listing everything again", error)
+                self._unload()
             except StorageError as error:
                 self._log_watch_failure(str(error))
             await asyncio.sleep(self._backoff.next())
+
+    def _unload(self) -> None:
+        self.loaded.clear()
+        self._end_watches(End.EXPIRED)
+
+    async def _reload_when_readable(self, unreadable: Unreadable) -> None:
+        while unreadable is self._unreadable:
+            if await unreadable.has_recovered() and self._watch is not None:
+                log.info("the encrypted objects can be read now: listing everything again")
+                self._unload()
+                await self._watch.close()
+                return
+            await asyncio.sleep(UNREADABLE_PERIOD)
 
     def _log_watch_failure(self, text: str) -> None:
         """Log a failure to watch the store; a repeat of the same one is logged at debug level."""
@@ -272,11 +298,13 @@ class WatchCache:
     async def _load(self) -> None:
         found: dict[bytes, list[Encoded]] = {}
         unclaimed: dict[bytes, dict[bytes, Stored]] = {}
+        unreadable = Unreadable(self._storage)
         start, revision, more = START, 0, True
         while more:
             page = await self._storage.list(start, END, limit=PAGE, revision=revision)
             revision = revision or page.revision
-            for prefix, kvs in itertools.groupby(page.kvs, lambda kv: self._prefix(kv.key)):
+            readable = unreadable.set_aside(page.kvs)
+            for prefix, kvs in itertools.groupby(readable, lambda kv: self._prefix(kv.key)):
                 if prefix is None:
                     for kv in kvs:
                         unclaimed.setdefault(_custom_prefix(kv.key), {})[kv.key] = kv
@@ -286,7 +314,9 @@ class WatchCache:
             more = page.total > len(page.kvs)
             if page.kvs:
                 start = page.kvs[-1].key + b"\0"
-        self._unclaimed = unclaimed
+        self._unclaimed, self._unreadable = unclaimed, unreadable
+        if unreadable.keys:
+            self._tasks.spawn(self._reload_when_readable(unreadable), name="unreadable")
         for prefix, cache in self._caches.items():
             # A resource that was added meanwhile finds the first pages among the unclaimed.
             cache.load(found.get(prefix, ()), revision, unclaimed.pop(prefix, {}))

@@ -10,10 +10,11 @@ from aiohttp.typedefs import Handler
 
 from podling.admin.agent.registrar import Registrar
 from podling.admin.agent.reporter import Reporter
+from podling.admin.encryption.key_file import KeyFile
 from podling.aiokit.web_server import WebServer
 from podling.cluster.addresses import AGENT_PORT
 from podling.cluster.cluster_file import AGENT
-from podling.cluster.credentials import MACHINE_UID, MACHINES, MASTERS
+from podling.cluster.credentials import ADMINISTRATOR, MACHINE_UID, MACHINES, MASTERS
 from podling.cluster.layout import Layout
 from podling.cluster.machine_messages import JoinRequest
 from podling.cluster.roster import Machine, MachineError, TryAgain
@@ -54,6 +55,8 @@ class AgentServer:
                 web.delete("/v1/machines/{name}", self._remove),
                 web.put("/v1/volumes", self._volume),
                 web.delete("/v1/volumes", self._volume),
+                web.get("/v1/encryption", self._encryption),
+                web.put("/v1/encryption", self._encryption),
             ]
         )
         runner = web.AppRunner(
@@ -123,6 +126,17 @@ class AgentServer:
         await change(await request.json())
         return _json({})
 
+    async def _encryption(self, request: web.Request) -> web.Response:
+        self._authorize(request, MASTERS)
+        # The API server's certificate for kubelets is in that group too, and `nodes/proxy` uses it.
+        if _subject(request, "commonName") != {ADMINISTRATOR.common_name}:
+            raise PermissionError("this requires the administrator's certificate")
+        file = KeyFile(self._layout)
+        if request.method == "PUT":
+            change = msgspec.json.decode(await request.read(), type=dict[str, str])
+            file.replace(change.get("expected", ""), change.get("text", ""))
+        return _json(file.read())
+
     def _authorize(self, request: web.Request, *allowed: str) -> set[str]:
         """Return the caller's groups. Raises PermissionError unless one of them is `allowed`."""
         groups = _groups(request)
@@ -135,8 +149,12 @@ class AgentServer:
 
 
 def _groups(request: web.Request) -> set[str]:
+    return _subject(request, "organizationName")
+
+
+def _subject(request: web.Request, attribute: str) -> set[str]:
     subject = (request.get_extra_info("peercert") or {}).get("subject", ())
-    return {value for part in subject for key, value in part if key == "organizationName"}
+    return {value for part in subject for key, value in part if key == attribute}
 
 
 @web.middleware

@@ -200,6 +200,11 @@ class Registrar:
         await self._used_token(request)
         membership.validate(machine)
         upgrades.check_joining(machine, request.version, __version__, of_replica=True)
+        if machine.has_replica and not request.decrypts and self._layout.encryption.exists():
+            raise MachineError(
+                f"Podling {request.version} cannot read this cluster's encrypted Secrets: install "
+                f"{__version__} here"
+            )
         # This also keeps a machine from getting a certificate for the address of another.
         if caller != machine.address:
             raise MachineError(

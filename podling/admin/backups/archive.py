@@ -5,9 +5,11 @@
     cluster.yaml   settings and address ranges, which the stored objects refer to
     images.yaml    image names that are mapped to commands, if there are any
     backups.json   the machine's backup schedule, if it has one
-    pki/           the CA and the signing key of service account tokens
+    pki/           the CA, the signing key of service account tokens, and the keys of Secrets
 
-Volume contents and pulled images are not included.
+Format 2 added the last of these, without which a reader of format 1 would lose all Secrets. The
+whole file may be encrypted (see `passphrases`). Volume contents and pulled images are not
+included.
 """
 
 import asyncio
@@ -25,7 +27,7 @@ from urllib.parse import quote
 
 import grpc.aio
 
-from podling.admin.backups import inheritance, schedule, snapshot_download
+from podling.admin.backups import inheritance, passphrases, schedule, snapshot_download
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
@@ -47,14 +49,15 @@ from podling.controlplane.wal.errors import DataDirectoryError
 from podling.launcher import outdated
 from podling.launcher.forking import process_lock
 
-FORMAT = 1
+FORMAT = 2
 VERSION = "version"
 SNAPSHOT = "snapshot"
 SETTINGS = "cluster.yaml"
 KEYS = ("pki/ca.crt", "pki/ca.key", "pki/sa.key")
 OPTIONAL = ("images.yaml",)
 SCHEDULE = "backups.json"
-MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, *KEYS, *OPTIONAL)
+ENCRYPTION = "pki/encryption.yaml"
+MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, ENCRYPTION, *KEYS, *OPTIONAL)
 SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
 """Added to the revision on restore, so it exceeds any that clients saw (etcd, "Disaster
@@ -75,6 +78,7 @@ def save(
     say: Callable[[str], None],
     planned: Schedule | None = None,
     progress: Progress = contextlib.nullcontext,
+    passphrase: bytes = b"",
 ) -> None:
     """Write a backup atomically. `planned` is the schedule that it belongs to, if any.
 
@@ -95,16 +99,23 @@ def save(
             reported(lambda: "a snapshot of the store, which needs a quorum", say),
             progress(lambda: f"reading the store: {_size(scratch) / 1e6:.1f} MB"),
         ):
-            _snapshot(layout, cluster, scratch / SNAPSHOT)
+            keys = _snapshot_with_keys(layout, cluster, scratch / SNAPSHOT)
         with (
             reported(lambda: f"{path} to be written", say),
             replacing(path, durable=True) as file,
             progress(lambda: f"writing {path.name}: {file.tell() / 1e6:.1f} MB"),
-            tarfile.open(None, "w:gz", file, compresslevel=3) as archive,
+            passphrases.encrypting(file, passphrase)
+            if passphrase
+            else contextlib.nullcontext(file) as target,
+            gzip.GzipFile("", "wb", 3, target) as compressed,
+            tarfile.open(None, "w", compressed) as archive,
         ):
             write_private(scratch / VERSION, f"{FORMAT}\n")
             archive.add(scratch / VERSION, VERSION)
             archive.add(scratch / SNAPSHOT, SNAPSHOT)
+            if keys:
+                write_private(scratch / "keys", keys)
+                archive.add(scratch / "keys", ENCRYPTION)
             for name in (SETTINGS, *KEYS, *OPTIONAL):
                 if name not in OPTIONAL or (layout.root / name).exists():
                     archive.add((layout.root / name).resolve(), name)
@@ -119,6 +130,20 @@ def _size(directory: Path) -> int:
     with contextlib.suppress(FileNotFoundError):  # The snapshot is renamed when it is complete.
         return sum(path.stat().st_size for path in directory.iterdir())
     return _size(directory)
+
+
+def _snapshot_with_keys(layout: Layout, cluster: Cluster, path: Path) -> bytes:
+    """Save a snapshot, and return the keys of its Secrets. A rotation meanwhile repeats that."""
+
+    def keys() -> bytes:
+        return layout.encryption.read_bytes() if layout.encryption.exists() else b""
+
+    while True:
+        before = keys()
+        _snapshot(layout, cluster, path)
+        if keys() == before:
+            return before
+        path.unlink()
 
 
 def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
@@ -155,13 +180,20 @@ async def _has_quorum(address: str) -> bool:
 
 
 def restore(
-    layout: Layout, path: Path, spec: ClusterSpec, given: Set[str], *, new_keys: bool
+    layout: Layout,
+    path: Path,
+    spec: ClusterSpec,
+    given: Set[str],
+    *,
+    new_keys: bool,
+    passphrase: bytes = b"",
 ) -> Schedule | None:
     """Create a new cluster from a backup's objects, keys and settings, with the `given` options of
     `spec`.
 
     The cluster gets a new cluster ID, so that no member of the old one can be mistaken for its own.
-    With `new_keys`, keys and static tokens are not restored and `up` generates new keys.
+    With `new_keys`, keys and static tokens are not restored and `up` generates new keys. The keys
+    of Secrets are always restored, and the caller must then rotate them.
 
     Return the old backup schedule, which is not resumed automatically because its directory may be
     gone. Raises LauncherError.
@@ -173,8 +205,14 @@ def restore(
         )
     if spec.etcd_servers:
         raise BackupError("a backup cannot be restored into an etcd: leave out --etcd-servers")
+    if given & {"encrypt_secrets", "encryption_provider_config"}:
+        raise BackupError(
+            "a restored cluster encrypts Secrets as the backup did; change that afterwards with: "
+            "podling encryption rotate"
+        )
+    spec = dataclasses.replace(spec, encrypt_secrets=False)  # No key is generated.
     with _scratch(layout) as scratch:
-        _extract(path, scratch)
+        _extract(path, scratch, passphrase)
         former = cluster_file.load(scratch / SETTINGS)
         spec, rng = inheritance.shape(spec, former, given), ids.system_rng()
         with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
@@ -184,7 +222,7 @@ def restore(
             former = dataclasses.replace(former, static_tokens="")
         cluster = inheritance.settings(cluster, former, given)
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
-        for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
+        for name in (*(() if new_keys else KEYS), ENCRYPTION, *OPTIONAL):
             if (scratch / name).exists():
                 write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
         planned = None
@@ -194,11 +232,16 @@ def restore(
     return planned
 
 
-def _extract(path: Path, folder: Path) -> None:
+def _extract(path: Path, folder: Path, passphrase: bytes) -> None:
     """Extract the content of the known backup files into `folder`, ignoring all other members."""
     (folder / "pki").mkdir()
+    plain = path
+    if passphrases.is_encrypted(path):
+        if not passphrase:
+            raise BackupError(f"{path} is encrypted: add --passphrase-file FILE")
+        passphrases.decrypt(path, plain := folder / "decrypted", passphrase)
     try:
-        with gzip.open(path) as stream, tarfile.open(None, "r|", stream) as archive:
+        with gzip.open(plain) as stream, tarfile.open(None, "r|", stream) as archive:
             for member in archive:
                 wanted = member.isfile() and member.name in MEMBERS
                 if wanted and (content := archive.extractfile(member)):

@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 
 INTERVAL, RETRY = 5.0, 60.0
 """Seconds between checks of the schedule, and before retrying a failed backup."""
-SUFFIX = ".tar.gz"
+SUFFIX, ENCRYPTED_SUFFIX = ".tar.gz", ".tar.gz.enc"
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +36,8 @@ class Schedule:
     """The file name prefix of these backups. Other clusters' and machines' files are left alone."""
     last: float = 0.0
     """The time of the last backup, in seconds since the epoch."""
+    passphrase_file: str = ""
+    """The absolute path of the file with the passphrase; empty if backups are not encrypted."""
 
     def encode(self) -> str:
         return json.dumps(dataclasses.asdict(self))
@@ -43,22 +45,27 @@ class Schedule:
     def command(self) -> str:
         """Return the command line that sets up this schedule."""
         every = f"{self.every / 3600:g}h" if self.every % 3600 == 0 else f"{self.every:.10g}s"
-        return f"podling backup {shlex.quote(self.folder)} --every {every} --keep {self.keep}"
+        words = ["podling", "backup", self.folder, "--every", every, "--keep", str(self.keep)]
+        words += ["--passphrase-file", self.passphrase_file] if self.passphrase_file else []
+        return shlex.join(words)
 
     def made(self) -> list[Path]:
         """Return the existing backup files of this schedule, oldest first."""
-        return sorted(Path(self.folder).glob(f"{self.prefix}-{'[0-9]' * 8}T*Z{SUFFIX}"))
+        stem = f"{self.prefix}-{'[0-9]' * 8}T*Z"
+        suffixes = SUFFIX, ENCRYPTED_SUFFIX
+        return sorted(path for each in suffixes for path in Path(self.folder).glob(stem + each))
 
     def next_file(self, now: float) -> Path:
-        return Path(self.folder) / file_name(self.prefix, now)
+        return Path(self.folder) / file_name(self.prefix, now, encrypted=bool(self.passphrase_file))
 
     def prune(self) -> None:
         for path in self.made()[: -self.keep]:
             path.unlink()
 
 
-def file_name(prefix: str, now: float) -> str:
-    return f"{prefix}-{datetime.fromtimestamp(now, UTC):%Y%m%dT%H%M%SZ}{SUFFIX}"
+def file_name(prefix: str, now: float, *, encrypted: bool = False) -> str:
+    suffix = ENCRYPTED_SUFFIX if encrypted else SUFFIX
+    return f"{prefix}-{datetime.fromtimestamp(now, UTC):%Y%m%dT%H%M%SZ}{suffix}"
 
 
 def save(layout: Layout, schedule: Schedule) -> None:

@@ -5,8 +5,10 @@ served from the same watch cache.
 """
 
 from collections.abc import AsyncIterator, Callable, Hashable
+from contextlib import asynccontextmanager
 from functools import lru_cache
 from typing import Any
+from urllib.parse import unquote
 
 import orjson
 from cryptography import x509
@@ -102,12 +104,13 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             continue_token=request.continue_token,
         )
         try:
-            await self._authorize(context, resource, request, "list")
-            _check_version(options)
-            # A client that sets no limit never reads the continue token, so it gets everything.
-            page: Page = await self._core.lists.page(
-                resource, request.namespace, options, bytes_max=PAGE_BYTES if options.limit else 0
-            )
+            async with self._authorized(context, resource, request, "list"):
+                _check_version(options)
+                # A client that sets no limit never reads the continue token, so it gets everything.
+                bytes_max = PAGE_BYTES if options.limit else 0
+                page: Page = await self._core.lists.page(
+                    resource, request.namespace, options, bytes_max=bytes_max
+                )
         except (ApiError, StorageError) as error:
             await status_codes.abort(context, error)
         return cluster_pb2.ListResponse(
@@ -130,9 +133,9 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             timeout_seconds=request.timeout_seconds or None,
         )
         try:
-            await self._authorize(context, resource, request, "watch")
-            _check_version(options)
-            stream = await self._core.watches.open(resource, request.namespace, options, FRAMES)
+            async with self._authorized(context, resource, request, "watch"):
+                _check_version(options)
+                stream = await self._core.watches.open(resource, request.namespace, options, FRAMES)
         except (ApiError, StorageError) as error:
             await status_codes.abort(context, error)
         # The first event may be long in coming.
@@ -169,7 +172,10 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             user, impersonated = self._user_of(context), _impersonated(context)
         except ApiError as error:
             await status_codes.abort(context, error)
-        request = ApiRequest(method, path, query or {}, headers, body, user, impersonated)
+        source = address_of_peer(context)
+        request = ApiRequest(
+            method, path, query or {}, headers, body, user, impersonated, source=source
+        )
         response = await self._core.handler.handle(request)
         if response.status >= 300:
             await status_codes.abort(context, ApiError.from_status(orjson.loads(response.body)))
@@ -193,8 +199,11 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             await status_codes.abort(context, errors.BadRequest("name is required"))
         return resource.kind.path(request.namespace, request.name, subresource)
 
-    async def _authorize(self, context: Any, resource: Resource, requested: Any, verb: str) -> None:
-        """Authorize a list or watch. Raises ApiError, also if the resource lacks that verb."""
+    @asynccontextmanager
+    async def _authorized(
+        self, context: Any, resource: Resource, requested: Any, verb: str
+    ) -> AsyncIterator[None]:
+        """Authorize and audit a list or watch. Raises ApiError, also for an unsupported verb."""
         query = {"watch": "true"} if verb == "watch" else {}
         if requested.field_selector:
             query["fieldSelector"] = requested.field_selector
@@ -204,10 +213,13 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             query,
             user=self._user_of(context),
             impersonated=_impersonated(context),
+            source=address_of_peer(context),
         )
         route = routes.parse(request.method, request.path, request.query)
-        await self._core.handler.authorize(request, route)
-        serving.require(resource, route)
+        with self._core.handler.audited(request, route):
+            await self._core.handler.authorize(request, route)
+            serving.require(resource, route)
+            yield
 
 
 class _Frames:
@@ -242,6 +254,11 @@ def user_of_peer(context: Any) -> User:
     """Return the user named by the connection's client certificate, or the anonymous user."""
     found = context.auth_context().get("x509_pem_cert")
     return _identify(found[0]) if found else users.ANONYMOUS_USER
+
+
+def address_of_peer(context: Any) -> str:
+    """Return the IP address in a peer's name, such as `ipv4:10.0.0.1:4321`."""
+    return unquote(context.peer()).partition(":")[2].rpartition(":")[0].strip("[]")
 
 
 @lru_cache(maxsize=256)

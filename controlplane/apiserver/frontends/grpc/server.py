@@ -15,7 +15,11 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc import status_codes
 from podling.controlplane.apiserver.frontends.grpc.health import HealthService
 from podling.controlplane.apiserver.frontends.grpc.message_budget import MessageBudget
-from podling.controlplane.apiserver.frontends.grpc.objects import ObjectsService, user_of_peer
+from podling.controlplane.apiserver.frontends.grpc.objects import (
+    ObjectsService,
+    address_of_peer,
+    user_of_peer,
+)
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.request.bodies import MAX_BODY
 from podling.controlplane.apiserver.users import ANONYMOUS_USER, AUTHENTICATED, User
@@ -26,6 +30,7 @@ STOP_GRACE = 1.0
 """Seconds that calls in progress get to finish when the server stops."""
 STREAMS_MAX = 1000
 """The most concurrent calls on one connection."""
+METADATA_MAX = 16 << 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +76,10 @@ class GrpcServerConfig:
     handshake_seconds: float = GRPC_HANDSHAKE_SECONDS
     shared_address: str = ""
     """A further `host:port` on which all replicas of a machine listen (SO_REUSEPORT)."""
+    allows: Callable[[str], bool] | None = None
+    """Decides by its IP address whether a client may make calls (default: all may)."""
+    connections_max: int = 256
+    """The most connections. The library's handshakes cannot be measured, but each is bounded."""
 
 
 class GrpcServer:
@@ -98,6 +107,8 @@ class GrpcServer:
                 ("grpc.max_receive_message_length", MAX_BODY + (64 << 10)),
                 ("grpc.max_send_message_length", -1),
                 ("grpc.max_concurrent_streams", STREAMS_MAX),
+                ("grpc.max_allowed_incoming_connections", self._config.connections_max),
+                ("grpc.absolute_max_metadata_size", METADATA_MAX),
                 # What is compressed may be a thousand times as large in memory.
                 ("grpc.compression_enabled_algorithms_bitset", 1),
                 ("grpc.so_reuseport", int(bool(self._config.shared_address))),
@@ -123,7 +134,10 @@ class GrpcServer:
 
     def _user_of(self, context: Any) -> User:
         user = user_of_peer(context)
-        return ANONYMOUS_USER if self._core.authentication.callers.is_revoked(user) else user
+        # The gRPC library accepts connections itself, so other addresses lose their identity here.
+        is_allowed = self._config.allows is None or self._config.allows(address_of_peer(context))
+        is_revoked = self._core.authentication.callers.is_revoked(user)
+        return user if is_allowed and not is_revoked else ANONYMOUS_USER
 
     async def stop(self) -> None:
         """Report NOT_SERVING, then give calls in progress `STOP_GRACE` seconds to finish."""

@@ -26,7 +26,11 @@ from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClie
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
-from podling.programs.standalone.apiserver import apiserver_certificates, authentication_files
+from podling.programs.standalone.apiserver import (
+    apiserver_certificates,
+    authentication_files,
+    security_settings,
+)
 from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSettings
 
 NAME = "apiserver"
@@ -82,6 +86,8 @@ def _config(
             unreachable_toleration_seconds=settings.unreachable_toleration,
             event_ttl_seconds=round(settings.event_ttl),
             compaction_seconds=settings.compaction_interval,
+            audit=security_settings.audit(settings.security),
+            encryption=security_settings.encryption(settings.security),
         ),
         http=HttpServerConfig(tls=tls, address=settings.bind_address, port=settings.port),
         kubelet_client=None

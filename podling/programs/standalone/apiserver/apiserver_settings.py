@@ -11,6 +11,7 @@ from podling.cluster import etcd_urls, flag_values
 from podling.cluster.etcd_urls import Url
 from podling.cluster.flag_values import SettingsError
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
+from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
 PORT_MAX = 0xFFFF
 SERVICES_MIN = 8
@@ -42,6 +43,7 @@ class ApiServerFlags:
     default_unreachable_toleration_seconds: int = 300
     disable_admission_plugins: str = ""
     authentication: AuthenticationFlags = AuthenticationFlags()  # noqa: RUF009 - frozen
+    security: SecurityFlags = SecurityFlags()  # noqa: RUF009 - frozen
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +81,7 @@ class ApiServerSettings:
     unreachable_toleration: int
     disabled_plugins: frozenset[str]
     authentication: AuthenticationFlags
+    security: SecurityFlags
 
 
 def settings(flags: ApiServerFlags) -> ApiServerSettings:
@@ -111,6 +114,7 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         unreachable_toleration=flags.default_unreachable_toleration_seconds,
         disabled_plugins=frozenset(filter(None, flags.disable_admission_plugins.split(","))),
         authentication=flags.authentication,
+        security=flags.security,
     )
 
 

@@ -25,6 +25,7 @@ def read(flags: AuthenticationFlags, cert_dir: Path) -> AuthenticationConfig:
         users,
         flags.enable_bootstrap_token_auth,
         oidc,
+        anonymous=flags.anonymous_auth,
     )
 
 

@@ -20,6 +20,7 @@ EXPIRATION_MIN, EXPIRATION_MAX = 3600, 1 << 32
 class AuthenticationFlags(OidcFlags):
     """The command-line flags about authentication."""
 
+    anonymous_auth: bool = True
     token_auth_file: str = ""
     enable_bootstrap_token_auth: bool = False
     api_audiences: str = ""

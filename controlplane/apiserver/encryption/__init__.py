@@ -1,0 +1,1 @@
+"""Encryption at rest, in kube-apiserver's configuration format and with its stored bytes."""

@@ -1,0 +1,103 @@
+"""Encrypts a backup with a passphrase, as a stream.
+
+    MAGIC, 16 bytes of salt, then chunks of AES-256-GCM, each with 1 MiB of data except the last
+
+The key comes from scrypt. A chunk's nonce is its number and a flag for the last one, so that chunks
+cannot be reordered, dropped or cut off (the STREAM construction of Hoang and others, 2015).
+"""
+
+import contextlib
+import io
+import itertools
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, BinaryIO
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
+
+from podling.aiokit import ids
+from podling.cluster.errors import LauncherError
+
+if TYPE_CHECKING:
+    from _typeshed import ReadableBuffer
+
+NAME = b"podling-encrypted-backup "
+MAGIC = NAME + b"1\n"
+SALT, CHUNK, TAG = 16, 1 << 20, 16
+SCRYPT = {"n": 1 << 17, "r": 8, "p": 1}
+"""The minimum that OWASP recommends. It takes 128 MiB and a fraction of a second."""
+
+
+def read_file(path: Path) -> bytes:
+    """Return the first line of a passphrase file. Raises LauncherError."""
+    try:
+        passphrase = path.read_bytes().partition(b"\n")[0].removesuffix(b"\r")
+    except OSError as error:
+        raise LauncherError(f"cannot read {path}: {error.strerror}") from None
+    if not passphrase:
+        raise LauncherError(f"the first line of {path} is empty; it must be the passphrase")
+    return passphrase
+
+
+def is_encrypted(path: Path) -> bool:
+    with path.open("rb") as file:
+        return file.read(len(NAME)) == NAME
+
+
+@contextlib.contextmanager
+def encrypting(file: BinaryIO, passphrase: bytes) -> Iterator[io.RawIOBase]:
+    """Yield a stream whose data is written to `file` encrypted."""
+    salt = ids.random_bytes(SALT)
+    file.write(MAGIC + salt)
+    writer = _Writer(file, _cipher(passphrase, salt))
+    yield writer
+    writer.write_chunk(is_last=True)
+
+
+def decrypt(source: Path, target: Path, passphrase: bytes) -> None:
+    """Write the content of an encrypted file to `target`. Raises LauncherError."""
+    with source.open("rb") as file, target.open("wb") as plain:
+        if file.read(len(MAGIC)) != MAGIC:
+            raise LauncherError(
+                f"{source} is from a later version of Podling: restore it with that"
+            )
+        cipher = _cipher(passphrase, file.read(SALT))
+        for number in itertools.count():
+            chunk = file.read(CHUNK + TAG)
+            is_last = len(chunk) < CHUNK + TAG
+            try:
+                plain.write(cipher.decrypt(_nonce(number, is_last), chunk, MAGIC))
+            except InvalidTag:
+                why = "it is damaged" if number else "the passphrase is wrong, or it is damaged"
+                raise LauncherError(f"cannot decrypt {source}: {why}") from None
+            if is_last:
+                return
+
+
+class _Writer(io.RawIOBase):
+    def __init__(self, file: BinaryIO, cipher: AESGCM) -> None:
+        self._file = file
+        self._cipher = cipher
+        self._pending = bytearray()
+        self._numbers = itertools.count()
+
+    def write(self, data: "ReadableBuffer", /) -> int:
+        self._pending += data
+        while len(self._pending) >= CHUNK:
+            self.write_chunk(is_last=False)
+        return memoryview(data).nbytes
+
+    def write_chunk(self, *, is_last: bool) -> None:
+        nonce = _nonce(next(self._numbers), is_last)
+        self._file.write(self._cipher.encrypt(nonce, bytes(self._pending[:CHUNK]), MAGIC))
+        del self._pending[:CHUNK]
+
+
+def _cipher(passphrase: bytes, salt: bytes) -> AESGCM:
+    return AESGCM(Scrypt(salt, 32, **SCRYPT).derive(passphrase))
+
+
+def _nonce(number: int, is_last: bool) -> bytes:
+    return number.to_bytes(11, "big") + bytes([is_last])

@@ -1,0 +1,83 @@
+"""The command `podling encryption`."""
+
+import click
+
+from podling.admin.encryption.rotation import Keys
+from podling.aiokit import ids
+from podling.cli.options import directory
+from podling.cli.progress import say
+from podling.cluster import secret_keys
+from podling.cluster.layout import Layout
+from podling.controlplane.apiserver.encryption import configuration
+from podling.controlplane.apiserver.encryption.configuration import PLAIN, TYPES, Key, Kms, Provider
+
+STATUS_SECONDS = 5.0
+
+
+@click.group()
+def encryption() -> None:
+    """Show and change how Secrets are encrypted at rest."""
+
+
+@encryption.command()
+@directory
+@click.pass_obj
+def status(layout: Layout) -> None:
+    """Show the key with which each machine writes Secrets, and those that it only reads."""
+    for name, (writer, *readers) in Keys(layout, STATUS_SECONDS, say).current().items():
+        writes = (
+            "does not encrypt Secrets" if writer == PLAIN else f"encrypts Secrets with {writer}"
+        )
+        reads = f", and also reads {', '.join(map(str, readers))}" if readers else ""
+        click.echo(f"{name} {writes}{reads}")
+
+
+@encryption.command()
+@directory
+@click.option(
+    "--provider",
+    type=click.Choice(TYPES),
+    help="How to encrypt; 'identity' turns encryption off (default: 'kms' with --kms-endpoint or "
+    "if a plugin is in use, and otherwise 'aesgcm').",
+)
+@click.option(
+    "--kms-endpoint",
+    metavar="unix:///PATH",
+    help="Socket of a KMS v2 plugin, which must run on every machine with a replica (default: "
+    "the one in use).",
+)
+@click.option(
+    "--timeout",
+    default=300.0,
+    show_default=True,
+    metavar="SECONDS",
+    help="Seconds to wait for a machine that is down or too old to read encrypted Secrets.",
+)
+@click.pass_obj
+def rotate(layout: Layout, provider: str | None, kms_endpoint: str | None, timeout: float) -> None:
+    """Encrypt all Secrets with a new key. This also turns encryption on.
+
+    The cluster keeps running. The command may be interrupted at any point: every Secret stays
+    readable, and running it again completes the work.
+    """
+    if kms_endpoint and provider not in (None, "kms"):
+        raise click.UsageError(f"--kms-endpoint does not go with --provider {provider}")
+    keys = Keys(layout, timeout, say)
+    if not kms_endpoint and provider in (None, "kms"):
+        in_use = (own[0].kms for own in keys.current().values())
+        kms_endpoint = next((kms.endpoint for kms in in_use if kms), None)
+    try:
+        new = _provider(provider or ("kms" if kms_endpoint else "aesgcm"), kms_endpoint or "")
+    except ValueError as error:
+        raise click.UsageError(f"--kms-endpoint: {error}") from None
+    count = keys.rotate(new)
+    click.echo(
+        f"all {count} Secrets are " + ("unencrypted" if new == PLAIN else f"encrypted with {new}")
+    )
+
+
+def _provider(name: str, endpoint: str) -> Provider:
+    if name == "kms":
+        return Provider(kms=Kms(secret_keys.new_name(), endpoint, "v2"))
+    key = Key(secret_keys.new_name(), ids.random_bytes(secret_keys.KEY_BYTES))
+    return PLAIN if name == "identity" else Provider(**{name: configuration.Keys((key,))})  # type: ignore[arg-type]
