@@ -35,6 +35,8 @@ class Type(enum.IntEnum):
     """Grants the stream more bytes to send; the payload is the number, in 4 bytes."""
     DATAGRAM = 7
     """Carries a UDP datagram: its source, its destination and the data."""
+    PACKET = 8
+    """Carries an IPv4 packet of a private network, after its `virtio_net_hdr`."""
 
 
 class Decoder:

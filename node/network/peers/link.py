@@ -7,30 +7,22 @@ sockets that were announced to it, and nothing else on this machine's loopback.
 
 import asyncio
 import itertools
-import logging
 import socket
-import struct
 from collections import OrderedDict
 from collections.abc import Callable, Set
 from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv4Address
-from typing import cast
 
 from podling.aiokit import addresses
 from podling.aiokit.relay.tcp import dial
-from podling.aiokit.tasks import TaskSet
 from podling.node.network.peers import frames
 from podling.node.network.peers.frames import Address, Listener, Type
 from podling.node.network.peers.mirrors import Mirrors
 from podling.node.network.peers.peer_network import OnProblem, Peer
 from podling.node.network.peers.streams import WINDOW, Stream
+from podling.node.network.peers.tls_link import TlsLink
 
-log = logging.getLogger(__name__)
-
-PING_SECONDS = 1.0
-PINGS_MISSED = 8
-"""The missed pings after which a link and its mirrors close, so Services use other endpoints."""
 UDP_CLIENTS_MAX = 4096
 LISTENERS_MAX = 8192
 STREAMS_MAX = 16384
@@ -53,19 +45,15 @@ class LinkDependencies:
     on_problem: OnProblem
 
 
-class Link(asyncio.Protocol):
-    """One end of a TLS link to a peer node."""
-
-    _transport: asyncio.Transport
+class Link(TlsLink):
+    """One end of a link that carries the streams and datagrams of pods without a namespace."""
 
     def __init__(self, peer: Peer, node: LinkDependencies) -> None:
+        super().__init__(peer, node.revoked_groups)
         self._node = node
-        self._peer = peer
-        self._groups: set[str] = set()
         self._congested = False
         self._unread_frames = 0
         self._held: list[Stream] = []
-        self._decoder = frames.Decoder()
         self._mirrors = Mirrors(
             self._call, self._send_datagram, node.moved_ports, move_all=not node.redirected
         )
@@ -76,19 +64,6 @@ class Link(asyncio.Protocol):
         """The UDP clients that may get replies: their address as the peer knows it, to their real
         one.
         """
-        self._silence = 0
-        self._closed = asyncio.Event()
-        self._tasks = TaskSet(f"link-{peer.name}")
-        self.authenticated = False
-
-    async def run(self) -> None:
-        """Keep the link alive with pings until it ends. Canceling this closes the link."""
-        self._tasks.spawn(self._ping(), name="ping")
-        try:
-            await self._closed.wait()
-        finally:
-            self.close()
-            await self._tasks.close()
 
     def announce(self, listeners: frozenset[Listener]) -> None:
         """Let the peer reach these sockets of this node's pods."""
@@ -98,30 +73,10 @@ class Link(asyncio.Protocol):
 
     def close(self) -> None:
         if not self._closed.is_set():
-            self._closed.set()
+            super().close()
             self._mirrors.close()
             for stream in list(self._streams.values()):
                 stream.abort()
-            self._transport.abort()
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
-        self._transport.set_write_buffer_limits(WINDOW)
-        subject = {
-            pair for part in transport.get_extra_info("peercert")["subject"] for pair in part
-        }
-        name = ("commonName", f"system:node:{self._peer.name}")
-        self._groups = {value for key, value in subject if key == "organizationName"}
-        self.authenticated = name in subject and self._is_node()
-        if not self.authenticated:
-            self.close()
-
-    def _is_node(self) -> bool:
-        return "system:nodes" in self._groups and self._groups.isdisjoint(self._node.revoked_groups)
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        if self.authenticated:
-            self.close()
 
     def pause_writing(self) -> None:
         self._congested = True
@@ -130,17 +85,6 @@ class Link(asyncio.Protocol):
         self._congested, self._unread_frames = False, 0
         while self._held:
             self._held.pop().release()
-
-    def data_received(self, data: bytes) -> None:
-        self._silence = 0
-        if self._closed.is_set():
-            return
-        try:
-            for kind, number, payload in self._decoder.feed(data):
-                self._receive(kind, number, payload)
-        except (ValueError, struct.error) as error:
-            log.warning("closing the link to %s: %s", self._peer.name, error)
-            self.close()
 
     def _receive(self, kind: int, number: int, payload: bytearray) -> None:
         if self._unread_frames > UNREAD_FRAMES_MAX:
@@ -232,18 +176,9 @@ class Link(asyncio.Protocol):
     def _send(self, number: int, kind: Type, payload: bytes) -> None:
         if kind == Type.DATA:
             self._node.before_data()
-        if not self._transport.is_closing():
-            self._transport.write(frames.HEADER.pack(kind, number, len(payload)) + payload)
+        super()._send(number, kind, payload)
         if self._congested:
             self._unread_frames += 1
             if kind == Type.DATA:
                 self._streams[number].hold()
                 self._held.append(self._streams[number])
-
-    async def _ping(self) -> None:
-        while self._silence < PINGS_MISSED and self._is_node():
-            self._send(0, Type.PING, b"")
-            self._silence += 1
-            await asyncio.sleep(PING_SECONDS)
-        log.warning("closing the link to %s, which is unresponsive or was removed", self._peer.name)
-        self.close()

@@ -23,9 +23,10 @@ from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.peers import frames
 from podling.node.network.peers.frames import Type
 from podling.node.network.peers.link import LISTENERS_MAX
-from podling.node.network.peers.links import Links, NodeCredentials, pod_listeners
+from podling.node.network.peers.links import Links, pod_listeners
 from podling.node.network.peers.peer_network import Peer, plan_peers
 from podling.node.network.peers.streams import WINDOW
+from podling.node.network.peers.tls_link import NodeCredentials
 from podling.simulate.api_server import MemoryApiServer
 
 PEER = Peer("a", IPv4Address("127.0.0.11"), IPv4Network("127.9.65.0/24"))
