@@ -4,6 +4,9 @@ references     parses image names (pure)
 descriptors    parses OCI manifests, indexes and configurations (pure)
 pulling        pulls an image into the store; `unfinished_pulls` lets it resume
 registry       the client of the OCI distribution API; `registry_http` sends its requests
+image_policy   the registries that are allowed, and the keys that must have signed (pure)
+verification   finds an image's cosign signatures in its registry; `signatures` checks them (pure)
+origins        who signed a stored image, and which credentials pulled it (pure)
 layers         unpacks a layer into a directory for overlayfs; `overlay` reads those
 image_store    maps names to images, and manages their files
 mapped_images  the commands that `podling image map` assigns to names (pure)

@@ -26,6 +26,8 @@ from podling.aiokit.file_trees import remove_tree
 from podling.node import disk_usage
 from podling.node.images import descriptors, layers, references
 from podling.node.images.descriptors import Descriptor, ImageConfig, InvalidImage
+from podling.node.images.image_policy import OPEN, ImagePolicy
+from podling.node.images.origins import Origin
 from podling.node.images.references import Reference
 
 NAME: Final = "org.opencontainers.image.ref.name"
@@ -66,6 +68,8 @@ class Image:
     """
     index_digests: Mapping[str, str] = field(default_factory=dict, hash=False)
     """For each name that the registry resolved to an index, the digest of that index."""
+    origins: Mapping[str, Origin] = field(default_factory=dict, hash=False, compare=False)
+    """How each name got into the store."""
 
     @property
     def tags(self) -> tuple[str, ...]:
@@ -91,6 +95,34 @@ class Image:
                 return self._resolved(reference)
         return self.digests[0]
 
+    def origins_of(self, text: str) -> dict[str, Origin]:
+        """Return the stored names, with their origins, through which `text` means this image.
+
+        `text` is a name, a `repository@digest`, or an ID with or without `sha256:`.
+        """
+        if text.removeprefix("sha256:") == self.id.removeprefix("sha256:"):
+            return dict(self.origins)
+        try:
+            wanted = references.parse(text)
+        except references.InvalidReference:
+            return {}
+        return {name: origin for name, origin in self.origins.items() if self._means(name, wanted)}
+
+    def logins(self, text: str) -> tuple[str, ...]:
+        """Return the fingerprints of the credentials with which a pod may use the image as `text`.
+
+        There are none if every pod may.
+        """
+        found = [origin.logins for origin in self.origins_of(text).values()]
+        return tuple(each for logins in found for each in logins) if all(found) else ()
+
+    def _means(self, name: str, wanted: Reference) -> bool:
+        if not wanted.digest:
+            return name == str(wanted)
+        stored = references.parse(name)
+        own = str(stored.at(stored.digest or self.manifest.digest))
+        return str(wanted.at(wanted.digest)) in (own, self._resolved(stored))
+
     def _resolved(self, name: Reference) -> str:
         digest = name.digest or self.index_digests.get(str(name), self.manifest.digest)
         return str(name.at(digest))
@@ -109,13 +141,14 @@ class ImageStore:
         index, (known, images) = self._index_bytes(), self._listed
         if index == known:
             return [*images]
-        names: dict[str, list[str]] = {}
+        names: dict[str, dict[str, Origin]] = {}
         entries: dict[str, Descriptor] = {}
         pinned, indexes = set(), {}
         for entry in _entries(index):
             found = descriptors.descriptor(entry)
             entries[found.digest] = found
-            names.setdefault(found.digest, []).append(entry["annotations"][NAME])
+            origin = Origin.read(entry["annotations"])
+            names.setdefault(found.digest, {})[entry["annotations"][NAME]] = origin
             if PINNED in entry["annotations"]:
                 pinned.add(found.digest)
             if outermost := _indexes(entry)[:1]:
@@ -123,16 +156,25 @@ class ImageStore:
         images = []
         for digest, manifest in entries.items():
             with contextlib.suppress(FileNotFoundError):  # It is being removed right now.
-                image = self._image(manifest, tuple(names[digest]))
+                image = self._image(manifest, names[digest])
                 own = {name: indexes[name] for name in image.names if name in indexes}
                 images.append(replace(image, pinned=digest in pinned, index_digests=own))
         if len(images) == len(entries):
             self._listed = index, [*images]
         return images
 
-    def find(self, text: str) -> Image | None:
-        """Find an image by name, by `repository@digest`, or by ID with or without `sha256:`."""
+    def find(self, text: str, policy: ImagePolicy = OPEN) -> Image | None:
+        """Find an image by name, by `repository@digest`, or by ID with or without `sha256:`.
+
+        An image that `policy` does not accept under that name is not found.
+        """
         images = self.images()
+        if policy != OPEN:
+            images = [
+                image
+                for image in images
+                if any(policy.accepts(n, o.signer) for n, o in image.origins_of(text).items())
+            ]
         for image in images:
             if text.removeprefix("sha256:") == image.id.removeprefix("sha256:"):
                 return image
@@ -151,6 +193,7 @@ class ImageStore:
         *,
         pinned: bool = False,
         indexes: Sequence[str] = (),
+        origin: Origin = Origin(),  # noqa: B008 - frozen
     ) -> Image:
         """Unpack an image whose blobs are in the store, and give it a name.
 
@@ -162,10 +205,14 @@ class ImageStore:
         self._unpack(manifest)
         with self._editing_index() as entries:
             kept = [entry for entry in entries if entry["annotations"][NAME] != name]
+            for entry in entries:
+                if (entry["annotations"][NAME], entry["digest"]) == (name, manifest.digest):
+                    origin = origin.after(Origin.read(entry["annotations"]))
             annotations = {NAME: name} | ({PINNED: "pinned"} if pinned else {})
+            annotations |= origin.annotations()
             annotations |= {INDEXES: ",".join(indexes)} if indexes else {}
             entries[:] = [*kept, {**_fields(manifest), "annotations": annotations}]
-        image = self._image(manifest, (name,))
+        image = self._image(manifest, {name: origin})
         return replace(image, index_digests={name: indexes[0]} if indexes else {})
 
     def remove(self, image: Image) -> None:
@@ -282,16 +329,17 @@ class ImageStore:
 
     # The index.
 
-    def _image(self, descriptor: Descriptor, names: tuple[str, ...]) -> Image:
+    def _image(self, descriptor: Descriptor, origins: Mapping[str, Origin]) -> Image:
         manifest = descriptors.manifest(self.blob(descriptor.digest).read_bytes())
         config = descriptors.image_config(self.blob(manifest.config.digest).read_bytes())
         return Image(
             id=manifest.config.digest,
-            names=names,
+            names=tuple(origins),
             manifest=descriptor,
             config=config,
             size=sum(layer.size for layer in manifest.layers) + manifest.config.size,
             layers=tuple(self._layer_folders(config.diff_ids)[::-1]),
+            origins=origins,
         )
 
     def _index_bytes(self) -> bytes:
@@ -322,7 +370,7 @@ class ImageStore:
         """Remove the blobs and layers that neither `entries` nor a container need."""
         blobs, folders = set[str](), set[Path]()
         for entry in [*entries, *self._live_holders()]:
-            image = self._image(descriptors.descriptor(entry), ())
+            image = self._image(descriptors.descriptor(entry), {})
             manifest = descriptors.manifest(self.blob(image.manifest.digest).read_bytes())
             blobs |= {image.manifest.digest, image.id, *(layer.digest for layer in manifest.layers)}
             blobs.update(_indexes(entry))

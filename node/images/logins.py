@@ -8,8 +8,10 @@ Its keys are registries, with a path if the credentials are for a part of one:
 
 import base64
 import fnmatch
+import hashlib
+import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from typing import Any
 
 from podling.node.images.references import DEFAULT_REGISTRY, Reference
@@ -31,6 +33,12 @@ class Credentials:
             return ""
         pair = f"{self.username}:{self.password}".encode()
         return "Basic " + base64.b64encode(pair).decode()
+
+    def fingerprint(self, image: Reference) -> str:
+        """Return a hash by which to recognize these credentials again; "" if they are empty."""
+        values = astuple(self)
+        text = json.dumps([image.name, *values])
+        return hashlib.sha256(text.encode()).hexdigest() if any(values) else ""
 
 
 def credentials(auths: Any, image: Reference) -> list[Credentials]:

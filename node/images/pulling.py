@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import ssl
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Executor
 from functools import partial
 from typing import BinaryIO, Final
@@ -11,10 +11,11 @@ from typing import BinaryIO, Final
 import aiohttp
 
 from podling.aiokit.tls import verifying_context
-from podling.node.images import descriptors, layers, unfinished_pulls
+from podling.node.images import descriptors, layers, unfinished_pulls, verification
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
+from podling.node.images.origins import Origin
 from podling.node.images.references import Reference
 from podling.node.images.registry import (
     MANIFEST_LIMIT,
@@ -51,13 +52,20 @@ class Puller:
         self._on_download = on_download
         self._tls: ssl.SSLContext | None = None
 
-    async def pull(self, reference: Reference, credentials: Credentials = Credentials()) -> Image:  # noqa: B008 - frozen
-        """Pull an image. Raises RegistryError, InvalidImage or OSError, leaving the name unchanged.
+    async def pull(
+        self,
+        reference: Reference,
+        credentials: Credentials = Credentials(),  # noqa: B008 - frozen
+        *,
+        for_pod: bool = False,
+    ) -> Image:
+        """Pull an image. With `for_pod`, the store notes that it took these credentials.
 
+        Raises ImageRefused, RegistryError, InvalidImage or OSError, leaving the name unchanged.
         The error is that of the last mirror or registry that responded, if any did. It is
         ImageNotFound or RegistryUnreachable only if `is_incomplete` is false for the name.
         """
-        loop = asyncio.get_running_loop()
+        loop, keys = asyncio.get_running_loop(), self.settings.policy.require(reference).keys
         if self._tls is None:  # aiohttp's own has no authorities in a process of the fork server.
             context = await loop.run_in_executor(None, verifying_context)
             self._tls = context
@@ -68,9 +76,10 @@ class Puller:
                 # Some registries set cookies that make their next response fail.
                 cookie_jar=aiohttp.DummyCookieJar(),
             ) as session:
-                *indexes, manifest = await self._fetch(session, reference, credentials)
-            digests = [index.digest for index in indexes]
-            name = partial(self._store.name, reference, manifest, indexes=digests)
+                way, origin = await self._fetch(session, reference, credentials, keys)
+            origin = origin if for_pod else Origin(origin.signer)
+            digests = [index.digest for index in way[:-1]]
+            name = partial(self._store.name, reference, way[-1], indexes=digests, origin=origin)
             image = await loop.run_in_executor(self._executor, name)
         unfinished_pulls.found_mark(self._store, reference).unlink(missing_ok=True)
         return image
@@ -80,20 +89,30 @@ class Puller:
         return unfinished_pulls.found_mark(self._store, reference).exists()
 
     async def _fetch(
-        self, session: aiohttp.ClientSession, reference: Reference, credentials: Credentials
-    ) -> list[Descriptor]:
-        """Download all blobs into the store, from the first mirror or registry that has them."""
+        self,
+        session: aiohttp.ClientSession,
+        reference: Reference,
+        credentials: Credentials,
+        keys: Sequence[str],
+    ) -> tuple[list[Descriptor], Origin]:
+        """Download all blobs into the store, from the first mirror or registry that has them.
+
+        If there are `keys`, one of them must have signed the image before any layer is requested.
+        """
         errors: list[tuple[tuple[bool, bool], RegistryError]] = []
         for endpoint in self.settings.endpoints(reference):
             registry = Registry(session, endpoint, reference, credentials)
             try:
                 way = await self._manifests(registry, reference)
+                pinned = reference.at(way[0].digest)
+                signer = await verification.signer(registry, pinned, keys) if keys else ""
                 content = descriptors.manifest(self._store.blob(way[-1].digest).read_bytes())
                 await self._download_all(registry, {content.config, *content.layers})
             except RegistryError as error:
                 errors.append(((registry.found, not isinstance(error, RegistryUnreachable)), error))
             else:
-                return way
+                login = registry.credentials.fingerprint(reference)
+                return way, Origin(signer, (login,) if login else ())
         _, furthest = max(reversed(errors), key=lambda each: each[0])
         absent = isinstance(furthest, ImageNotFound | RegistryUnreachable)
         raise RegistryError(str(furthest)) if absent and self.is_incomplete(reference) else furthest

@@ -23,6 +23,10 @@ STALLS: Final = 3
 """Consecutive attempts without a new byte after which a blob's download fails."""
 MESSAGE_LIMIT: Final = 500
 """Characters of a registry's own error message that are shown."""
+ABSENT: Final = frozenset({400, 401, 403, 404, 405, 406, 501})
+"""How registries respond to a request for a tag that they lack, or to the referrers API if they
+lack that.
+"""
 
 _ACCEPT = {"Accept": ", ".join(sorted(descriptors.MANIFESTS | descriptors.INDEXES))}
 
@@ -53,8 +57,8 @@ class Registry:
         credentials: Credentials,
     ) -> None:
         """A mirror does not get the `credentials`, which are meant for the original registry."""
-        credentials = Credentials() if endpoint.is_mirror else credentials
-        self._http = RegistryHttp(session, endpoint, reference.repository, credentials)
+        self.credentials = Credentials() if endpoint.is_mirror else credentials
+        self._http = RegistryHttp(session, endpoint, reference.repository, self.credentials)
         self._reference = reference
         # As containerd tells a mirror of several registries which one is meant.
         self._query = {"ns": reference.registry} if endpoint.is_mirror else {}
@@ -95,6 +99,19 @@ class Registry:
             return descriptors.describe(content), content
         except InvalidImage as error:
             raise RegistryError(f"{self._reference}: {error}") from None
+
+    async def attachment(self, path: str) -> bytes:
+        """Download a small document about an image, such as a signature; b"" if there is none.
+
+        One that is too large counts as none. Nothing in it is verified.
+        """
+        with self._explained():
+            async with await self._http.request("GET", self._path(path), _ACCEPT) as response:
+                if response.status in ABSENT:
+                    return b""
+                await self._check(response)
+                content = await read_limited(response, MANIFEST_LIMIT)
+        return content if len(content) <= MANIFEST_LIMIT else b""
 
     async def download(self, blob: Descriptor, file: BinaryIO) -> None:
         """Download the rest of a blob into `file`, from its position. The caller checks the

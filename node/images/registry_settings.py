@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Final, Self
 from urllib.parse import urlsplit
 
+from podling.node.images.image_policy import OPEN, ImagePolicy
 from podling.node.images.references import DEFAULT_REGISTRY, DOMAIN, Reference
 
 HOSTS: Final = {DEFAULT_REGISTRY: "registry-1.docker.io"}
@@ -47,14 +48,15 @@ class Endpoint:
 
 @dataclass(frozen=True, slots=True)
 class RegistrySettings:
-    """The registry mirrors and insecure registries of a node."""
+    """The registry mirrors, the insecure registries and the image policy of a node."""
 
     mirrors: tuple[Mirror, ...] = ()
     insecure: frozenset[str] = frozenset()
     """The hosts of insecure registries, with their ports if image names have them."""
+    policy: ImagePolicy = OPEN
 
     @classmethod
-    def parse(cls, mirrors: str, insecure: str) -> Self:
+    def parse(cls, mirrors: str, insecure: str, policy: ImagePolicy = OPEN) -> Self:
         """Parse the comma-separated --registry-mirror and --insecure-registry. Raises
         ValueError.
         """
@@ -62,7 +64,7 @@ class RegistrySettings:
         for host in hosts:
             if not re.fullmatch(DOMAIN, host):
                 raise ValueError(f'--insecure-registry: "{host}" is not HOST[:PORT]')
-        return cls(tuple(map(_mirror, filter(None, mirrors.split(",")))), hosts)
+        return cls(tuple(map(_mirror, filter(None, mirrors.split(",")))), hosts, policy)
 
     @property
     def mirrors_all(self) -> bool:

@@ -120,6 +120,7 @@ class ContainerStart:
     ) -> cri.ContainerConfig:
         tools, pod, spec, attempt = self._tools, self._pod, self._spec, self._start.attempt
         config = container_config.container(pod, spec, attempt, variables, mounts)
+        config.image.image_ref = image.id
         linux_resources.add_to(config, pod, spec, tools.facts)
         if tools.facts.mounts_files_at(self._sandbox.handler):
             hosts = pod_dns.hosts_file(pod, self._addresses, tools.facts.dns)

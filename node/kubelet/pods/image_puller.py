@@ -20,6 +20,8 @@ SUBSTITUTION: Final = "podling.io/runs-on-node"
 """The annotation with which Podling's runtime says why it could not pull an image."""
 STAND_IN: Final = "podling.io/stand-in"
 """The annotation that names the node's program which runs in place of an official image."""
+LOGINS: Final = "podling.io/pulled-with"
+"""The annotation with the fingerprints of the credentials that pods have pulled an image with."""
 
 #: (type, reason, message) of an Event about the container.
 Report = Callable[[str, str, str], None]
@@ -51,7 +53,7 @@ class ImagePuller:
         try:
             if policy != "Always":
                 present = await self._runtime.image(wanted)
-                if present is not None:
+                if present is not None and await self._may_use(pod, image, present):
                     text = f'Container image "{image}" already present on machine'
                     _report_use(present, text, report)
                     return present
@@ -73,6 +75,9 @@ class ImagePuller:
         began = self._clock()
         await self._pull_with_any(wanted, await self._credentials(pod, image), sandbox)
         pulled = await self._runtime.image(wanted) or cri.Image()
+        if not await self._may_use(pod, image, pulled):
+            text = f'image "{image}" was pulled with credentials that this pod does not have'
+            raise ImagePullError("ErrImagePull", text)
         took = f"{(self._clock() - began) * 1000:.0f}ms"
         text = f'Successfully pulled image "{image}" in {took} ({took} including waiting). '
         _report_use(pulled, f"{text}Image size: {pulled.size} bytes.", report)
@@ -89,6 +94,14 @@ class ImagePuller:
             except RuntimeCallError:
                 continue
         return await self._runtime.pull_image(image, last, sandbox)
+
+    async def _may_use(self, pod: Object, name: str, image: cri.Image) -> bool:
+        """Whether an image is open to all, or the pod has credentials that it was pulled with."""
+        logins = image.spec.annotations.get(LOGINS)
+        return not logins or any(
+            each.fingerprint(references.parse(name)) in logins.split(",")
+            for each in await self._credentials(pod, name)
+        )
 
     async def _credentials(self, pod: Object, image: str) -> list[Credentials]:
         secrets = pull_secrets.of_pod(pod)

@@ -11,6 +11,9 @@
 An image that is not pulled, also if its registry is unreachable, runs on the node's files: as a
 stand-in if it is one of `official_images`, or else by the container's own command. That never
 happens for an image whose manifest was found, however its pull fails then or later.
+
+Under an image policy, the store has only the images that the policy accepts, and nothing runs on
+the node's files unless the rule for its name says `local`.
 """
 
 import asyncio
@@ -22,6 +25,7 @@ from typing import Final
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
+from podling.node.images.image_policy import ImageRefused
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
 from podling.node.images.mapped_images import substitute
@@ -58,6 +62,7 @@ class ContainerImages:
         self._programs = programs
         self._store = store
         self._puller = puller
+        self._policy = puller.settings.policy
         self._own_roots = own_roots
         self._search_path = search_path
         self._substitutes: dict[str, tuple[float, str]] = {}
@@ -69,10 +74,12 @@ class ContainerImages:
         """Return the stored image of this name, if the isolation level (or the default) can run
         one.
         """
-        return self._store.find(name) if self._has_roots(level) else None
+        return self._store.find(name, self._policy) if self._has_roots(level) else None
 
     def is_program(self, name: str, level: str) -> bool:
         """Whether containers of this image run on the node's files, unless it is in the store."""
+        if not self._policy.is_local(name):
+            return False
         if not self._is_pulled(name, level):
             return True
         return bool(_unexpired(self._substitutes, name)) and not self._is_incomplete(name, level)
@@ -101,28 +108,36 @@ class ContainerImages:
     async def pull(self, name: str, level: str, credentials: Credentials) -> Image | None:
         """Pull an image, or return None if it runs on the node's files. Raises CriError."""
         if not self._is_pulled(name, level):
+            self._check_local(name)
             return self.find(name, level)
         loop = asyncio.get_running_loop()
         try:
             reference = references.parse(name)
+            self._policy.require(reference)
             reason = _unexpired(self._out_of_reach, reference.registry)
             if not reason or self._puller.is_incomplete(reference):
                 self._substitutes.pop(name, None)
-                return await self._puller.pull(reference, credentials)
+                return await self._puller.pull(reference, credentials, for_pod=True)
         except RegistryUnreachable as error:
             # Without the name of this image: it is the reason for others too.
             reason = str(error).partition(": ")[2]
             self._out_of_reach[reference.registry] = loop.time() + OUT_OF_REACH, reason
         except ImageNotFound as error:
+            if self._logins(name, level) or not self._policy.is_local(name):
+                raise CriError("not_found", str(error)) from None
             if os.getuid() == 0:
                 remedy = f"podling image map {name} -- COMMAND"
                 text = f"{error}; to run a program of this machine under that name: {remedy}"
                 raise CriError("not_found", text) from None
             reason = str(error)  # An ordinary user may run any command under a made-up name.
-        except (InvalidImage, InvalidReference, RegistryError, OSError) as error:
+        except (ImageRefused, InvalidImage, InvalidReference, RegistryError, OSError) as error:
             raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
+        stored, logins = self.find(name, level), self._logins(name, level)
+        is_foreign = logins and credentials.fingerprint(reference) not in logins
+        if is_foreign or not (stored or self._policy.is_local(name)):
+            raise CriError("unknown", f'failed to pull image "{name}": {reason}')
         self._substitutes[name] = loop.time() + OUT_OF_REACH, reason
-        return self.find(name, level)
+        return stored
 
     def apply(self, record: ContainerRecord, sandbox: SandboxRecord, directory: Path) -> None:
         """Complete a new container's record with the settings of its images. Raises CriError,
@@ -141,6 +156,9 @@ class ContainerImages:
         )
         name = config.image.image
         if image := self.find(name, sandbox.level):
+            # The kubelet has checked the pod's right to the image that had the name a moment ago.
+            if config.image.image_ref not in ("", image.id) and image.logins(name):
+                raise CriError("not_found", f'ErrImagePull: image "{name}" has just been replaced')
             record.argv = (
                 (*command, *args)
                 if command
@@ -150,6 +168,7 @@ class ContainerImages:
                 raise CriError("invalid_argument", "no command specified")
             record.image = _container_image(image, config)
             return
+        self._check_local(name, "ErrImagePull: ")
         if self._is_incomplete(name, sandbox.level):
             raise CriError("not_found", f'ErrImagePull: image "{name}" was not pulled completely')
         if user := config.linux.security_context.run_as_username:
@@ -191,10 +210,25 @@ class ContainerImages:
         if config.command:
             record.argv = substitute(record.argv, record.program_paths)
 
+    def _logins(self, name: str, level: str) -> tuple[str, ...]:
+        stored = self.find(name, level)
+        return stored.logins(name) if stored else ()
+
+    def _check_local(self, name: str, prefix: str = "") -> None:
+        """Raise CriError unless programs of the node may run under an image name."""
+        if not self._policy.is_local(name):
+            raise CriError(
+                "not_found",
+                f'{prefix}the image policy refuses "{name}": this container would run programs of '
+                "the node instead of that image, which takes a rule with `local: true`",
+            )
+
     def _has_roots(self, level: str) -> bool:
         return level != PROCESS and self._own_roots()
 
     def _is_pulled(self, name: str, level: str) -> bool:
+        if not self._policy.is_local(name):
+            return self._has_roots(level)
         if not self._has_roots(level) or self._programs.mapped(name):
             return False
         official = self._programs.official(name)

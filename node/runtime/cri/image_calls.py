@@ -16,6 +16,8 @@ SUBSTITUTION = "podling.io/runs-on-node"
 """The annotation that says why an image could not be pulled, so its command runs on the node."""
 STAND_IN = "podling.io/stand-in"
 """Annotation of an official image: the program of the node that runs in its place."""
+LOGINS = "podling.io/pulled-with"
+"""Annotation of an image that pods pulled with credentials: their fingerprints, with commas."""
 
 
 class ImageCalls:
@@ -71,7 +73,10 @@ class ImageCalls:
     def _find(self, wanted: cri.ImageSpec) -> cri.Image | None:
         name, level = wanted.image, wanted.runtime_handler
         if stored := self._images.find(name, level):
-            return _stored(stored)
+            found = _stored(stored)
+            if logins := stored.logins(name):
+                found.spec.annotations[LOGINS] = ",".join(logins)
+            return found
         return self._program(name) if self._images.is_program(name, level) else None
 
     def _program(self, name: str) -> cri.Image:
