@@ -291,12 +291,13 @@ class ApiCore:
             dependencies.rng,
             config.not_ready_toleration_seconds,
             config.unreachable_toleration_seconds,
+            config.pod_security,
         )
         return Registry(
             RegistryDependencies(
                 storage=storage,
-                admission=admission.chain(plugins, config.disabled_plugins),
-                quota=admission.quota(plugins, config.disabled_plugins),
+                admission=admission.chain(plugins, config.plugins_off),
+                quota=admission.quota(plugins, config.plugins_off),
                 hooks={SERVICE: self._service_hooks()},
                 lease_for=EventLeases(storage, config.event_ttl_seconds),
                 cached=self._lookup_cached,

@@ -10,6 +10,8 @@ from prometheus_client import CollectorRegistry
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource, random_bytes
 from podling.aiokit.tasks import OnDeath
+from podling.controlplane.apiserver.admission.configuration import OFF_BY_DEFAULT
+from podling.controlplane.apiserver.admission.pod_security import policy as pod_security_policy
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
@@ -45,6 +47,11 @@ class ApiCoreConfig:
     authentication: AuthenticationConfig = field(default_factory=AuthenticationConfig)
     disabled_plugins: frozenset[str] = frozenset()
     """Admission plugins that are turned off (--disable-admission-plugins)."""
+    enabled_plugins: frozenset[str] = field(default=frozenset(), kw_only=True)
+    """Admission plugins that are turned on (--enable-admission-plugins)."""
+    pod_security: pod_security_policy.Config = field(
+        default_factory=pod_security_policy.Config, kw_only=True
+    )
     server_lease: LeaseTimings = field(default_factory=LeaseTimings)
     not_ready_toleration_seconds: int = 300
     unreachable_toleration_seconds: int = 300
@@ -74,6 +81,11 @@ class ApiCoreConfig:
     watch_cache: WatchCacheConfig = field(default_factory=WatchCacheConfig)
     audit: AuditConfig = field(default_factory=AuditConfig)
     encryption: EncryptionFile | None = None
+
+    @property
+    def plugins_off(self) -> frozenset[str]:
+        """The admission plugins that do not run, whether by default or on request."""
+        return self.disabled_plugins | (OFF_BY_DEFAULT - self.enabled_plugins)
 
 
 class NodeClient(NodeLogs, NodeStreams, ProxyClient, Protocol):

@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from podling.cli.admission_options import admission_options
 from podling.cli.authentication_options import authentication_options
 from podling.cli.security_options import security_options
 from podling.cluster.errors import LauncherError
@@ -136,13 +137,7 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
     metavar="SECONDS",
     help="How long a pod without its own toleration stays on a node that is unreachable.",
 )
-@click.option(
-    "--disable-admission-plugins",
-    default="",
-    metavar="LIST",
-    help="Comma-separated admission plugins to turn off. Turn off ServiceAccount if no "
-    "controller creates ServiceAccounts.",
-)
+@admission_options
 @authentication_options
 @security_options
 def apiserver(**values: Any) -> None:

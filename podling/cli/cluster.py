@@ -27,7 +27,7 @@ from podling.launcher.local_cluster import LocalCluster
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 UNENCRYPTED = (
     "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
-    "advertise the address of a VPN, or make the cluster with --network loopback"
+    "run `podling up --pod-encryption tls` before other machines join"
 )
 
 
@@ -122,7 +122,7 @@ def up(
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")
         click.echo(f"  {Administration(layout, system_wall_clock, say).join_command(uses=2)}")
-        if cluster.has_private_network:
+        if cluster.uses_vxlan:
             say(UNENCRYPTED)
 
 

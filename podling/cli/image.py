@@ -22,6 +22,7 @@ from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.node.images import archives, layers, references, unfinished_pulls
 from podling.node.images.descriptors import Descriptor, InvalidImage
+from podling.node.images.image_policy import ImageRefused
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
 from podling.node.images.mapped_images import MappedImage
@@ -53,7 +54,7 @@ def pull(layout: Layout, name: str) -> None:
     """Pull image NAME from its registry.
 
     This uses the credentials of `docker login`, Docker's credential helpers, and the cluster's
-    mirrors and insecure registries.
+    mirrors, insecure registries and image policy. Every pod may use the image, without a secret.
     """
     with _reported():
         reference = references.parse(name)
@@ -293,5 +294,12 @@ def _reported() -> Iterator[None]:
     """Turn expected errors into one-line messages of the command."""
     try:
         yield
-    except (LauncherError, InvalidImage, InvalidReference, RegistryError, OSError) as error:
+    except (
+        LauncherError,
+        ImageRefused,
+        InvalidImage,
+        InvalidReference,
+        RegistryError,
+        OSError,
+    ) as error:
         raise click.ClickException(str(error)) from None

@@ -8,6 +8,7 @@ import click
 
 from podling.cli.options import directory
 from podling.cli.setting_options import setting_options
+from podling.cluster import image_policy_file
 from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.shim import read_only_python
@@ -41,7 +42,7 @@ def pod_cidr(text: str) -> IPv4Network:
     "get network namespaces, which needs root and occupies the whole /16 around the "
     "range.",
 )
-@setting_options("registry_mirror", "insecure_registry")
+@setting_options("registry_mirror", "insecure_registry", "image_policy")
 @click.option(
     "--nri-socket",
     type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
@@ -56,6 +57,7 @@ def runtime(
     registry_mirror: str,
     insecure_registry: str,
     nri_socket: Path | None,
+    image_policy: str = "",
 ) -> None:
     """Run the container runtime without a cluster, serving CRI to crictl or a kubelet.
 
@@ -65,6 +67,7 @@ def runtime(
     read_only_python.execute(sys.orig_argv[1:])
     state = layout.root / "runtime"
     socket = Path(listen.removeprefix("unix://")).absolute() if listen else state / "cri.sock"
-    settings = RegistrySettings.parse(registry_mirror, insecure_registry)
+    policy = image_policy_file.load(image_policy_file.read(image_policy))
+    settings = RegistrySettings.parse(registry_mirror, insecure_registry, policy)
     options = RuntimeOptions(layout, state, socket, pod_cidr, settings, nri_socket)
     sys.exit(runtime_process.run(options))

@@ -14,10 +14,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import yaml
 
+from podling.cluster import image_policy_file
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
 from podling.cluster.settings import HOLLOW_NODES_MAX, STORED, Settings
 from podling.cluster.timings import PROFILES
+from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
@@ -134,6 +136,11 @@ class Cluster(Settings):
         return not self.network.startswith("127.")
 
     @property
+    def uses_vxlan(self) -> bool:
+        """Whether pod traffic between machines is left to the kernel, and so is not encrypted."""
+        return self.has_private_network and self.pod_encryption == "none"
+
+    @property
     def service_network(self) -> str:
         """The range of cluster IPs, which is the first quarter of the cluster's network."""
         return str(next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2)))
@@ -182,7 +189,8 @@ class Cluster(Settings):
 
     @property
     def registries(self) -> RegistrySettings:
-        return RegistrySettings.parse(self.registry_mirror, self.insecure_registry)
+        policy = image_policy_file.load(self.image_policy)
+        return RegistrySettings.parse(self.registry_mirror, self.insecure_registry, policy)
 
     @property
     def hollow_node_names(self) -> tuple[str, ...]:
@@ -216,6 +224,8 @@ Part = TypeVar("Part", bound="DataclassInstance")
 _PARSERS: dict[str, Callable[[str], object]] = {
     **dict.fromkeys(("address", "api_address", "dns_address"), ipaddress.ip_address),
     "network": ipaddress.ip_network,
+    "image_policy": image_policy_file.load,
+    "admission_control_config_file": admission.pod_security,
     **{row.name: row.check for row in STORED if row.check},
 }
 """For each key, a function that raises ValueError if its value is wrong."""

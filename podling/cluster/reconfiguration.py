@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from podling.cluster import membership, settings
+from podling.cluster import admission_flags, membership, settings
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.cluster_spec import ClusterSpec, etcd_files
 from podling.cluster.layout import Layout
@@ -21,6 +21,9 @@ def requested(spec: ClusterSpec, say: Callable[[str], None]) -> dict[str, Any]:
     for row in settings.STORED:
         if row.restarts and (value := getattr(spec, row.name)) is not None:
             values[row.name] = row.store(value, say) if row.store else value
+    admission_flags.check_overlap(
+        spec.enable_admission_plugins or "", spec.disable_admission_plugins or ""
+    )
     return {name: value for name, value in values.items() if value is not None}
 
 
@@ -34,7 +37,11 @@ def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str
         Restart.NODES: [node.name for node in cluster.nodes],
     }
     names = [name for kind, listed in processes.items() if kind in restarts for name in listed]
-    return dataclasses.replace(cluster, **changed), names
+    planned = dataclasses.replace(cluster, **changed)
+    admission_flags.check_overlap(
+        planned.enable_admission_plugins, planned.disable_admission_plugins
+    )
+    return planned, names
 
 
 def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Iterator[str]:

@@ -9,10 +9,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.cluster import allowed_clients, security_files, user_flags
+from podling.cluster import (
+    admission_flags,
+    allowed_clients,
+    image_policy_file,
+    security_files,
+    user_flags,
+)
 from podling.cluster import scheduler_config as scheduler_files
 from podling.cluster.setting_rows import Restart, Section, rows, setting
 from podling.cluster.timings import PROFILES
+from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
@@ -21,6 +28,12 @@ from podling.node.images.registry_settings import RegistrySettings
 AUTO_NETWORK = "auto"
 HOLLOW_NODES_MAX = 20_000
 DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
+POD_ENCRYPTIONS = "none", "tls"
+
+
+def _check_pod_encryption(value: str) -> None:
+    if value not in POD_ENCRYPTIONS:
+        raise ValueError(f"must be {' or '.join(POD_ENCRYPTIONS)}")
 
 
 def _read_scheduler_config(path: Path | str, say: Callable[[str], None]) -> str | None:
@@ -144,6 +157,36 @@ class Settings:
         restarts=Restart.REPLICAS,
     )
     """The path of the file in a `ClusterSpec`, and its text in a `Cluster`."""
+    enable_admission_plugins: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "Comma-separated admission plugins to turn on, such as AlwaysPullImages or "
+        "OwnerReferencesPermissionEnforcement (default: those of Kubernetes).",
+        metavar="LIST",
+        repeatable=True,
+        check=admission.enabled,
+        restarts=Restart.REPLICAS,
+    )
+    disable_admission_plugins: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "Comma-separated admission plugins to turn off, such as PodSecurity (default: none). "
+        "ServiceAccount and TaintNodesByCondition hold up pods unless their controllers run.",
+        metavar="LIST",
+        repeatable=True,
+        check=admission.disabled,
+        restarts=Restart.REPLICAS,
+    )
+    admission_control_config_file: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "AdmissionConfiguration file with the defaults and exemptions of Pod Security (default: "
+        "none, so only the labels of a namespace restrict its pods).",
+        path="file",
+        store=lambda path, _: admission_flags.read_config(path),
+        restarts=Restart.REPLICAS,
+    )
+    """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
     load_balancer_pool: str = setting(
         "",
         Section.NETWORK,
@@ -168,6 +211,25 @@ class Settings:
         metavar="HOST[:PORT]",
         repeatable=True,
         check=lambda text: RegistrySettings.parse("", text),
+        restarts=Restart.NODES,
+    )
+    image_policy: str = setting(
+        "",
+        Section.NETWORK,
+        "File that lists the allowed registries, and the cosign keys that must have signed their "
+        "images (default: none, so every image may run).",
+        path="file",
+        store=lambda path, _: image_policy_file.read(path),
+        restarts=Restart.NODES,
+    )
+    """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
+    pod_encryption: str = setting(
+        "none",
+        Section.MACHINES,
+        "How to encrypt pod traffic between machines in a private network. With --network "
+        "loopback, it always uses TLS. All machines need the same value.",
+        choices=POD_ENCRYPTIONS,
+        check=_check_pod_encryption,
         restarts=Restart.NODES,
     )
     shared_volumes: str = setting(

@@ -19,9 +19,11 @@ from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.node.listen_records import ListenRecords
 from podling.node.network.firewall import VXLAN_PORT
-from podling.node.network.peers.links import Links, NodeCredentials
+from podling.node.network.peers.links import Links
 from podling.node.network.peers.peer_network import Backend, PeerNetwork
 from podling.node.network.peers.routes import Routes
+from podling.node.network.peers.tls_link import NodeCredentials
+from podling.node.network.peers.tunnels import Tunnels
 from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
 from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
@@ -100,7 +102,7 @@ class NodeNetwork:
         )
 
     def _backend(self, informers: InformerFactory) -> Backend:
-        if self._router is not None:
+        if self._router is not None and self._cluster.uses_vxlan:
             return Routes(self._router)
         layout, name = self._layout, self._node.name
         files = NodeCredentials(
@@ -109,4 +111,6 @@ class NodeNetwork:
             layout.certificate("ca"),
             self._machines.revoked_groups,
         )
+        if self._router is not None:
+            return Tunnels(self._router, files)
         return Links(files, informers, ListenRecords(layout.shim_state(name)))

@@ -13,12 +13,13 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
-from podling.cluster import addresses, credentials, roster
+from podling.cluster import addresses, admission_flags, credentials, roster
 from podling.cluster.allowed_clients import AllowedClients
 from podling.cluster.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.cluster.layout import Layout
 from podling.cluster.roster_watch import RosterWatch
 from podling.cluster.timings import PROFILES
+from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
@@ -45,7 +46,6 @@ from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.strategies import StrategyConfig
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
-from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
@@ -162,7 +162,13 @@ def _api_config(
                 revoked_groups=machines.revoked_groups,
                 anonymous=cluster.anonymous_auth,
             ),
-            disabled_plugins=_disabled_plugins(cluster),
+            disabled_plugins=admission_flags.disabled(
+                cluster.enable_admission_plugins,
+                cluster.disable_admission_plugins,
+                cluster.controllers,
+            ),
+            enabled_plugins=admission.enabled(cluster.enable_admission_plugins),
+            pod_security=admission.pod_security(cluster.admission_control_config_file),
             not_ready_toleration_seconds=toleration,
             unreachable_toleration_seconds=toleration,
             audit=replica_audit.config(layout, cluster, entry.name),
@@ -181,14 +187,6 @@ def _api_config(
             str(layout.certificate("ca")),
         ),
     )
-
-
-def _disabled_plugins(cluster: Cluster) -> frozenset[str]:
-    """Disable the ServiceAccount admission plugin if no controller creates default ones, like
-    envtest.
-    """
-    has_accounts = selection.SERVICE_ACCOUNT in selection.enabled(cluster.controllers)
-    return frozenset(() if has_accounts else ["ServiceAccount"])
 
 
 def _grpc_server(

@@ -50,10 +50,10 @@ STANDALONE = ApiCoreConfig(
     podling_version=__version__,
     service_range="127.0.0.0/8",
     authentication=AuthenticationConfig(ServiceAccountConfig(TOKEN_KEY)),
-    disabled_plugins=frozenset({"ServiceAccount", "Priority"}),
+    disabled_plugins=frozenset({"ServiceAccount", "Priority", "TaintNodesByCondition"}),
 )
 """Configuration for an API server without controllers: pods need no ServiceAccount or
-PriorityClass.
+PriorityClass, and nodes get no taint.
 """
 
 

@@ -12,6 +12,7 @@ from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission.chain import AdmissionChain, AdmissionPlugin
 from podling.controlplane.apiserver.admission.listers import Existing
+from podling.controlplane.apiserver.admission.plugins.always_pull_images import AlwaysPullImages
 from podling.controlplane.apiserver.admission.plugins.certificate_approval import (
     CertificateApproval,
 )
@@ -38,10 +39,14 @@ from podling.controlplane.apiserver.admission.plugins.escalation_prevention impo
 from podling.controlplane.apiserver.admission.plugins.limit_ranger import LimitRanger
 from podling.controlplane.apiserver.admission.plugins.namespace_lifecycle import NamespaceLifecycle
 from podling.controlplane.apiserver.admission.plugins.node_restriction import NodeRestriction
+from podling.controlplane.apiserver.admission.plugins.owner_references_permission import (
+    OwnerReferencesPermissionEnforcement,
+)
 from podling.controlplane.apiserver.admission.plugins.persistent_volume_claim_resize import (
     PersistentVolumeClaimResize,
 )
 from podling.controlplane.apiserver.admission.plugins.pod_resize_validator import PodResizeValidator
+from podling.controlplane.apiserver.admission.plugins.pod_security import PodSecurity
 from podling.controlplane.apiserver.admission.plugins.pod_topology_labels import PodTopologyLabels
 from podling.controlplane.apiserver.admission.plugins.priority import Priority
 from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
@@ -50,6 +55,10 @@ from podling.controlplane.apiserver.admission.plugins.service_account import Ser
 from podling.controlplane.apiserver.admission.plugins.storage_object_in_use_protection import (
     StorageObjectInUseProtection,
 )
+from podling.controlplane.apiserver.admission.plugins.taint_nodes_by_condition import (
+    TaintNodesByCondition,
+)
+from podling.controlplane.apiserver.admission.pod_security import policy as pod_security
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.storage.interface import Storage
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
@@ -70,6 +79,7 @@ class PluginDependencies:
     rng: Random
     not_ready_seconds: int
     unreachable_seconds: int
+    pod_security: pod_security.Config
 
     def existing(self, kind: Kind) -> Existing:
         return Existing(self.cache, self.storage, self.catalogue.of(kind))
@@ -92,6 +102,14 @@ ORDERED_PLUGINS = (
     Row(
         "NodeRestriction", lambda d: NodeRestriction(d.access, CachedObjects(d.cache, d.catalogue))
     ),
+    Row("TaintNodesByCondition", lambda _: TaintNodesByCondition()),
+    Row("AlwaysPullImages", lambda _: AlwaysPullImages()),
+    Row(
+        "PodSecurity",
+        lambda d: PodSecurity(
+            d.pod_security, d.existing(kinds.NAMESPACE), d.existing(kinds.POD), d.access.catch_up
+        ),
+    ),
     Row("Priority", lambda d: Priority(d.existing(kinds.PRIORITY_CLASS))),
     Row(
         "DefaultTolerationSeconds",
@@ -99,6 +117,10 @@ ORDERED_PLUGINS = (
     ),
     Row("DefaultStorageClass", lambda d: DefaultStorageClass(d.existing(kinds.STORAGE_CLASS))),
     Row("StorageObjectInUseProtection", lambda _: StorageObjectInUseProtection()),
+    Row(
+        "OwnerReferencesPermissionEnforcement",
+        lambda d: OwnerReferencesPermissionEnforcement(d.access, d.catalogue),
+    ),
     Row(
         "PersistentVolumeClaimResize",
         lambda d: PersistentVolumeClaimResize(d.existing(kinds.STORAGE_CLASS)),
@@ -119,7 +141,7 @@ ORDERED_PLUGINS = (
 )
 QUOTA = "ResourceQuota"
 PLUGINS = frozenset({QUOTA, *(row.name for row in ORDERED_PLUGINS if not row.required)})
-"""The names that --disable-admission-plugins accepts."""
+"""The plugins that can be turned off. `configuration` repeats them for the command line."""
 
 
 def chain(dependencies: PluginDependencies, disabled: Collection[str]) -> AdmissionChain:

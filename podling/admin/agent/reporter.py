@@ -51,7 +51,7 @@ class Reporter:
             self.layout.certificate("ca").read_text(),
             self.clock(),
             has_store=not self.cluster.etcd_servers,
-            has_tunnel=self.cluster.has_private_network,
+            has_tunnel=self.cluster.uses_vxlan,
             removed_from=self.cluster.cluster_id if self.is_revoked(groups) else 0,
         )
 
@@ -104,9 +104,7 @@ class Reporter:
     async def closed_ports(self, other: Machine) -> list[int]:
         """Return the ports of `other` that this machine needs but cannot reach."""
         closed = await self._closed_tcp_ports(other, DIAL_SECONDS)
-        if closed or not (
-            self.cluster.has_private_network and self.cluster.nodes and other.has_node
-        ):
+        if closed or not (self.cluster.uses_vxlan and self.cluster.nodes and other.has_node):
             return closed
         own = membership.entry(self.cluster).address
         passes = await tunnel_probe.passes(own, other.address)

@@ -45,8 +45,8 @@ CONFIG = ApiCoreConfig(
     unreachable_toleration_seconds=5,
     compaction_seconds=0,
     authentication=AuthenticationConfig(ServiceAccountConfig(TOKEN_KEY), bootstrap_tokens=True),
-    # There are no controllers, which make the accounts that pods run as.
-    disabled_plugins=frozenset({"ServiceAccount"}),
+    # There are no controllers, which make the accounts that pods run as and untaint nodes.
+    disabled_plugins=frozenset({"ServiceAccount", "TaintNodesByCondition"}),
 )
 
 

@@ -12,8 +12,6 @@ from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
 from podling.cluster.certificates import CredentialsError
-from podling.cluster.flag_values import SettingsError
-from podling.controlplane.apiserver.admission.built_in import PLUGINS
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
@@ -68,11 +66,6 @@ async def _serve(config: ApiServerConfig, etcd: EtcdConfig) -> int:
 def _config(
     settings: ApiServerSettings, tls: TlsFiles, callers: AuthenticationConfig
 ) -> ApiServerConfig:
-    if unknown := settings.disabled_plugins - PLUGINS:
-        raise SettingsError(
-            f"--disable-admission-plugins: there is no {', '.join(sorted(unknown))} here, only "
-            f"{', '.join(sorted(PLUGINS))}"
-        )
     kubelet = settings.kubelet_client
     return ApiServerConfig(
         core=ApiCoreConfig(
@@ -81,6 +74,8 @@ def _config(
             client_ca=Path(tls.client_ca).read_text(errors="replace"),
             authentication=callers,
             disabled_plugins=settings.disabled_plugins,
+            enabled_plugins=settings.enabled_plugins,
+            pod_security=settings.pod_security,
             advertised=Endpoint(settings.advertise_address, settings.port),
             not_ready_toleration_seconds=settings.not_ready_toleration,
             unreachable_toleration_seconds=settings.unreachable_toleration,

@@ -7,9 +7,11 @@ import ipaddress
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.cluster import etcd_urls, flag_values
+from podling.cluster import admission_flags, etcd_urls, flag_values
 from podling.cluster.etcd_urls import Url
 from podling.cluster.flag_values import SettingsError
+from podling.controlplane.apiserver.admission import configuration as admission
+from podling.controlplane.apiserver.admission.pod_security import policy as pod_security
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
@@ -42,6 +44,8 @@ class ApiServerFlags:
     default_not_ready_toleration_seconds: int = 300
     default_unreachable_toleration_seconds: int = 300
     disable_admission_plugins: str = ""
+    enable_admission_plugins: str = ""
+    admission_control_config_file: str = ""
     authentication: AuthenticationFlags = AuthenticationFlags()  # noqa: RUF009 - frozen
     security: SecurityFlags = SecurityFlags()  # noqa: RUF009 - frozen
 
@@ -80,6 +84,8 @@ class ApiServerSettings:
     not_ready_toleration: int
     unreachable_toleration: int
     disabled_plugins: frozenset[str]
+    enabled_plugins: frozenset[str]
+    pod_security: pod_security.Config
     authentication: AuthenticationFlags
     security: SecurityFlags
 
@@ -96,6 +102,8 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         raise SettingsError(f"--secure-port: {flags.secure_port} is not a valid port")
     _check_range("service-cluster-ip-range", flags.service_cluster_ip_range)
     flags.authentication.check()
+    admission_flags.check_overlap(flags.enable_admission_plugins, flags.disable_admission_plugins)
+    admission_config = admission_flags.read_config(flags.admission_control_config_file)
     return ApiServerSettings(
         etcd=etcd,
         etcd_tls=_etcd_tls(flags, secure=etcd[0].secure),
@@ -112,7 +120,9 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         ),
         not_ready_toleration=flags.default_not_ready_toleration_seconds,
         unreachable_toleration=flags.default_unreachable_toleration_seconds,
-        disabled_plugins=frozenset(filter(None, flags.disable_admission_plugins.split(","))),
+        disabled_plugins=admission.disabled(flags.disable_admission_plugins),
+        enabled_plugins=admission.enabled(flags.enable_admission_plugins),
+        pod_security=admission.pod_security(admission_config),
         authentication=flags.authentication,
         security=flags.security,
     )
