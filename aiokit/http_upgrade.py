@@ -84,9 +84,16 @@ def passed(headers: Mapping[str, str]) -> dict[str, str]:
 
 
 async def request(
-    method: str, url: str, headers: Mapping[str, str], context: ssl.SSLContext | None = None
+    method: str,
+    url: str,
+    headers: Mapping[str, str],
+    context: ssl.SSLContext | None = None,
+    server_name: str | None = None,
 ) -> Upgrade:
-    """Ask a server to upgrade a new connection; `url` is percent-encoded. Raises UpgradeError."""
+    """Ask a server to upgrade a new connection; `url` is percent-encoded. Raises UpgradeError.
+
+    `server_name` is the name that the server's certificate must have, if not the URL's host.
+    """
     parts = urlsplit(url)
     target = f"{parts.path}?{parts.query}" if parts.query else parts.path
     lines = [f"{method} {target} HTTP/1.1", f"Host: {parts.netloc}"]
@@ -94,7 +101,9 @@ async def request(
     lines += ["Content-Length: 0"] * (method != "GET")
     try:
         async with asyncio.timeout(HEAD_SECONDS):
-            reader, writer = await asyncio.open_connection(parts.hostname, parts.port, ssl=context)
+            reader, writer = await asyncio.open_connection(
+                parts.hostname, parts.port, ssl=context, server_hostname=server_name
+            )
             connection = Connection(reader, writer)
             try:
                 writer.write("\r\n".join((*lines, "", "")).encode())

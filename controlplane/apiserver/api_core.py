@@ -13,6 +13,7 @@ from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission import built_in as admission
+from podling.controlplane.apiserver.aggregation.aggregator import Aggregator
 from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.controlplane.apiserver.allocators.service_addresses import (
@@ -21,6 +22,7 @@ from podling.controlplane.apiserver.allocators.service_addresses import (
     ServiceRange,
 )
 from podling.controlplane.apiserver.allocators.service_node_ports import ServiceNodePorts
+from podling.controlplane.apiserver.allocators.service_ranges import AddedRanges, RoutedOnly
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.audit.audit_log import AuditLog
 from podling.controlplane.apiserver.authentication.config import (
@@ -37,6 +39,7 @@ from podling.controlplane.apiserver.custom_resources.definition_controller impor
 from podling.controlplane.apiserver.encryption.encrypted_storage import EncryptedStorage
 from podling.controlplane.apiserver.encryption.keyring import Keyring
 from podling.controlplane.apiserver.event_batches import EventBatches
+from podling.controlplane.apiserver.flow_control.fairness import Fairness
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.readiness import Readiness
 from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
@@ -76,6 +79,7 @@ from podling.kube.kinds import (
     EVENT,
     POD,
     SERVICE,
+    SERVICE_CIDR,
     Kind,
 )
 from podling.kube.objects import errors
@@ -129,6 +133,11 @@ class ApiCore:
             self.cache, self.lists, dependencies.rng, config.watch_buffer_bytes
         )
         self.in_flight = InFlight(config.in_flight)
+        stored = self.registry, self.catalogue, self.cache
+        self.fairness = Fairness(config.in_flight.seats, *stored, dependencies.metrics)
+        self._aggregator = Aggregator(
+            config.front_proxy if config.aggregation else None, *stored, self.heavy
+        )
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
@@ -159,9 +168,7 @@ class ApiCore:
         await self._webhooks.start()
         await self._definitions.start()
         self._tasks.spawn(self._begin(), name="begin")
-        repair = ClaimRepair(
-            self._claims, self._node_ports, self.cache, self.catalogue.of(SERVICE), self._range
-        )
+        repair = ClaimRepair(self._claims, self._node_ports, self.cache, self.catalogue.of(SERVICE))
         self._tasks.spawn(repair.run(), name="claim-repair")
         if self._config.compaction_seconds:
             compactor = Compactor(self._storage, self._config.compaction_seconds)
@@ -171,6 +178,7 @@ class ApiCore:
         """Become unready, and end every watch gracefully."""
         self._stopping = True
         self.cache.stop_watches()
+        self._aggregator.end_watches()
 
     async def withdraw(self) -> None:
         """Report not ready, and remove this server from the endpoints of the Service
@@ -184,6 +192,7 @@ class ApiCore:
         self.end_watches()
         await self._tasks.close()
         await self.withdraw()
+        await self._aggregator.stop()
         await self._definitions.stop()
         await self._webhooks.stop()
         await self.cache.stop()
@@ -223,6 +232,8 @@ class ApiCore:
         await self.cache.loaded.wait()
         self._tasks.spawn(self._bootstrap.run(), name="bootstrap")
         await self._bootstrap.done.wait()
+        await self._aggregator.start()
+        self._tasks.spawn(self.fairness.statuses.run(), name="flow-schemas")
         if self._endpoint_reconciler is not None and not self._stopping:
             await self._endpoint_reconciler.start()
 
@@ -298,7 +309,10 @@ class ApiCore:
                 storage=storage,
                 admission=admission.chain(plugins, config.plugins_off),
                 quota=admission.quota(plugins, config.plugins_off),
-                hooks={SERVICE: self._service_hooks()},
+                hooks={
+                    SERVICE: self._service_hooks(),
+                    SERVICE_CIDR: RoutedOnly(config.routed_service_blocks),
+                },
                 lease_for=EventLeases(storage, config.event_ttl_seconds),
                 cached=self._lookup_cached,
                 clock=dependencies.clock,
@@ -320,10 +334,12 @@ class ApiCore:
             *system_objects.priority_classes(),
             system_objects.kubernetes_service(self._range.kubernetes, port),
             *cluster_dns.service(self._config.cluster_dns),
-            *system_objects.flow_control(),
+            *system_objects.flow_control(self._dependencies.clock()),
             *system_objects.storage_classes(),
             system_objects.service_network(self._config.service_range),
-            *published_objects.client_ca(self._config.client_ca),
+            *published_objects.client_ca(
+                self._config.client_ca, self._config.front_proxy, self._dependencies.clock
+            ),
             published_objects.token_tracking(self._dependencies.clock()),
             *published_objects.api_services(),
         ]
@@ -336,7 +352,10 @@ class ApiCore:
         return None if entry is None else entry.key_value()
 
     def _service_hooks(self) -> Hooks:
-        addresses = ServiceAddresses(self._claims, self._range, self._dependencies.rng)
+        added = AddedRanges(
+            self.cache, self.catalogue.of(SERVICE_CIDR), self._config.routed_service_blocks
+        )
+        addresses = ServiceAddresses(self._claims, self._range, added, self._dependencies.rng)
         return Hooks(addresses, ServiceNodePorts(self._node_ports))
 
     def _definition_controller(self) -> DefinitionController:
@@ -368,6 +387,8 @@ class ApiCore:
             self.access,
             self.authentication,
             self.in_flight,
+            self.fairness,
+            self._aggregator,
             self.metrics,
             self.readiness,
             self._audit.auditor,

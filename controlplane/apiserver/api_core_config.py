@@ -12,6 +12,7 @@ from podling.aiokit.ids import IdSource, random_bytes
 from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.admission.configuration import OFF_BY_DEFAULT
 from podling.controlplane.apiserver.admission.pod_security import policy as pod_security_policy
+from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
@@ -26,6 +27,7 @@ from podling.controlplane.apiserver.server_leases.component_pods import ReplicaC
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import LeaseTimings
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCacheConfig
+from podling.kube.objects.service_cidrs import Routed
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +37,11 @@ class ApiCoreConfig:
     podling_version: str
     service_range: str
     """The CIDR of cluster IPs, such as `127.5.0.0/18`."""
+    routed_service_blocks: Routed = field(default=(), kw_only=True)
+    """The addresses to which ServiceCIDRs may extend that range; empty: any."""
+    aggregation: bool = field(default=True, kw_only=True)
+    """Whether requests are forwarded to the servers that APIServices name."""
+    front_proxy: FrontProxy = field(default_factory=FrontProxy, kw_only=True)
     cluster_dns: str = field(default="", kw_only=True)
     """The cluster IP of the Service `kube-system/kube-dns`; if empty, the Service is not created.
     """

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.aggregation.aggregator import Aggregator
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.authentication.config import (
@@ -12,6 +13,7 @@ from podling.controlplane.apiserver.authentication.config import (
 from podling.controlplane.apiserver.discovery.discovery import Discovery
 from podling.controlplane.apiserver.discovery.issuer import KEYS, IssuerDocuments
 from podling.controlplane.apiserver.discovery.openapi import OpenApi
+from podling.controlplane.apiserver.flow_control.fairness import Fairness
 from podling.controlplane.apiserver.metrics import ApiMetrics
 from podling.controlplane.apiserver.readiness import Readiness
 from podling.controlplane.apiserver.registry.registry import Registry
@@ -33,7 +35,7 @@ from podling.controlplane.apiserver.rest.handlers.unstored import Handler, creat
 from podling.controlplane.apiserver.rest.in_flight import InFlight
 from podling.controlplane.apiserver.rest.objects import RestObjects
 from podling.controlplane.apiserver.rest.paths import RestPaths
-from podling.controlplane.apiserver.rest.request_handler import RequestHandler
+from podling.controlplane.apiserver.rest.request_handler import Handlers, RequestHandler
 from podling.controlplane.apiserver.rest.responses import Responses
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
@@ -65,6 +67,8 @@ class RestAssembly:
     access: AccessControl
     authentication: Authentication
     in_flight: InFlight
+    fairness: Fairness
+    aggregator: Aggregator
     metrics: ApiMetrics
     readiness: Readiness
     auditor: Auditor | None
@@ -80,8 +84,8 @@ class RestAssembly:
             self.access,
         )
         documents = RestDocuments(
-            Discovery(self.catalogue),
-            OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load),
+            Discovery(self.catalogue, self.aggregator.versions),
+            OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load, self.aggregator.versions),
             self._issuer_documents(),
             self.dependencies.heavy,
             self.lists.refresh,
@@ -113,10 +117,8 @@ class RestAssembly:
             self.catalogue,
             self.access,
             self.in_flight,
-            objects,
-            subresources,
-            handlers,
-            paths,
+            self.fairness,
+            Handlers(objects, subresources, handlers, paths, self.aggregator.forwarders),
             Responses(
                 self.dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
             ),

@@ -40,6 +40,9 @@ from podling.controlplane.controllers.housekeeping.namespace_contents import (
 from podling.controlplane.controllers.housekeeping.pod_gc import PodGcController
 from podling.controlplane.controllers.housekeeping.pod_gc_finished import FinishedPodsController
 from podling.controlplane.controllers.housekeeping.resourcequota import ResourceQuotaController
+from podling.controlplane.controllers.housekeeping.storage_migration import (
+    StorageMigrationController,
+)
 from podling.controlplane.controllers.identity.certificate_authority import CertificateAuthority
 from podling.controlplane.controllers.identity.certificates import CertificatesController
 from podling.controlplane.controllers.identity.cluster_info import ClusterInfoController
@@ -65,6 +68,7 @@ from podling.controlplane.controllers.services.endpoints_mirroring import (
 from podling.controlplane.controllers.services.endpoints_objects import EndpointsController
 from podling.controlplane.controllers.services.endpointslice import EndpointSliceController
 from podling.controlplane.controllers.services.load_balancers import LoadBalancerController
+from podling.controlplane.controllers.services.service_cidrs import ServiceCidrController
 from podling.controlplane.controllers.storage.ephemeral_volumes import EphemeralVolumeController
 from podling.controlplane.controllers.storage.in_use_protection import (
     PROTECTED,
@@ -79,6 +83,7 @@ from podling.controlplane.controllers.storage.volume_provisioner import (
 from podling.controlplane.controllers.storage.volume_reclaim import VolumeReclaimController
 from podling.controlplane.controllers.storage.volume_resizer import VolumeResizer
 from podling.kube import kinds
+from podling.kube.objects.service_cidrs import Routed
 
 log = logging.getLogger(__name__)
 
@@ -108,6 +113,8 @@ class ControllerConfig:
     """The prefix length of one node's pod CIDR."""
     load_balancer_pool: str = ""
     """The CIDR from which LoadBalancer Services get their addresses. If empty, they get none."""
+    routed_service_blocks: Routed = ()
+    """The addresses within which a ServiceCIDR can be Ready. If empty, every one can."""
     node_monitor_grace_period: float = 50.0
     """Time that a node may go without a heartbeat before it counts as unreachable."""
     partitions: bool = False
@@ -273,6 +280,7 @@ class ControllerManager:
         yield "endpointslice", EndpointSliceController(slices, workers, size)
         yield "endpoints", EndpointsController(context, workers)
         yield "endpointslice-mirroring", EndpointsMirroringController(mirroring, workers)
+        yield "service-cidr", ServiceCidrController(context, self._config.routed_service_blocks)
         if self._config.load_balancer_pool:
             pool = IPv4Network(self._config.load_balancer_pool)
             yield "service-lb", LoadBalancerController(named("service-controller"), pool)
@@ -295,6 +303,7 @@ class ControllerManager:
         config, pod_gc = self._config, "pod-garbage-collector"
         yield pod_gc, PodGcController(context, workers, config.missing_node_quarantine)
         yield pod_gc, FinishedPodsController(context, config.terminated_pod_gc_threshold)
+        yield "storage-version-migrator", StorageMigrationController(context)
         # These controllers start informers for every served kind and wait until they have synced.
         yield "resourcequota", ResourceQuotaController(context, workers, self._served)
         yield "namespace", NamespaceController(context, workers, self._served)

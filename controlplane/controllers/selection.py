@@ -33,10 +33,12 @@ NAMES = {
     "replicationcontroller-controller": "replicationcontroller",
     "resourceclaim-controller": "resource-claim-controller",
     "resourcequota-controller": "resourcequota",
+    "service-cidr-controller": "service-cidr-controller",
     "service-lb-controller": "service",
     SERVICE_ACCOUNT: "serviceaccount",
     "serviceaccount-token-controller": "serviceaccount-token",
     "statefulset-controller": "statefulset",
+    "storage-version-migrator-controller": "storage-version-migrator-controller",
     "taint-eviction-controller": "taint-eviction",
     "volumeattributesclass-protection-controller": "volumeattributesclass-protection",
 }

@@ -10,7 +10,7 @@ from podling.aiokit.tasks import TaskSet
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
-from podling.kube.client.discovery import served_kinds
+from podling.kube.client.discovery import discover
 from podling.kube.client.transport import TransportError
 from podling.kube.control.informer import Informer
 from podling.kube.custom import definition, establishment
@@ -59,6 +59,8 @@ class ServedKinds:
         self._served: dict[Name, list[Kind]] = {}
         """The versions of each kind, the preferred one first."""
         self._observers: dict[Observer, dict[Kind, Subscriptions]] = {}
+        self.stale: list[str] = []
+        """The group versions whose aggregated servers were unavailable at the last discovery."""
         self._changed: asyncio.Queue[str] = asyncio.Queue()
         """The names of the CRDs that have changed."""
         self._definitions = Subscriptions()
@@ -112,13 +114,15 @@ class ServedKinds:
         definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
         unsubscribe = definitions.subscribe(changed.append, existing=False)
         try:
-            found = await served_kinds(self._context.client)
+            found = await discover(self._context.client)
         finally:
             unsubscribe()
         # The discovery response may be older than the changes that arrived while it was in flight.
         for name in changed:
             self._changed.put_nowait(name)
-        await self._announce(self._replace(one.kind for one in found if one.verbs >= NEEDED_VERBS))
+        self.stale = found.stale
+        watchable = (one.kind for one in found.kinds if one.verbs >= NEEDED_VERBS)
+        await self._announce(self._replace(watchable))
 
     async def _announce(self, new: Iterable[Kind]) -> None:
         for kind in new:
@@ -127,7 +131,11 @@ class ServedKinds:
 
     async def _wait_synced(self) -> None:
         """Wait until every kind's informer is synced, or until SYNC_SECONDS have passed."""
-        informers = [informer for kind in self.kinds if (informer := self.informer(kind))]
+        informers = [
+            informer
+            for kind in self.kinds
+            if kind.api_version not in self.stale and (informer := self.informer(kind))
+        ]
         try:
             async with asyncio.timeout(SYNC_SECONDS):
                 for informer in informers:

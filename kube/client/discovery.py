@@ -21,16 +21,37 @@ class ServedKind:
     verbs: frozenset[str]
 
 
+@dataclass(frozen=True, slots=True)
+class Discovered:
+    """What an API server's discovery documents list."""
+
+    kinds: list[ServedKind]
+    stale: list[str]
+    """The group versions whose aggregated servers are unavailable; their kinds are as last seen."""
+
+
 async def served_kinds(client: Client) -> list[ServedKind]:
     """Return all served kinds, with each kind's preferred version first.
 
     Raises ApiError or TransportError.
     """
-    found: list[ServedKind] = []
+    return (await discover(client)).kinds
+
+
+async def discover(client: Client) -> Discovered:
+    """Like `served_kinds`, but also says for which group versions the kinds are not known."""
+    found = Discovered([], [])
     for path in ("/api", "/apis"):
         response = await client.raw("GET", path, accept=AGGREGATED)
         try:
-            found += _kinds(orjson.loads(response.body)["items"])
+            groups = orjson.loads(response.body)["items"]
+            found.kinds.extend(_kinds(groups))
+            found.stale.extend(
+                f"{group['metadata'].get('name', '')}/{version['version']}"
+                for group in groups
+                for version in group["versions"]
+                if version.get("freshness") == "Stale"
+            )
         except (KeyError, TypeError, ValueError) as error:
             raise TransportError(f"GET {path}: no discovery document: {error!r}") from error
     return found
@@ -43,8 +64,8 @@ def _kinds(groups: Iterable[Mapping[str, Any]]) -> Iterator[ServedKind]:
                 kind = Kind(
                     group["metadata"].get("name", ""),
                     version["version"],
-                    resource["responseKind"]["kind"],
+                    (resource.get("responseKind") or {}).get("kind", ""),
                     resource["resource"],
                     resource["scope"] == "Namespaced",
                 )
-                yield ServedKind(kind, frozenset(resource["verbs"]))
+                yield ServedKind(kind, frozenset(resource.get("verbs") or ()))

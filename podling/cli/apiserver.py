@@ -9,9 +9,11 @@ from typing import Any
 import click
 
 from podling.cli.admission_options import admission_options
+from podling.cli.aggregation_options import aggregation_options
 from podling.cli.authentication_options import authentication_options
 from podling.cli.security_options import security_options
 from podling.cluster.errors import LauncherError
+from podling.programs.standalone.apiserver.aggregation_flags import AggregationFlags
 from podling.programs.standalone.apiserver.apiserver_settings import ApiServerFlags, settings
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
@@ -139,10 +141,14 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 )
 @admission_options
 @authentication_options
+@aggregation_options
 @security_options
 def apiserver(**values: Any) -> None:
     """Run an API server in the foreground, on a real etcd or on `podling store`."""
     try:
+        values["aggregated"] = AggregationFlags(
+            **{each.name: values.pop(each.name) for each in fields(AggregationFlags)}
+        )
         authentication = AuthenticationFlags(
             **{each.name: values.pop(each.name) for each in fields(AuthenticationFlags)}
         )

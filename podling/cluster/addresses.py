@@ -7,6 +7,7 @@ On Linux all of 127.0.0.0/8 is the machine's own, so each cluster gets a /16 of 
     127.x.0.10         cluster DNS; the rest of 127.x.0.0/18 are Services
     127.x.64.0/18      pods, a /24 for each node
     127.x.128.0/22     load balancers, unless a pool is configured
+    127.x.132.0 ...    up to 127.x.252.255: spare, for ServiceCIDRs
     127.x.254.n        node n
     127.x.255.n        replica n
 

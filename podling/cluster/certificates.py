@@ -132,6 +132,15 @@ class Authority:
             write_private(certificate, self.pem, durable=True)
         return reason
 
+    def is_in(self, certificate: Path) -> bool:
+        """Whether the file is a certificate for this CA's key that is valid now."""
+        try:
+            found = x509.load_pem_x509_certificate(certificate.read_bytes())
+        except (OSError, ValueError):
+            return False
+        same = found.public_key() == self._key.public_key()
+        return same and not _out_of_date(found, self._clock())
+
     def save(self, certificate: Path, key: Path) -> None:
         write_private(key, _key_pem(self._key), durable=True)
         write_private(certificate, _pem(self._certificate), durable=True)
@@ -235,6 +244,13 @@ def signing_request(key: Path) -> str:
         raise CredentialsError(f"{key} is not an elliptic-curve key: remove it")
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(Subject(key.stem)))
     return builder.sign(private, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()
+
+
+def private_value(key: Path) -> bytes:
+    """Return a private key in one canonical form, to derive other keys from it."""
+    private = serialization.load_pem_private_key(key.read_bytes(), password=None)
+    assert isinstance(private, ec.EllipticCurvePrivateKey)
+    return str(private.private_numbers().private_value).encode()
 
 
 def key_id(request: str) -> str:

@@ -146,6 +146,14 @@ class Cluster(Settings):
         return str(next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2)))
 
     @property
+    def routed_service_blocks(self) -> tuple[tuple[str, str], ...]:
+        """The first and last addresses of the Service range, and of the spare ones of the network,
+        which ServiceCIDRs may add to it.
+        """
+        whole, services = map(ipaddress.ip_network, (self.network, self.service_network))
+        return (str(services[0]), str(services[-1])), (str(whole[0x8400]), str(whole[0xFCFF]))
+
+    @property
     def pod_network(self) -> str:
         """The range of pod IPs, which is the second quarter. Each node gets a part of it."""
         return str(list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1])

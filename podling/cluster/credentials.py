@@ -13,10 +13,14 @@ from podling.cluster.cluster_file import AGENT, HOLLOW_NODES, Cluster, MachineEn
 from podling.cluster.layout import ADMIN, ETCD_FILES, Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.roster import Machine
+from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 
 SCHEDULER = "scheduler"
 CONTROLLERS = "controller-manager"
 KUBELET_CLIENT = "apiserver-kubelet-client"
+FRONT_PROXY_CA = "front-proxy-ca"
+FRONT_PROXY_CLIENT = "front-proxy-client"
+"""The file name and common name of the certificate that aggregated API servers are shown."""
 SERVICE_ACCOUNTS = "sa"
 """The name of the key that signs ServiceAccount tokens. It has no certificate."""
 MASTERS = "system:masters"
@@ -57,6 +61,7 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
             if reason := signer.issue_unless_good(subject, certificate, layout.key(name)):
                 say(f"replaced the certificate {certificate}, which could not be used: {reason}")
         ensure_token_key(layout.key(SERVICE_ACCOUNTS))
+        _ensure_front_proxy(layout, clock)
     else:
         _check_unexpired(layout.certificate(AGENT), clock)
     access = _administrator_access(layout, cluster)
@@ -64,6 +69,31 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
         if layout.kubeconfig.exists():
             say(f"replacing {layout.kubeconfig}, which is damaged")
         kubeconfigs.write(layout.kubeconfig, cluster.api_url, access)
+
+
+def _ensure_front_proxy(layout: Layout, clock: WallClock) -> None:
+    """Write the front-proxy CA and its client certificate, unless both are there and valid.
+
+    Whoever has such a certificate can claim to be any user, so the cluster's CA, which signs for
+    users, must not be this one. Its key is derived from the cluster CA's, so that every replica and
+    every restored cluster has the same one without another secret to share.
+    """
+    secret = certificates.private_value(layout.key("ca"))
+    signer = Authority.of_secret(FRONT_PROXY_CA, b"front proxy\0" + secret, clock)
+    files = layout.certificate(FRONT_PROXY_CLIENT), layout.key(FRONT_PROXY_CLIENT)
+    signer.issue_unless_good(Subject(FRONT_PROXY_CLIENT), *files)
+    if not signer.is_in(layout.certificate(FRONT_PROXY_CA)):
+        write_private(layout.certificate(FRONT_PROXY_CA), signer.pem)
+
+
+def front_proxy(layout: Layout) -> FrontProxy:
+    """Return the identity with which the API servers call aggregated ones."""
+    return FrontProxy(
+        str(layout.certificate(FRONT_PROXY_CLIENT)),
+        str(layout.key(FRONT_PROXY_CLIENT)),
+        layout.certificate(FRONT_PROXY_CA).read_text(),
+        allowed_names=(FRONT_PROXY_CLIENT,),
+    )
 
 
 def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:

@@ -148,6 +148,12 @@ class Settings:
         check=selection.enabled,
         restarts=Restart.REPLICAS,
     )
+    aggregation: bool = setting(
+        True,
+        Section.CONTROL_PLANE,
+        "Forward requests to the aggregated API servers that APIService objects name.",
+        restarts=Restart.REPLICAS,
+    )
     scheduler_config: str = setting(
         "",
         Section.CONTROL_PLANE,

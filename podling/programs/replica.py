@@ -145,6 +145,9 @@ def _api_config(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=cluster.service_network,
+            routed_service_blocks=cluster.routed_service_blocks,
+            aggregation=cluster.aggregation,
+            front_proxy=credentials.front_proxy(layout),
             cluster_dns=cluster.dns_address,
             client_ca=layout.certificate("ca").read_text(),
             advertised=endpoint,
@@ -278,6 +281,7 @@ class Managers:
             cluster_cidr=cluster.pod_network,
             controllers=cluster.controllers,
             node_cidr_mask_size=cluster.node_cidr_mask_size,
+            routed_service_blocks=cluster.routed_service_blocks,
             load_balancer_pool=cluster.load_balancer_network,
             node_monitor_grace_period=self._timings.node_monitor_grace_period,
             partitions=cluster.machine is not None,

@@ -12,8 +12,8 @@ import orjson
 
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.controlplane.apiserver.allocators.service_addresses import (
+    HEADLESS,
     AddressClaims,
-    ServiceRange,
     address_of,
     claim_key,
 )
@@ -41,13 +41,11 @@ class ClaimRepair:
         node_ports: NodePorts,
         cache: WatchCache,
         services: Resource,
-        service_range: ServiceRange,
     ) -> None:
         self._resource = services
         self._claims = claims
         self._node_ports = node_ports
         self._cache = cache
-        self._range = service_range
         self._suspects: set[int] = set()
         """Allocated node ports that no Service used in the previous pass."""
 
@@ -92,11 +90,11 @@ class ClaimRepair:
         self._suspects = unused - self._suspects
 
     def _services(self) -> dict[bytes, Object]:
-        """Return the Services with a cluster IP in the range, by the key of their allocation."""
+        """Return the Services with a cluster IP, by the key of their allocation."""
         found = {}
         for entry in self._cache.of(self._resource).snapshot(self._resource.storage_range()):
             address = entry.fields.get("spec.clusterIP", "")
-            if self._range.holds(address):
+            if address not in ("", HEADLESS):
                 found[claim_key(address)] = entry.decode()
         return found
 

@@ -8,9 +8,12 @@ kube-apiserver since 1.33. It is created before the Service is stored, and delet
     127.5.0.1               the Service `kubernetes`
     127.5.0.2 - .0.255      only on explicit request (cluster DNS is 127.5.0.10)
     127.5.1.0 - .63.254     allocated dynamically
+
+The ranges that ServiceCIDRs add are used on request, and once the server's own range is full.
 """
 
 import ipaddress
+import itertools
 from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
@@ -19,6 +22,7 @@ import orjson
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
+from podling.controlplane.apiserver.allocators.service_ranges import AddedRanges
 from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
 from podling.controlplane.apiserver.storage.interface import KeyValue, Storage
 from podling.kube.kinds import SERVICE
@@ -135,7 +139,10 @@ def address_of(service: Object | None) -> str:
 class ServiceAddresses:
     """The `WriteHook` that allocates and frees the cluster IP of a Service."""
 
-    def __init__(self, claims: AddressClaims, service_range: ServiceRange, rng: Random) -> None:
+    def __init__(
+        self, claims: AddressClaims, service_range: ServiceRange, added: AddedRanges, rng: Random
+    ) -> None:
+        self._added = added
         self._claims = claims
         self._range = service_range
         self._rng = rng
@@ -150,7 +157,7 @@ class ServiceAddresses:
         if wanted and wanted == had:
             return Nothing()
         if wanted:
-            self._check_range(wanted, new)
+            await self._check_range(wanted, new)
         if dry_run:
             return Nothing()
         address = wanted or await self._allocate_any(new)
@@ -181,13 +188,22 @@ class ServiceAddresses:
         if address:
             await self._claims.release(address, old)
 
-    def _check_range(self, address: str, service: Object) -> None:
-        if not self._range.holds(address):
+    async def _ranges(self) -> list[ServiceRange]:
+        """Return all ranges, this server's own first."""
+        own = self._range.network
+        added = [each for each in await self._added.networks() if each.version == own.version]
+        return [ServiceRange(each) for each in dict.fromkeys((own, *added))]
+
+    async def _check_range(self, address: str, service: Object) -> None:
+        if self._range.holds(address):
+            return
+        ranges = await self._ranges()
+        if not any(each.holds(address) for each in ranges):
             raise _invalid(
                 service,
                 address,
                 f"failed to allocate IP {address}: the provided IP is not in the valid range. "
-                f"The range of valid IPs is {self._range.network}",
+                f"The range of valid IPs is {_listed(ranges)}",
             )
 
     async def _allocate_requested(self, address: str, service: Object) -> bool:
@@ -206,26 +222,38 @@ class ServiceAddresses:
         return claim is None
 
     async def _allocate_any(self, service: Object) -> str:
-        for address in self._candidates():
-            if await self._claims.take(address, service) is None:
-                return address
+        if address := await self._take_first(self._draws(self._range), service):
+            return address
         taken = {claim.key for claim in await self._claims.all()}
-        network = self._range.network
-        for offset in (*range(self._range.first_drawn, self._range.end),
-                       *range(2, self._range.first_drawn)):  # fmt: skip
-            address = str(network[offset])
-            free = claim_key(address) not in taken
-            if free and await self._claims.take(address, service) is None:
+        ranges = await self._ranges()
+        for each in ranges:
+            offsets = range(each.first_drawn, each.end), range(1, min(each.first_drawn, each.end))
+            in_order = (str(each.network[offset]) for offset in itertools.chain(*offsets))
+            candidates = itertools.chain(self._draws(each), in_order)
+            free = (one for one in candidates if claim_key(one) not in taken)
+            if address := await self._take_first(free, service):
                 return address
         raise errors.InternalError(
-            f"failed to allocate a serviceIP: the range {self._range.network} is full"
+            f"failed to allocate a serviceIP: the range {_listed(ranges)} is full"
         )
 
-    def _candidates(self) -> Iterator[str]:
-        if self._range.first_drawn < self._range.end:
+    async def _take_first(self, candidates: Iterator[str], service: Object) -> str:
+        for address in candidates:
+            if (
+                address != self._range.kubernetes
+                and await self._claims.take(address, service) is None
+            ):
+                return address
+        return ""
+
+    def _draws(self, within: ServiceRange) -> Iterator[str]:
+        if within.first_drawn < within.end:
             for _ in range(DRAWS):
-                offset = self._rng.randrange(self._range.first_drawn, self._range.end)
-                yield str(self._range.network[offset])
+                yield str(within.network[self._rng.randrange(within.first_drawn, within.end)])
+
+
+def _listed(ranges: list[ServiceRange]) -> str:
+    return ", ".join(str(each.network) for each in ranges)
 
 
 class _Taken:

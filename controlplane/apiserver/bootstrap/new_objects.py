@@ -73,7 +73,10 @@ class NewObjects:
         obj |= {"apiVersion": resource.kind.api_version, "kind": resource.kind.kind}
         object_meta.init_metadata(obj, uid=self._ids(), now=now)
         resource.strategy.default(obj)
+        status = obj.get("status")
         resource.strategy.prepare_create(obj, WriteContext(now, self._user))
+        if status:  # A client would need a second write for it.
+            obj["status"] = status
         resource.structure.fill_zeros(obj)
         time = timestamps.format_time(now)
         managed = managed_fields.update(None, obj, resource.schema, MANAGER, time, "", EMPTY)

@@ -1,18 +1,23 @@
-"""Objects in which an API server publishes its client CA and the API groups that it serves.
+"""Objects in which an API server publishes its client CAs and the API groups that it serves.
 
 Readiness waits for none of these. Source: kube-apiserver's cluster authentication trust controller,
 its legacy token tracking controller, and the aggregator's automatic registration.
 """
 
 import re
+from functools import partial
 
+from cryptography import x509
+
+from podling.aiokit.clock import WallClock
+from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
+from podling.controlplane.apiserver.aggregation.registration import AUTOMANAGED
 from podling.controlplane.apiserver.bootstrap.system_objects import FirstObject
 from podling.kube import kinds
 from podling.kube.objects import timestamps
 
 AUTHENTICATION = "extension-apiserver-authentication"
 TOKEN_TRACKING = "kube-apiserver-legacy-service-account-token-tracking"
-AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 _GROUP_PRIORITIES = {
@@ -47,17 +52,38 @@ _OTHER_VERSION_PRIORITIES = {
 }
 
 
-def client_ca(pem: str) -> list[FirstObject]:
-    """Return the ConfigMap that publishes the client CA to other servers, if there is a CA.
+def client_ca(pem: str, proxy: FrontProxy, clock: WallClock) -> list[FirstObject]:
+    """Return the ConfigMap that tells other servers how to authenticate clients and this server."""
+    data = {"client-ca-file": _certificates(pem)} if _certificates(pem) else {}
+    if bundle := _certificates(proxy.client_ca):
+        data |= {"requestheader-client-ca-file": bundle, **proxy.published()}
+    obj = {"metadata": {"name": AUTHENTICATION, "namespace": "kube-system"}, "data": data}
+    same = partial(_is_same, clock)
+    published = FirstObject(kinds.CONFIG_MAP, obj, awaited=False, keeps_data=True, is_same=same)
+    return [published] if data else []
 
-    Only certificates are published, because a PEM file may hold a private key as well.
+
+def _certificates(pem: str) -> str:
+    """Return only the certificates of a PEM file, which may hold a private key as well."""
+    return "".join(f"{certificate}\n" for certificate in _CERTIFICATE.findall(pem))
+
+
+def _is_same(clock: WallClock, stored: str, wanted: str) -> bool:
+    """Whether two entries are equal, or are bundles of the same CAs and the stored one is valid.
+
+    Each machine signs its own certificate for the front-proxy CA, whose name and key they share.
     """
-    bundle = "".join(f"{certificate}\n" for certificate in _CERTIFICATE.findall(pem))
-    obj = {
-        "metadata": {"name": AUTHENTICATION, "namespace": "kube-system"},
-        "data": {"client-ca-file": bundle},
-    }
-    return [FirstObject(kinds.CONFIG_MAP, obj, awaited=False, keeps_data=True)] if bundle else []
+    if stored == wanted:
+        return True
+    try:
+        old, new = (x509.load_pem_x509_certificates(each.encode()) for each in (stored, wanted))
+        return all(
+            (one.subject, one.public_key()) == (other.subject, other.public_key())
+            and one.not_valid_before_utc.timestamp() < clock() < one.not_valid_after_utc.timestamp()
+            for one, other in zip(old, new, strict=True)
+        )
+    except ValueError:
+        return False
 
 
 def token_tracking(now: float) -> FirstObject:

@@ -9,19 +9,21 @@ import asyncio
 import contextlib
 import copy
 import logging
+import operator
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from podling.aiokit.backoff import Backoff
-from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
+from podling.controlplane.apiserver.flow_control.classifier import level_name
+from podling.controlplane.apiserver.flow_control.fairness import dangling
+from podling.controlplane.apiserver.registry import own_writes
 from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import KeyValue, StorageError
 from podling.controlplane.apiserver.strategies import flow_control_objects
 from podling.controlplane.apiserver.strategies.core.classes import SYSTEM_PRIORITIES
-from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import (
     FLOW_SCHEMA,
     NAMESPACE,
@@ -42,7 +44,7 @@ SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 NAMESPACE_NAME = "default"
 SERVICE_NAME = "kubernetes"
 HTTPS = 443
-USER = User("system:apiserver", (users.MASTERS, users.AUTHENTICATED))
+USER = own_writes.USER
 
 
 #: Brings the default roles and bindings up to date. Raises ApiError or StorageError.
@@ -67,6 +69,8 @@ class FirstObject:
     """Whether creating the object allocates something, such as a cluster IP."""
     keeps_data: bool = False
     """Whether the entries of its `data` are restored when the stored ones differ."""
+    is_same: Callable[[str, str], bool] = operator.eq
+    """Whether a stored entry of `data` is as good as the wanted one."""
 
 
 class Bootstrap:
@@ -153,9 +157,16 @@ class Bootstrap:
 
     async def _restore_data(self, wanted: FirstObject) -> None:
         """Restore the wanted entries of an object's `data`, keeping entries that others added."""
-        resource, data = self._catalogue.of(wanted.kind), wanted.obj["data"]
-        found = self._find(wanted)
-        if found is None or data.items() <= resource.load(found).get("data", {}).items():
+        resource, found = self._catalogue.of(wanted.kind), self._find(wanted)
+        if found is None:
+            return
+        stored = resource.load(found).get("data", {})
+        data = {
+            key: value
+            for key, value in wanted.obj["data"].items()
+            if not wanted.is_same(stored.get(key, ""), value)
+        }
+        if not data:
             return
         try:
             await self._registry.update(
@@ -214,15 +225,15 @@ def priority_classes() -> list[FirstObject]:
     ]
 
 
-def flow_control() -> list[FirstObject]:
+def flow_control(now: float) -> list[FirstObject]:
     """Return the default PriorityLevelConfigurations and FlowSchemas."""
+    levels = flow_control_objects.objects(flow_control_objects.LEVELS)
+    schemas = flow_control_objects.objects(flow_control_objects.SCHEMAS)
+    for schema in schemas:
+        schema["status"] = dangling(level_name(schema), exists=True).status_with(schema, now)
     return [
-        FirstObject(kind, obj, awaited=False)
-        for kind, specs in (
-            (PRIORITY_LEVEL_CONFIGURATION, flow_control_objects.LEVELS),
-            (FLOW_SCHEMA, flow_control_objects.SCHEMAS),
-        )
-        for obj in flow_control_objects.objects(specs)
+        *(FirstObject(PRIORITY_LEVEL_CONFIGURATION, obj, awaited=False) for obj in levels),
+        *(FirstObject(FLOW_SCHEMA, obj, awaited=False) for obj in schemas),
     ]
 
 

@@ -15,15 +15,19 @@ from dataclasses import dataclass
 
 import orjson
 
+from podling.controlplane.apiserver.discovery.remote import RemoteVersions
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.negotiation import Shape
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Names, Resource, Subresource
-from podling.kube.kinds import Kind
+from podling.kube.kinds import BUILT_IN, Kind
 from podling.kube.objects import versions
 from podling.kube.objects.meta import Object
 
 AGGREGATED_API_VERSION = f"{negotiation.DISCOVERY_GROUP}/v2"
+BUILT_IN_GROUPS = frozenset(kind.group for kind in BUILT_IN)
+BUILT_IN_PRIORITY, CUSTOM_PRIORITY, VERSION_PRIORITY = 17000, 1000, 100
+"""The priorities by which this server's groups and versions are ordered among aggregated ones."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,8 +43,12 @@ class Document:
 class Discovery:
     """Builds the discovery documents of a catalog, each on its first request."""
 
-    def __init__(self, catalogue: Catalogue) -> None:
+    def __init__(self, catalogue: Catalogue, remote: RemoteVersions | None = None) -> None:
+        """`remote` are the aggregated group versions, which hide the catalog's of the same name."""
         self._catalogue = catalogue
+        self._remote = remote or RemoteVersions()
+        self._merged = self._remote.all
+        """The state of `remote` that the cached documents show."""
         self._documents: dict[tuple[str, str], Document] = {}
         catalogue.subscribe(lambda old, new: self._documents.clear())
 
@@ -49,6 +57,9 @@ class Discovery:
 
         `accept` is the request's header. Raises errors.NotAcceptable.
         """
+        if self._merged is not self._remote.all:
+            self._merged = self._remote.all
+            self._documents.clear()
         parts = path.strip("/").split("/")
         aggregated = path in ("/api", "/apis")
         make = self._legacy(parts)
@@ -65,6 +76,7 @@ class Discovery:
         """Return the URL paths of all discovery documents."""
         kinds = {resource.kind for resource in self._catalogue}
         versions = {f"/apis/{kind.api_version}" for kind in kinds if kind.group}
+        versions |= {f"/apis/{group}/{version}" for group, version in self._remote.all}
         groups = [f"/apis/{group}" for group in self._groups()]
         return ["/api", *(f"/api/{one}" for one in self._versions("")), "/apis", *groups, *versions]
 
@@ -84,7 +96,7 @@ class Discovery:
                 return self._group_list
             case ["api", version] if self._of("", version):
                 return lambda: _resource_list(self._of("", version))
-            case ["apis", group] if group and self._catalogue.in_group(group):
+            case ["apis", group] if group and self._versions(group):
                 return lambda: self._group(group, with_type=True)
             case ["apis", group, version] if group and self._of(group, version):
                 return lambda: _resource_list(self._of(group, version))
@@ -94,12 +106,22 @@ class Discovery:
         """Return the API groups other than the core group, in the order in which clients try
         them.
         """
-        return [group for group in self._catalogue.groups() if group]
+        priorities = {
+            group: BUILT_IN_PRIORITY if group in BUILT_IN_GROUPS else CUSTOM_PRIORITY
+            for group in self._catalogue.groups()
+            if group
+        }
+        for (group, _), each in sorted(self._remote.all.items()):
+            priorities[group] = max(priorities.get(group, 0), each.group_priority)
+        return sorted(priorities, key=lambda group: -priorities[group])
 
     def _versions(self, group: str) -> list[str]:
         """Return the versions of a group, the preferred one first."""
-        found = {each.kind.version for each in self._catalogue.in_group(group)}
-        return sorted(found, key=versions.priority)
+        found = {each.kind.version: VERSION_PRIORITY for each in self._catalogue.in_group(group)}
+        for (other, version), each in self._remote.all.items():
+            if other == group:
+                found[version] = each.version_priority
+        return sorted(found, key=lambda version: (-found[version], versions.priority(version)))
 
     def _of(self, group: str, version: str) -> list[Resource]:
         return [each for each in self._catalogue.in_group(group) if each.kind.version == version]
@@ -136,15 +158,15 @@ class Discovery:
     def _aggregated_group(self, group: str) -> Object:
         return {
             "metadata": {"name": group} if group else {},
-            "versions": [
-                {
-                    "version": version,
-                    "resources": list(map(_aggregated_resource, self._of(group, version))),
-                    "freshness": "Current",
-                }
-                for version in self._versions(group)
-            ],
+            "versions": [self._aggregated_version(group, each) for each in self._versions(group)],
         }
+
+    def _aggregated_version(self, group: str, version: str) -> Object:
+        if remote := self._remote.all.get((group, version)):
+            freshness = "Stale" if remote.stale else "Current"
+            return {"version": version, "resources": remote.resources, "freshness": freshness}
+        resources = list(map(_aggregated_resource, self._of(group, version)))
+        return {"version": version, "resources": resources, "freshness": "Current"}
 
 
 def _resource_list(resources: Sequence[Resource]) -> Object:

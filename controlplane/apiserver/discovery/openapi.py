@@ -20,6 +20,7 @@ import orjson
 
 from podling.controlplane.apiserver.discovery import gnostic, swagger
 from podling.controlplane.apiserver.discovery.discovery import Document
+from podling.controlplane.apiserver.discovery.remote import RemoteVersion, RemoteVersions
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.negotiation import JSON, PatchType
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
@@ -85,13 +86,19 @@ class OpenApi:
     """Builds the OpenAPI documents of a catalog, each on its first request."""
 
     def __init__(
-        self, catalogue: Catalogue, version: str, descriptions: Callable[[], Descriptions] = dict
+        self,
+        catalogue: Catalogue,
+        version: str,
+        descriptions: Callable[[], Descriptions] = dict,
+        remote: RemoteVersions | None = None,
     ) -> None:
         """`version` is the API version that is announced, such as `v1.37.0`."""
         self._version = version
         self._catalogue = catalogue
         self._descriptions = descriptions
-        self._edition = Edition(version, descriptions, {}, {})
+        self._remote = remote or RemoteVersions()
+        self._merged = self._remote.all
+        self._edition = Edition(version, descriptions, {}, {}, {})
         self._is_stale = True
         catalogue.subscribe(self._mark_stale)
 
@@ -104,22 +111,25 @@ class OpenApi:
         Building all of them takes a tenth of a second, so one other thread may use the result while
         the catalog changes.
         """
-        if self._is_stale:
+        if self._is_stale or self._merged is not self._remote.all:
+            self._merged = self._remote.all
             self._edition, self._is_stale = self._next_edition(), False
         return self._edition
 
     def _next_edition(self) -> "Edition":
         """Start a new edition that reuses the documents of unchanged group versions."""
         groups: dict[str, list[Resource]] = {}
+        remote = {"apis/{}/{}".format(*key): each for key, each in self._merged.items()}
         for resource in self._catalogue:
-            groups.setdefault(_group_path(resource.kind), []).append(resource)
+            if (path := _group_path(resource.kind)) not in remote:
+                groups.setdefault(path, []).append(resource)
         before = self._edition
         documents = {
             group: document
             for group, document in before.documents.copy().items()
             if group in groups and groups[group] == before.groups.get(group)
         }
-        return Edition(self._version, self._descriptions, groups, documents)
+        return Edition(self._version, self._descriptions, groups, documents, remote)
 
     def answer(self, path: str, accept: str = "") -> Document | None:
         """The document at a path without its query, or None if there is none.
@@ -130,7 +140,7 @@ class OpenApi:
 
     def paths(self) -> list[str]:
         """Return the URL paths of all OpenAPI documents."""
-        return [ROOT_V2, ROOT, *(f"{ROOT}/{group}" for group in self.edition().groups)]
+        return [ROOT_V2, ROOT, *(f"{ROOT}/{group}" for group in self.edition().listed())]
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +152,12 @@ class Edition:
     groups: Mapping[str, list[Resource]]
     documents: dict[str, Document]
     """Built documents by group version. The index has an empty key, and v2 its media type."""
+    _remote: Mapping[str, RemoteVersion]
+    """The aggregated group versions, by the same keys as `groups`."""
+
+    def listed(self) -> list[str]:
+        """Return the group versions that have a v3 document."""
+        return [*self.groups, *(group for group, each in self._remote.items() if each.openapi_v3)]
 
     def answer(self, path: str, accept: str) -> Document | None:
         if path == ROOT_V2:
@@ -151,8 +167,11 @@ class Edition:
         if path == ROOT:
             return self._cached("", self._index)
         group = path.removeprefix(ROOT + "/")
-        if group == path or group not in self.groups:
-            return None
+        return self._of_group(group) if group != path and group in self.listed() else None
+
+    def _of_group(self, group: str) -> Document:
+        if group in self._remote and group not in self.documents:
+            self.documents[group] = _document(JSON, self._remote[group].openapi_v3)
         if group not in self.documents:
             self._add(group, self._descriptions())
         return self.documents[group]
@@ -173,15 +192,14 @@ class Edition:
         if key not in self.documents:
             made = make()
             body = orjson.dumps(made) if media_type == JSON else gnostic.encode(made)
-            digest = hashlib.sha512(body).hexdigest().upper()
-            self.documents[key] = Document(media_type, body, f'"{digest}"')
+            self.documents[key] = _document(media_type, body)
         return self.documents[key]
 
     def _index(self) -> Object:
         self._complete()
         paths = {}
-        for group in self.groups:
-            digest = self.documents[group].etag.strip('"')
+        for group in self.listed():
+            digest = self._of_group(group).etag.strip('"')
             paths[group] = {"serverRelativeURL": f"{ROOT}/{group}?hash={digest}"}
         return {"paths": paths}
 
@@ -192,6 +210,12 @@ class Edition:
         for resources in self.groups.values():
             for resource in resources:
                 made["definitions"] |= resource.structure.definitions()
+        for each in self._remote.values():
+            for section, entries in each.swagger.items():
+                # Types that both have, such as ObjectMeta, keep this server's definition.
+                made[section] |= {
+                    key: one for key, one in entries.items() if key not in made[section]
+                }
         return made
 
     def _describe(self, resources: list[Resource]) -> Object:
@@ -218,6 +242,10 @@ class Edition:
                 "schemas": schema.openapi_components(sorted(types - custom.keys())) | custom
             },
         }
+
+
+def _document(media_type: str, body: bytes) -> Document:
+    return Document(media_type, body, f'"{hashlib.sha512(body).hexdigest().upper()}"')
 
 
 def _explain(schemas: Object, descriptions: Descriptions) -> None:

@@ -97,6 +97,8 @@ class ApiResponse(Struct, frozen=True):
     """For status 101, the function that takes over the connection once the headers are written."""
     negotiated: str = ""
     """The media type to convert a JSON `body` to; empty picks the best for a plain object."""
+    relayed: bool = False
+    """Whether the body comes from an aggregated server, which has chosen its encoding already."""
 
 
 def json_response(

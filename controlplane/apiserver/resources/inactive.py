@@ -12,21 +12,15 @@ from podling.kube.kinds import Kind
 _NO_WEBHOOKS = "requests are not sent to admission webhooks"
 _NO_POLICIES = "admission policies are not evaluated"
 _NO_DRIVERS = "no CSI driver is called; volumes come from the node's disk or a shared folder"
-_NO_QUEUES = "requests are limited in number, but not queued by priority"
 
 REASONS: Final[Mapping[Kind, str]] = {
-    kinds.API_SERVICE: "requests are not passed on to aggregated API servers",
     kinds.CSI_DRIVER: _NO_DRIVERS,
     kinds.CSI_STORAGE_CAPACITY: _NO_DRIVERS,
-    kinds.FLOW_SCHEMA: _NO_QUEUES,
     kinds.INGRESS: "Podling has no ingress controller; one that you install serves it",
     kinds.MUTATING_ADMISSION_POLICY: _NO_POLICIES,
     kinds.MUTATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
     kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.NETWORK_POLICY: "traffic between pods is not filtered",
-    kinds.PRIORITY_LEVEL_CONFIGURATION: _NO_QUEUES,
-    kinds.SERVICE_CIDR: "Services get their addresses from the range that the cluster began with",
-    kinds.STORAGE_VERSION_MIGRATION: "stored objects are rewritten when they change",
     kinds.VALIDATING_ADMISSION_POLICY: _NO_POLICIES,
     kinds.VALIDATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
     kinds.VALIDATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,

@@ -5,8 +5,8 @@ timeout. Each user has a limit, and all users together have twice that, so one u
 the others. The cluster's own components have only their individual limits, so Leases are renewed
 however many users there are.
 
-Upstream's priority and fairness does this with queues. The components here correspond to its levels
-`exempt`, `system` and `leader-election`.
+These limits apply behind the queues of priority and fairness. They bound what its seats do not:
+exempt requests, and requests that have waited so long for something else that they lost their seat.
 """
 
 from contextlib import AbstractContextManager
@@ -32,6 +32,11 @@ class InFlightConfig:
 
     reads_max: int = 400
     writes_max: int = 200
+
+    @property
+    def seats(self) -> int:
+        """The number of seats that the priority levels share, as upstream."""
+        return self.reads_max + self.writes_max
 
 
 class InFlight:

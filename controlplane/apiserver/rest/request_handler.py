@@ -1,6 +1,6 @@
 """The REST API as one function from a request to a response; it never raises.
 
-    parse the route -> audit -> limit requests in flight -> authorize -> read the body -> verb
+    parse the route -> audit -> impersonate -> wait for a seat -> authorize -> body -> verb
 
 Every error becomes a `Status`. The frontend has already authenticated the caller.
 """
@@ -9,12 +9,16 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Protocol
 
 from msgspec.structs import replace
 
 from podling.aiokit.deadlines import Deadlines
 from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.aggregation.forwarding import Forwarder
+from podling.controlplane.apiserver.discovery.remote import GroupVersion
+from podling.controlplane.apiserver.flow_control.fairness import Fairness
 from podling.controlplane.apiserver.request import options, routes, warning_headers
 from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
@@ -33,6 +37,7 @@ from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjec
 from podling.controlplane.apiserver.rest.responses import Responses
 from podling.controlplane.apiserver.storage import api_errors
 from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.controlplane.apiserver.users import User
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
@@ -53,6 +58,18 @@ class Paths(Protocol):
     async def handle(self, request: ApiRequest, route: Route) -> ApiResponse: ...
 
 
+@dataclass(frozen=True, slots=True)
+class Handlers:
+    """The handlers to which authorized requests are dispatched."""
+
+    objects: RestObjects
+    subresources: RestSubresources
+    unstored: Mapping[Kind, Handler]
+    paths: Paths
+    aggregated: Mapping[GroupVersion, Forwarder]
+    """A live view of the group versions that other servers serve."""
+
+
 class RequestHandler:
     """Limits, authorizes and dispatches API requests."""
 
@@ -61,20 +78,20 @@ class RequestHandler:
         catalogue: Catalogue,
         access: AccessControl,
         in_flight: InFlight,
-        objects: RestObjects,
-        subresources: RestSubresources,
-        unstored: Mapping[Kind, Handler],
-        paths: Paths,
+        fairness: Fairness,
+        handlers: Handlers,
         responses: Responses,
     ) -> None:
         self._auditor = responses.auditor
         self._catalogue = catalogue
         self._access = access
         self._in_flight = in_flight
-        self._objects = objects
-        self._subresources = subresources
-        self._unstored = unstored
-        self._paths = paths
+        self._classifier, self._seats = fairness.classifier, fairness.dispatcher
+        self._aggregated = handlers.aggregated
+        self._objects = objects = handlers.objects
+        self._subresources = handlers.subresources
+        self._unstored = handlers.unstored
+        self._paths = handlers.paths
         self._responses = responses
         self._deadlines = Deadlines()
         self._verbs: dict[str, Callable[[ObjectRequest], Awaitable[ApiResponse]]] = {
@@ -100,7 +117,9 @@ class RequestHandler:
         record = self._auditor and self._auditor.begin(request, route, audit_id)
         response = ABANDONED
         try:
-            response = await self._answer(request, route, record.received(body) if record else body)
+            response = await self._answer(
+                request, route, began, record.received(body) if record else body
+            )
         except Exception as error:  # noqa: BLE001 - it becomes a Status
             response = error_response(_as_api_error(request, error))
         finally:
@@ -132,22 +151,41 @@ class RequestHandler:
             if record:
                 record.end(response)
 
-    async def _answer(self, request: ApiRequest, route: Route, body: Body | None) -> ApiResponse:
+    async def _answer(
+        self, request: ApiRequest, route: Route, now: float, body: Body | None
+    ) -> ApiResponse:
         if request.refusal is not None:
             raise request.refusal
         # The query of a proxied request is its backend's, and a watch has `timeoutSeconds`.
         query = {} if route.subresource == "proxy" or route.verb == "watch" else request.query
         seconds = options.timeout(query, REQUEST_SECONDS)
-        if not route.is_resource:
-            await self.authorize(request, route)
-            return await self._paths.handle(request, route)
-        with self._in_flight.admitted(route.verb, request.user):
-            try:
-                with self._deadlines.timeout(seconds):
-                    request = await self.authorize(request, route)
-                    return await self._resource(request, route, body)
-            except TimeoutError:
-                raise _timed_out(route.verb, seconds) from None
+        if request.impersonated is not None:
+            request = await self._impersonate(request, request.impersonated, route)
+        flow, ticket = self._classifier.classify(request.user, route), None
+        try:
+            ticket = self._seats.enter(flow, now) or await self._seats.wait(flow, seconds / 4)
+            if route.is_resource:
+                with (
+                    self._in_flight.admitted(route.verb, request.user),
+                    self._deadlines.timeout(seconds),
+                ):
+                    await self._access.authorize(routes.attributes(request.user, route))
+                    if (route.group, route.version) in self._aggregated:
+                        self._seats.release(ticket)  # The other server has its own seats.
+                        server = self._aggregated[route.group, route.version]
+                        response = await server.forward(request, route, body)
+                    else:
+                        response = await self._resource(request, route, body)
+            else:
+                response = await self._path(request, route, seconds)
+        except TimeoutError:
+            response = error_response(_timed_out(route.verb, seconds))
+        except Exception as error:  # noqa: BLE001 - it becomes a Status
+            response = error_response(_as_api_error(request, error))
+        finally:
+            if ticket is not None:
+                self._seats.release(ticket)
+        return replace(response, headers={**response.headers, **flow.headers})
 
     async def authorize(self, request: ApiRequest, route: Route) -> ApiRequest:
         """Authorize a request, and return it with the impersonated user in place, if there is one.
@@ -155,11 +193,24 @@ class RequestHandler:
         Raises errors.Forbidden. Frontends that bypass `handle` call this themselves.
         """
         if request.impersonated is not None:
-            attributes = routes.attributes(request.user, route)
-            user = await self._access.impersonate(request.impersonated, attributes)
-            request = replace(request, user=user, impersonated=None)
+            request = await self._impersonate(request, request.impersonated, route)
         await self._access.authorize(routes.attributes(request.user, route))
         return request
+
+    async def _impersonate(self, request: ApiRequest, wanted: User, route: Route) -> ApiRequest:
+        user = await self._access.impersonate(wanted, routes.attributes(request.user, route))
+        return replace(request, user=user, impersonated=None)
+
+    async def _path(self, request: ApiRequest, route: Route, seconds: float) -> ApiResponse:
+        await self.authorize(request, route)
+        match route.path.split("/"):
+            case ["", "apis", group, version] if server := self._aggregated.get((group, version)):
+                with (
+                    self._in_flight.admitted("get", request.user),
+                    self._deadlines.timeout(seconds),
+                ):
+                    return await server.forward(request, route, None)
+        return await self._paths.handle(request, route)
 
     async def _resource(self, http: ApiRequest, route: Route, body: Body | None) -> ApiResponse:
         resource = serving.find(self._catalogue, route)

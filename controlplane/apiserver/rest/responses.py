@@ -79,7 +79,7 @@ class Responses:
             content_type, body = await self._encoded(request, media_type, body)
         response = replace(response, body=body, content_type=content_type, headers=headers)
         # A proxied server has seen Accept-Encoding itself.
-        as_it_is = route.verb == "watch" or route.subresource == "proxy"
+        as_it_is = route.verb == "watch" or route.subresource == "proxy" or response.relayed
         if not as_it_is and "gzip" in request.header("accept-encoding"):
             response = await self._compressed(response)
         return response

@@ -1,7 +1,6 @@
 """The default FlowSchemas and PriorityLevelConfigurations of every cluster.
 
-Requests are not queued by them; the server has its own limit on requests in flight. They exist for
-clients that read, extend or change them. Source: k8s.io/apiserver's `apis/flowcontrol/bootstrap`.
+Source: k8s.io/apiserver's `apis/flowcontrol/bootstrap`.
 """
 
 from collections.abc import Mapping

@@ -96,7 +96,7 @@ class HorizontalPodAutoscalerController:
         self._context = context
         self._served = served
         self._config = config
-        self._metrics = Metrics(context.client, config)
+        self._metrics = Metrics(context.client, served, config)
         self._autoscalers = context.informers.informer(kinds.HORIZONTAL_POD_AUTOSCALER)
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.controlplane.controllers.autoscaling import autoscaler_replicas
+from podling.controlplane.controllers.autoscaling.adapter_metrics import AdapterMetrics, selector_of
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     AutoscalerConfig,
     AverageValue,
@@ -14,6 +15,7 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     Utilization,
     amount_text,
 )
+from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.kinds import Kind
@@ -59,21 +61,25 @@ class Subject:
 
 
 class Metrics:
-    """Evaluates HPA metrics through the resource metrics API.
+    """Evaluates HPA metrics through the resource, custom and external metrics APIs."""
 
-    Custom and external metrics need adapters, which are aggregated API servers and not supported
-    yet.
-    """
-
-    def __init__(self, client: Client, config: AutoscalerConfig) -> None:
+    def __init__(self, client: Client, served: ServedKinds, config: AutoscalerConfig) -> None:
         self._client = client
+        self._adapters = AdapterMetrics(client, served)
         self._config = config
 
     async def propose(self, spec: Object, subject: Subject, now: float) -> Proposal:
         """Return the replicas that one entry of `spec.metrics` asks for. Raises MetricFailure."""
         kind = spec["type"]
         if kind not in ("Resource", "ContainerResource"):
-            raise _not_served(spec, subject.namespace)
+            source = spec[kind.lower()]
+            try:
+                proposal = await self._propose_custom(kind, source, subject, now)
+            except MetricError as error:
+                raise _adapter_failure(kind, source, subject.namespace, error) from None
+            named = {key: source[key] for key in ("metric", "describedObject") if key in source}
+            status = {"type": kind, kind.lower(): {**named, "current": proposal.status}}
+            return Proposal(proposal.replicas, proposal.metric, status)
         field = kind[0].lower() + kind[1:]
         source = spec[field]
         resource, container = source["name"], source.get("container", "")
@@ -86,6 +92,32 @@ class Metrics:
         named = {"name": resource} | ({"container": container} if container else {})
         status = {"type": kind, field: {**named, "current": proposal.status}}
         return Proposal(proposal.replicas, proposal.metric, status)
+
+    async def _propose_custom(
+        self, kind: str, source: Object, subject: Subject, now: float
+    ) -> Proposal:
+        """Evaluate a metric of an adapter, like `_propose`."""
+        metric, target, namespace = source["metric"], source["target"], subject.namespace
+        if kind == "Pods":
+            values = await self._adapters.of_pods(metric, namespace, subject.selector)
+            found = {pod: PodMetric(value, now, 0.0) for pod, value in values.items()}
+            groups = autoscaler_replicas.group(subject.pods, found, "", self._config, now)
+            each = AverageValue(quantity.parse(target["averageValue"]).milli_value())
+            wanted = autoscaler_replicas.replicas(
+                groups, each, subject.replicas, subject.tolerances
+            )
+            used = amount_text(autoscaler_replicas.average(groups.ready), "")
+            return Proposal(wanted, f"pods metric {metric['name']}", {"averageValue": used})
+        if kind == "Object":
+            total = await self._adapters.of_object(metric, namespace, source["describedObject"])
+            called = f"{source['describedObject']['kind']} metric {metric['name']}"
+        else:
+            total = await self._adapters.external(metric, namespace)
+            called = f"external metric {metric['name']}({selector_of(metric) or 'nil'})"
+        wanted, current = autoscaler_replicas.replicas_for_total(
+            total, target, subject.pods, subject.replicas, subject.tolerances
+        )
+        return Proposal(wanted, called, current)
 
     async def _propose(self, source: Object, subject: Subject, now: float) -> Proposal:
         """Evaluate a resource metric. The proposal's status holds only the value. Raises
@@ -130,26 +162,21 @@ class Metrics:
         return autoscaler_replicas.measured(found.items, resource, container)
 
 
-def _not_served(spec: Object, namespace: str) -> MetricFailure:
-    """Return the failure for a custom or external metric, whose APIs are not served."""
-    kind = spec["type"]
-    source = spec.get(kind.lower()) or {}
-    name = (source.get("metric") or {}).get("name", "")
-    api = "external" if kind == "External" else "custom"
-    missing = (
-        f"unable to fetch metrics from {api} metrics API: "
-        f"no {api} metrics API ({api}.metrics.k8s.io) registered"
-    )
+def _adapter_failure(
+    kind: str, source: Object, namespace: str, error: MetricError
+) -> MetricFailure:
+    """Return the failure of a Pods, Object or External metric."""
+    name = source["metric"]["name"]
     match kind:
         case "Pods":
-            message, of = f"unable to get metric {name}: {missing}", "pods"
+            message, of = f"unable to get metric {name}: {error}", "pods"
         case "Object":
             about = source["describedObject"]
             place = f"{about['kind']} {namespace}/{about['name']}"
-            message, of = f"unable to get metric {name} on {place}: {missing}", "object"
+            message, of = f"unable to get metric {name} on {place}: {error}", "object"
         case _:
             selector = source["metric"].get("selector") or "nil"
-            message = f"unable to get external metric {namespace}/{name}/{selector}: {missing}"
+            message = f"unable to get external metric {namespace}/{name}/{selector}: {error}"
             of = f"{name} external"
     summary = f"failed to get {of} metric value: {message}"
     return MetricFailure(f"FailedGet{kind}Metric", message, summary)

@@ -241,5 +241,33 @@ def amount_text(thousandths: int, resource: str) -> str:
 
 def _seconds(window: str) -> float:
     """Parse a Go duration such as `15s` or `1m0.5s` into seconds."""
+    if window.endswith("ms"):
+        return float(window.removesuffix("ms")) / 1000
     minutes, _, seconds = window.removesuffix("s").rpartition("m")
     return 60 * float(minutes or 0) + float(seconds or 0)
+
+
+def replicas_for_total(
+    total: int, target: Object, pods: Sequence[Object], current: int, tolerances: Tolerances
+) -> tuple[int, Object]:
+    """Return the replicas for a metric of the whole workload, and the metric's current status.
+
+    `total` is in thousandths, and `target` is a MetricTarget. Raises MetricError.
+    """
+    per_pod = target.get("type") == "AverageValue" or "value" not in target
+    field = "averageValue" if per_pod else "value"
+    if field not in target:
+        raise MetricError("neither a value target nor an average value target was set")
+    amount = quantity.parse(target[field]).milli_value()
+    if per_pod:
+        wanted = current if tolerances.allow(total / (amount * current)) else -(-total // amount)
+        return wanted, {field: amount_text(-(-total // current), "")}
+    if not pods:
+        raise MetricError("no pods returned by selector while calculating replica count")
+    ready = sum(
+        (pod.get("status") or {}).get("phase") == "Running"
+        and conditions.status_of(pod, "Ready") == conditions.TRUE
+        for pod in pods
+    )
+    wanted = current if tolerances.allow(total / amount) else -(-total * ready // amount)
+    return wanted, {field: amount_text(total, "")}

@@ -30,6 +30,8 @@ from podling.kube.objects.meta import Object
 FINALIZER = "kubernetes"
 RECHECK = 15.0
 """Seconds between rechecks of the remaining contents. Informers report deletions sooner."""
+REDISCOVER = 5.0
+"""Seconds between attempts while an aggregated API server is unavailable."""
 AT_A_TIME = 50
 """Most concurrent deletions."""
 
@@ -86,20 +88,24 @@ class NamespaceController:
         if FINALIZER not in (namespace["spec"].get("finalizers") or ()):
             return DONE
         await self._served.refresh()
-        remaining, failures = await self._delete_contents(key)
+        # An unavailable aggregated server may hold objects, which a new namespace would inherit.
+        stale = self._served.stale
+        remaining, failures = await self._delete_contents(key, stale)
         try:
-            if remaining or failures:
-                await self._report(namespace, remaining, failures)
+            if remaining or failures or stale:
+                await self._report(namespace, remaining, failures, stale)
             else:
                 await self._finalize(namespace)
         except NotFound:
             return DONE
         if failures:
             raise failures[0]
+        if stale:
+            return RequeueAfter(REDISCOVER)
         return RequeueAfter(RECHECK) if remaining else DONE
 
     async def _delete_contents(
-        self, namespace: str
+        self, namespace: str, stale: Sequence[str]
     ) -> tuple[dict[Kind, list[Object]], list[Failure]]:
         """Delete a namespace's contents, and return the objects that remain and the errors.
 
@@ -109,6 +115,8 @@ class NamespaceController:
         remaining: dict[Kind, list[Object]] = {}
         failures: list[Failure] = []
         for kind in deletion_order(self._served.kinds):
+            if kind.api_version in stale:
+                continue
             try:
                 if left := await self._delete_kind(kind, namespace):
                     remaining[kind] = left
@@ -143,11 +151,15 @@ class NamespaceController:
         return (await self._client.list(kind, namespace)).items
 
     async def _report(
-        self, namespace: Object, remaining: Remaining, failures: Sequence[Failure]
+        self,
+        namespace: Object,
+        remaining: Remaining,
+        failures: Sequence[Failure],
+        stale: Sequence[str],
     ) -> None:
         status = namespace.get("status") or {}
         now = self._context.clock()
-        listed = plan_conditions(namespace, remaining, map(str, failures), now)
+        listed = plan_conditions(namespace, remaining, map(str, failures), now, stale)
         if listed == status.get("conditions"):
             return
         updated = {**status, "phase": "Terminating", "conditions": listed}

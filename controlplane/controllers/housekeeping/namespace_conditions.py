@@ -1,7 +1,7 @@
 """Computes the conditions of a terminating namespace that waits for its contents to go. Pure.
 
-Source: pkg/controller/namespace/deletion, including its reasons and messages. Kinds are built in
-here, so discovering them and parsing their group versions never fails.
+Source: pkg/controller/namespace/deletion, including its reasons and messages. Group versions
+are never parsed here, so that never fails.
 """
 
 from collections import Counter
@@ -61,11 +61,18 @@ FINALIZERS: Final = Verdict(
 
 
 def plan_conditions(
-    namespace: Object, remaining: Remaining, failures: Iterable[str], now: float
+    namespace: Object,
+    remaining: Remaining,
+    failures: Iterable[str],
+    now: float,
+    stale: Sequence[str] = (),
 ) -> list[Object]:
-    """Return the namespace's conditions. `failures` are deletion errors, and `now` is Unix time."""
+    """Return the namespace's conditions. `failures` are deletion errors, and `now` is Unix time.
+
+    `stale` are the group versions whose aggregated servers are unavailable.
+    """
     troubles = {
-        DISCOVERY: "",
+        DISCOVERY: _describe_stale(stale),
         PARSING: "",
         DELETION: _describe_failures([*failures, *_overdue(namespace, remaining, now)]),
         CONTENT: _describe_content(remaining),
@@ -78,6 +85,16 @@ def plan_conditions(
         message = trouble or verdict.message
         listed = conditions.set_condition(listed, verdict.type, status, reason, message, now)
     return listed
+
+
+def _describe_stale(stale: Sequence[str]) -> str:
+    if not stale:
+        return ""
+    listed = ", ".join(f"{each}: stale GroupVersion discovery: {each}" for each in sorted(stale))
+    return (
+        f"Discovery failed for some groups, {len(stale)} failing: "
+        f"unable to retrieve the complete list of server APIs: {listed}"
+    )
 
 
 def _describe_failures(failures: Sequence[str]) -> str:

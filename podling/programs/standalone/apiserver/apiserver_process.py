@@ -71,6 +71,8 @@ def _config(
         core=ApiCoreConfig(
             podling_version=__version__,
             service_range=settings.service_range,
+            aggregation=settings.aggregated.aggregation,
+            front_proxy=settings.aggregated.read(),
             client_ca=Path(tls.client_ca).read_text(errors="replace"),
             authentication=callers,
             disabled_plugins=settings.disabled_plugins,

@@ -12,6 +12,7 @@ from podling.cluster.etcd_urls import Url
 from podling.cluster.flag_values import SettingsError
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.admission.pod_security import policy as pod_security
+from podling.programs.standalone.apiserver.aggregation_flags import AggregationFlags
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
@@ -46,6 +47,7 @@ class ApiServerFlags:
     disable_admission_plugins: str = ""
     enable_admission_plugins: str = ""
     admission_control_config_file: str = ""
+    aggregated: AggregationFlags = AggregationFlags()  # noqa: RUF009 - frozen
     authentication: AuthenticationFlags = AuthenticationFlags()  # noqa: RUF009 - frozen
     security: SecurityFlags = SecurityFlags()  # noqa: RUF009 - frozen
 
@@ -86,6 +88,7 @@ class ApiServerSettings:
     disabled_plugins: frozenset[str]
     enabled_plugins: frozenset[str]
     pod_security: pod_security.Config
+    aggregated: AggregationFlags
     authentication: AuthenticationFlags
     security: SecurityFlags
 
@@ -123,6 +126,7 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         disabled_plugins=admission.disabled(flags.disable_admission_plugins),
         enabled_plugins=admission.enabled(flags.enable_admission_plugins),
         pod_security=admission.pod_security(admission_config),
+        aggregated=flags.aggregated,
         authentication=flags.authentication,
         security=flags.security,
     )

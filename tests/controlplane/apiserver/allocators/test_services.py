@@ -94,7 +94,7 @@ async def test_leftover_claims_are_freed_and_missing_ones_made(api: Api) -> None
     await fresh.take("127.9.2.3", ghost)
     await fresh.release(created["spec"]["clusterIP"], created)
     ports = NodePorts(api.storage, random.Random(1))
-    await ClaimRepair(fresh, ports, api.core.cache, CATALOGUE.of(SERVICE), RANGE).repair()
+    await ClaimRepair(fresh, ports, api.core.cache, CATALOGUE.of(SERVICE)).repair()
     assert await claimed(api) == {created["spec"]["clusterIP"], "127.9.2.3"}
 
 
@@ -131,7 +131,7 @@ async def test_node_ports_without_a_service_are_freed_at_the_second_look(api: Ap
     (mine,) = (port["nodePort"] for port in created["spec"]["ports"])
     await ports.release([mine])
     await ports.add([31000])
-    repair = ClaimRepair(claims, ports, api.core.cache, CATALOGUE.of(SERVICE), RANGE)
+    repair = ClaimRepair(claims, ports, api.core.cache, CATALOGUE.of(SERVICE))
     await repair.repair()
     assert await ports.used() == {mine, 31000}
     await repair.repair()

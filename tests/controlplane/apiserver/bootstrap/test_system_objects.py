@@ -73,6 +73,7 @@ async def test_what_the_server_made_itself_is_as_if_it_had_been_requested(
     assert made["metadata"]["managedFields"][0]["manager"] == "kube-apiserver"
     for obj in (made, requested):
         del obj["metadata"]
+        obj.get("status", {}).pop("conditions", None)  # A requested one gets them a moment later.
     assert requested == made
 
 

@@ -1,0 +1,136 @@
+"""The HTTPS client for one aggregated API server."""
+
+import base64
+import ssl
+from collections.abc import Sequence
+
+import aiohttp
+from multidict import CIMultiDict
+from yarl import URL
+
+from podling.aiokit import http_upgrade
+from podling.aiokit.http_upgrade import Upgrade
+from podling.aiokit.low_ports import actual_port
+from podling.aiokit.tls import verifying_context
+from podling.controlplane.apiserver.aggregation.availability import Address
+from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
+from podling.controlplane.apiserver.users import MASTERS, User
+from podling.kube.objects.meta import Object
+
+CONNECT_SECONDS = 5.0
+DOCUMENT_MAX = 16 << 20
+"""The size in bytes of the largest discovery or OpenAPI document that is read."""
+AGGREGATOR = User("system:kube-aggregator", (MASTERS,))
+"""The user of this server's own requests for discovery and OpenAPI."""
+
+Headers = Sequence[tuple[str, str]]
+
+
+class NotConnected(OSError):
+    """No connection was made, so the request was not sent and may go to another endpoint."""
+
+
+class ServerClient:
+    """Keeps connections to the endpoints of one APIService, with the front-proxy certificate."""
+
+    def __init__(self, spec: Object, identity: FrontProxy) -> None:
+        """`spec` is the APIService's."""
+        self._spec = spec
+        self.identity = identity
+        self._server_name = "{name}.{namespace}.svc".format(**spec["service"])
+        self._context: ssl.SSLContext | None = None
+        self._session: aiohttp.ClientSession | None = None
+
+    async def close(self) -> None:
+        if self._session is not None:
+            await self._session.close()
+
+    async def send(
+        self, method: str, address: Address, target: str, headers: Headers, body: bytes = b""
+    ) -> aiohttp.ClientResponse:
+        """Send a request, and return once the response begins. Raises OSError.
+
+        `target` is the percent-encoded path and query. The caller must release the response.
+        """
+        self._session = self._session or _new_session()
+        if self._session.closed:
+            raise NotConnected("the APIService has changed")
+        try:
+            return await self._session.request(
+                method,
+                URL(_url(address) + target, encoded=True),
+                headers=[
+                    ("Host", f"{self._server_name}:{self._spec['service']['port']}"),
+                    *headers,
+                ],
+                data=body or None,
+                allow_redirects=False,
+                ssl=self._tls(),
+                server_hostname=self._server_name,
+            )
+        except aiohttp.ClientConnectorCertificateError as error:
+            text = f"tls: failed to verify certificate: {error.certificate_error}"
+            raise NotConnected(text) from error
+        except aiohttp.ClientConnectorError as error:
+            raise NotConnected(f"cannot connect to {address.url}: {error.os_error}") from error
+        except aiohttp.ConnectionTimeoutError as error:
+            raise NotConnected(f"cannot connect to {address.url}: timed out") from error
+        except (aiohttp.ClientError, ValueError) as error:
+            raise OSError(str(error) or type(error).__name__) from error
+
+    async def upgrade(
+        self, method: str, address: Address, target: str, headers: Headers
+    ) -> Upgrade:
+        """Ask for a protocol upgrade on a new connection. Raises OSError or UpgradeError."""
+        return await http_upgrade.request(
+            method, _url(address) + target, CIMultiDict(headers), self._tls(), self._server_name
+        )
+
+    async def document(self, address: Address, path: str, etag: str = "") -> tuple[int, bytes, str]:
+        """Read a JSON document as the aggregator. Returns the status, the body and its ETag.
+
+        Raises OSError.
+        """
+        wanted = {"accept": "application/json"} | ({"if-none-match": etag} if etag else {})
+        headers = self.identity.headers(wanted, AGGREGATOR)
+        body = bytearray()
+        async with await self.send("GET", address, path, headers) as response:
+            try:
+                async for piece in response.content.iter_any():
+                    body += piece
+                    if len(body) > DOCUMENT_MAX:
+                        raise OSError(f"the response is larger than {DOCUMENT_MAX >> 20} MiB")
+            except aiohttp.ClientError as error:
+                raise OSError(str(error)) from error
+            return response.status, bytes(body), response.headers.get("ETag", "")
+
+    def _tls(self) -> ssl.SSLContext:
+        """Raises OSError if the `caBundle` or the client certificate cannot be used."""
+        if self._context is None:
+            if self._spec.get("insecureSkipTLSVerify"):
+                context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+                context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            else:
+                try:
+                    bundle = base64.b64decode(self._spec.get("caBundle") or "").decode("ascii")
+                    context = verifying_context(cadata=bundle)
+                except (OSError, ValueError):
+                    raise OSError("spec.caBundle has no PEM certificate") from None
+            if self.identity.certificate:
+                context.load_cert_chain(self.identity.certificate, self.identity.key)
+            self._context = context
+        return self._context
+
+
+def _new_session() -> aiohttp.ClientSession:
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(limit=0),
+        timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS),
+        auto_decompress=False,
+        cookie_jar=aiohttp.DummyCookieJar(),
+        skip_auto_headers=("Accept", "Accept-Encoding", "Content-Type", "User-Agent"),
+    )
+
+
+def _url(address: Address) -> str:
+    return address._replace(port=actual_port(*address)).url

@@ -1,0 +1,209 @@
+"""Decides when each request may run.
+
+Seats bound the requests of a priority level, as upstream. But in one event loop, the scarce thing
+is CPU time: fifty requests that run at once delay every other one by fifty times their cost. So a
+flow whose requests come in crowds is also paced. They go through its queue, and start one in each
+iteration of the loop; while another user is active, they start one after the other, with a gap.
+
+A request gives up its seat after a second. By then it is waiting for something else, such as a
+webhook, which may itself need a seat to call back into the API.
+"""
+
+import asyncio
+import bisect
+import math
+from functools import partial
+
+from podling.controlplane.apiserver.flow_control.levels import WAIT_BUCKETS, Flow, Level, Ticket
+from podling.kube.objects import errors
+
+SEAT_SECONDS = 1.0
+CROWD, BURST, BURST_SECONDS = 3, 8, 0.001
+"""A flow is crowded if CROWD of its requests are running, or BURST arrived in BURST_SECONDS."""
+CROWDED_SECONDS = 0.1
+"""How long a flow is paced after it was last crowded."""
+ACTIVE_SECONDS = 1.0
+"""How long after a user's unpaced request the paced flows leave gaps for the next one."""
+GAP_MIN, GAP_MAX = 0.002, 0.005
+"""The seconds between two paced requests then, if the first has ended, and if it has not."""
+PROMPT_REFUSALS = 50
+"""The refusals per second that a flow gets at once. Further ones take up to a second, because a
+client that ignores Retry-After would otherwise keep the server busy with refusing.
+"""
+
+
+class Dispatcher:
+    """Gives requests their seats. Every ticket must be released."""
+
+    def __init__(self) -> None:
+        self._backlog: dict[Level, None] = {}
+        """The levels with queued requests, in the order of their next turns."""
+        self._unpaced: tuple[Flow | None, float] = (None, -math.inf)
+        """The flow and time of the latest request of a user that was not in a crowd."""
+        self._paced: Ticket | None = None
+        """The paced request that started last."""
+        self._timer: asyncio.Handle | None = None
+        self._due = math.inf
+
+    def enter(self, flow: Flow, now: float) -> Ticket | None:
+        """Seat a request if it may run at once. Otherwise, call `wait`."""
+        level, limits = flow.level, flow.level.limits
+        if not flow.is_component:
+            if now - flow.burst_began >= BURST_SECONDS:
+                flow.burst, flow.burst_began = 0, now
+            flow.burst += 1
+            if flow.burst > BURST or flow.seated + len(flow.queue) >= CROWD:
+                flow.crowded_until = now + CROWDED_SECONDS
+            if now >= flow.crowded_until:
+                self._unpaced = flow, now
+            elif limits.flow_queued_max:
+                return None
+        if flow.queue or flow.seated >= limits.flow_seats or len(level.seated) >= limits.seats:
+            return None
+        ticket = Ticket(flow, now)
+        level.seated[ticket] = None
+        flow.seated += 1
+        flow.counts.dispatched += 1
+        return ticket
+
+    async def wait(self, flow: Flow, seconds: float) -> Ticket:
+        """Queue a request for at most `seconds`. Raises errors.TooManyRequests."""
+        loop = asyncio.get_running_loop()
+        level, limits, began = flow.level, flow.level.limits, loop.time()
+        _free_old_seats(level, began)
+        ticket = Ticket(flow, began)
+        if not limits.flow_queued_max:
+            if not level.has_seat(flow):
+                raise await _refusal(flow, "concurrency-limit")
+            _seat(ticket, began)
+            return ticket
+        if len(flow.queue) >= limits.flow_queued_max or level.queued >= limits.queued_max:
+            raise await _refusal(flow, "queue-full")
+        seated = loop.create_future()
+        ticket.wake = partial(_resolve, seated)
+        flow.queue.append(ticket)
+        level.queued += 1
+        level.backlog[flow] = self._backlog[level] = None
+        self.wake()
+        try:
+            async with asyncio.timeout(seconds):
+                await seated
+        except TimeoutError:
+            self._withdraw(ticket, "time-out")
+            raise errors.TooManyRequests() from None
+        except asyncio.CancelledError:
+            self._withdraw(ticket, "cancelled")
+            raise
+        waited = ticket.since - began
+        flow.counts.waits[WAIT_BUCKETS[bisect.bisect_left(WAIT_BUCKETS, waited)]] += 1
+        flow.counts.waited += waited
+        return ticket
+
+    def release(self, ticket: Ticket) -> None:
+        """Free a request's seat, if it still has it."""
+        seated = ticket.flow.level.seated
+        if ticket in seated:
+            del seated[ticket]
+            ticket.flow.seated -= 1
+            if self._backlog:
+                self.wake()
+
+    def wake(self) -> None:
+        """Look at the queues in the next iteration of the loop."""
+        if self._backlog and self._due != -math.inf:
+            self._cancel_timer()
+            self._timer, self._due = asyncio.get_running_loop().call_soon(self._serve), -math.inf
+
+    def _withdraw(self, ticket: Ticket, reason: str) -> None:
+        ticket.flow.counts.rejected[reason] += 1
+        if ticket.wake is None:
+            self.release(ticket)
+        else:
+            self._dequeue(ticket)
+
+    def _dequeue(self, ticket: Ticket) -> None:
+        """Take a request out of its queue, and send its flow and level to the back of the line."""
+        flow, level = ticket.flow, ticket.flow.level
+        flow.queue.remove(ticket)
+        level.queued -= 1
+        del level.backlog[flow], self._backlog[level]
+        if flow.queue:
+            level.backlog[flow] = None
+        if level.backlog:
+            self._backlog[level] = None
+        if not self._backlog:
+            self._cancel_timer()
+
+    def _cancel_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer, self._due = None, math.inf
+
+    def _serve(self) -> None:
+        """Start the request whose turn it is, or set a timer for when one may start."""
+        loop = asyncio.get_running_loop()
+        # A timer may ring a little early, by the resolution of the loop's clock.
+        now = loop.time() if math.isinf(self._due) else max(loop.time(), self._due)
+        self._timer, self._due, due = None, math.inf, math.inf
+        for level in self._backlog:
+            _free_old_seats(level, now)
+            for flow in level.backlog:
+                if not level.has_seat(flow):
+                    due = min(due, next(iter(level.seated)).since + SEAT_SECONDS)
+                elif (start := self._earliest_start(flow, now)) > now:
+                    due = min(due, start)
+                else:
+                    self._start(flow.queue[0], now)
+                    return
+        if due < math.inf:
+            self._timer, self._due = loop.call_at(due, self._serve), due
+
+    def _start(self, ticket: Ticket, now: float) -> None:
+        wake, ticket.wake = ticket.wake, None
+        assert wake is not None
+        self._dequeue(ticket)
+        _seat(ticket, now)
+        if not ticket.flow.is_component:
+            self._paced = ticket
+        wake()
+        self.wake()
+
+    def _leaves_gaps(self, flow: Flow, now: float) -> bool:
+        other, when = self._unpaced
+        return other is not flow and now < when + ACTIVE_SECONDS
+
+    def _earliest_start(self, flow: Flow, now: float) -> float:
+        last = self._paced
+        if last is None or flow.is_component or not self._leaves_gaps(flow, now):
+            return now
+        return last.since + (GAP_MAX if last in last.flow.level.seated else GAP_MIN)
+
+
+def _seat(ticket: Ticket, now: float) -> None:
+    flow, ticket.since = ticket.flow, now
+    flow.level.seated[ticket] = None
+    flow.seated += 1
+    flow.counts.dispatched += 1
+
+
+def _free_old_seats(level: Level, now: float) -> None:
+    while level.seated and (oldest := next(iter(level.seated))).since + SEAT_SECONDS <= now:
+        del level.seated[oldest]
+        oldest.flow.seated -= 1
+
+
+def _resolve(seated: "asyncio.Future[None]") -> None:
+    if not seated.done():  # It is cancelled before its task notices.
+        seated.set_result(None)
+
+
+async def _refusal(flow: Flow, reason: str) -> errors.ApiError:
+    flow.counts.rejected[reason] += 1
+    now = asyncio.get_running_loop().time()
+    if now >= flow.refusals_began + 1:
+        flow.refusals, flow.refusals_began = 0, now
+    flow.refusals += 1
+    if flow.refusals > PROMPT_REFUSALS and not flow.is_component:
+        # The delays differ, so that these clients do not all come back at the same moment.
+        await asyncio.sleep(0.5 + flow.refusals * 37 % 500 / 1000)
+    return errors.TooManyRequests()
