@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from podling.aiokit.ids import IdSource
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission.attributes import CREATE
+from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.registry import object_meta
 from podling.controlplane.apiserver.registry.registry import LeaseFor, Registry
 from podling.controlplane.apiserver.request import routes
@@ -60,7 +61,7 @@ class EventBatches:
             for event in events:
                 try:
                     puts.append(await self._prepare(user, event))
-                except (errors.Forbidden, errors.NotFound, errors.Invalid) as error:
+                except (errors.Forbidden, errors.NotFound, errors.Invalid, Refusal) as error:
                     log.info("event %s was not written: %s", meta.key(event), error)
             return not puts or bool(await self._storage.put_all(puts))
         except (errors.ApiError, StorageError) as error:
@@ -76,7 +77,11 @@ class EventBatches:
         resource.structure.fill_zeros(event)
         time = timestamps.format_time(call.now)
         event = managed_fields.update(None, event, resource.schema, call.manager, time, "", EMPTY)
-        await self._registry.admit(call.admission(CREATE, EVENT, namespace, name, event))
+        admission = call.admission(CREATE, EVENT, namespace, name, event)
+        await self._registry.admit(admission)
+        if admission.is_mutated:
+            object_meta.check_identity(EVENT, event, namespace)
+            name = admission.name
         strategy.prepare_create(event, call.context())
         if wrong := strategy.validate(event):
             raise errors.Invalid(kind=EVENT, name=name, errors=wrong)

@@ -13,6 +13,8 @@ RESERVED: Final = frozenset((
 _LITERALS = {"true", "false", "null", "in"}
 _ESCAPED = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__slash__"}
 _SPECIAL = re.compile(r"__|[./-]")
+_UNESCAPED = {escaped: plain for plain, escaped in _ESCAPED.items()}
+_ESCAPES = re.compile("|".join(_UNESCAPED))
 _ESCAPABLE = re.compile(r"[A-Za-z_./-][A-Za-z0-9_./-]*", re.ASCII)
 
 
@@ -33,3 +35,11 @@ def names(name: str) -> tuple[str, ...]:
     if identifier is None:
         return ()
     return (identifier, name) if name in RESERVED - _LITERALS else (identifier,)
+
+
+def unescape(identifier: str) -> str:
+    """Return the property that a CEL identifier names."""
+    word = identifier.removeprefix("__").removesuffix("__")
+    if word in RESERVED:
+        return word
+    return _ESCAPES.sub(lambda match: _UNESCAPED[match[0]], identifier)

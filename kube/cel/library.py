@@ -21,6 +21,7 @@ from podling.kube.cel.errors import (
 from podling.kube.cel.functions import (
     authorizers,
     formats,
+    json_patches,
     lists,
     networks,
     quantities,
@@ -70,10 +71,10 @@ class Library:
         )  # fmt: skip
         self._optional = [each for each in functions if bindings.returns_optional(each)]
         self.returning_optional = frozenset(function.name for function in self._optional)
-        self._declared = bindings.declarations(
-            cel, [each for each in functions if not bindings.returns_optional(each)]
-        )
-        hidden = (*unordered_lists.FUNCTIONS, *stand_ins.FUNCTIONS)
+        plain = [each for each in functions if not bindings.returns_optional(each)]
+        self._declared = bindings.declarations(cel, plain)
+        self._patching = bindings.declarations(cel, (*plain, *json_patches.FUNCTIONS))
+        hidden = (*unordered_lists.FUNCTIONS, *stand_ins.FUNCTIONS, *json_patches.FUNCTIONS)
         self._running = cel.NewEnv(
             config=bindings.configuration(cel, _SHIPPED),
             extensions=[bindings.implementations(cel, (*functions, *hidden))],
@@ -90,9 +91,10 @@ class Library:
 
         Raises CelCompileError.
         """
-        extensions = (*_SHIPPED, "two-var-comprehensions", *macros)
+        declared = self._patching if json_patches.NAME in macros else self._declared
+        extensions = (*_SHIPPED, "two-var-comprehensions", *set(macros) - {json_patches.NAME})
         environment = self._cel.NewEnv(
-            descriptor_pool=names.finish(), extensions=[self._declared],
+            descriptor_pool=names.finish(), extensions=[declared],
             config=bindings.configuration(self._cel, extensions, self._optional, variables),
         )  # fmt: skip
         try:
@@ -141,7 +143,7 @@ class Library:
             if value.type() == self._cel.Type.ERROR:
                 raise CelEvaluationError(wording.evaluation_error(value.value()))
             return value.plain_value()
-        except RuntimeError as error:  # a value of a type that Python has nothing for
+        except (RuntimeError, SystemError) as error:  # a value of a type that Python has nothing for
             raise CelEvaluationError(str(error)) from None
 
     def _replace_all(self, text: str, pattern: str, by: str) -> str:

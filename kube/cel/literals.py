@@ -20,9 +20,10 @@ Try = Callable[[str, str | int], str | None]
 """Called with (function, argument); returns the error for that argument, or None."""
 
 
-def check(source: str, checked: CheckedExpr, attempt: Try) -> None:
-    """Raise CelCompileError if the expression has an invalid constant or a mixed-type literal."""
-    problems = (*_constants(checked.expr, attempt), *_mixtures(checked, checked.expr))
+def check(source: str, checked: CheckedExpr, attempt: Try, *, mixed: bool = False) -> None:
+    """Raise CelCompileError for an invalid constant or, unless `mixed`, a mixed-type literal."""
+    mixtures = () if mixed else _mixtures(checked, checked.expr)
+    problems = (*_constants(checked.expr, attempt), *mixtures)
     if problems:
         raise CelCompileError("\n".join(_show(source, checked.source_info, *p) for p in problems))
     for expression in syntax.walk(checked.expr):

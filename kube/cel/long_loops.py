@@ -33,7 +33,8 @@ class LongLoops:
         self._running = running
         self._prepare = prepare
         self._evaluate = evaluate
-        self._parts = 0
+        self.parts = 0
+        """The number of parts that were evaluated so far."""
 
     def run(self, scope: Scope) -> Any:
         """Evaluate the expression with these variables. Raises CelEvaluationError."""
@@ -53,8 +54,8 @@ class LongLoops:
         return self._prepare(syntax.serialize(whole))
 
     def _at_once(self, prepared: Any, scope: Scope) -> Any:
-        self._parts += 1
-        if self._parts > PARTS_MAX:
+        self.parts += 1
+        if self.parts > PARTS_MAX:
             raise CelEvaluationError(COST_EXCEEDED)
         return self._evaluate(prepared, scope)
 

@@ -58,16 +58,10 @@ class Program:
 
     def run(self, bound: "Bound") -> Any:
         """Like `evaluate`, but on variables that are already bound, which expressions can share."""
-        loaded = library.load()
-
-        def evaluate_part(prepared: Any, scope: Mapping[str, Any]) -> Any:
-            activation = loaded.activate(scope, bound.authorize)
-            return bindings.dump(loaded.evaluate(prepared, activation), "dyn")
-
         try:
-            value = loaded.evaluate(self._prepared, bound.activation)
+            value = library.load().evaluate(self._prepared, bound.activation)
         except CelIterationLimit:
-            value = LongLoops(self._running, loaded.prepare, evaluate_part).run(bound.values)
+            value = run_in_parts(self._running, bound.authorize).run(bound.values)
         if self.result.startswith("optional_type("):
             return value[0] if value else None
         return value
@@ -92,21 +86,54 @@ def compile_rule(
     CelCompileError, whose text shows where the mistake is, or CelUnavailable.
     """
     declared = {name: _declared(name, known) for name, known in variables.items()}
-    loaded = library.load()
-    names = TypeNames(expression, bindings.OPAQUE)
-    types = {name: _type(names, name, known) for name, known in declared.items()}
-    checked = syntax.parse(loaded.check(expression, names, types, extensions))
-    literals.check(expression, checked, loaded.attempt)
-    optional = [name for name, known in declared.items() if isinstance(known, Optional)]
-    places = find_places(checked, data_types(declared))
-    running = rewrite(checked, places, loaded.returning_optional, optional, RENAMED)
+    checked = check(expression, declared, extensions)
+    running = runnable(checked, declared)
     return Program(
         result=syntax.type_name(checked.type_map.get(checked.expr.id)),
         checked=checked,
         _variables=declared,
-        _prepared=loaded.prepare(syntax.serialize(running)),
+        _prepared=library.load().prepare(syntax.serialize(running)),
         _running=running,
     )
+
+
+def check(
+    expression: str,
+    variables: Mapping[str, Variable],
+    extensions: tuple[str, ...] = (),
+    *,
+    mixed: bool = False,
+) -> CheckedExpr:
+    """Parse and type-check an expression. `mixed` allows literals whose items differ in type.
+
+    Raises CelCompileError or CelUnavailable.
+    """
+    loaded = library.load()
+    names = TypeNames(expression, bindings.OPAQUE)
+    types = {name: _type(names, name, known) for name, known in variables.items()}
+    checked = syntax.parse(loaded.check(expression, names, types, extensions))
+    literals.check(expression, checked, loaded.attempt, mixed=mixed)
+    return checked
+
+
+def runnable(
+    checked: CheckedExpr, variables: Mapping[str, Variable], *, lists_result: bool = True
+) -> CheckedExpr:
+    """Return a checked expression in the form that is evaluated; see `rewriting.rewrite`."""
+    optional = [name for name, known in variables.items() if isinstance(known, Optional)]
+    places = find_places(checked, data_types(variables))
+    functions = library.load().returning_optional
+    return rewrite(checked, places, functions, optional, RENAMED, lists_result=lists_result)
+
+
+def run_in_parts(running: CheckedExpr, authorize: Authorize | None) -> LongLoops:
+    """Return the evaluation of an expression that has reached the library's iteration limit."""
+    loaded = library.load()
+
+    def evaluate_part(prepared: Any, scope: Mapping[str, Any]) -> Any:
+        return bindings.dump(loaded.evaluate(prepared, loaded.activate(scope, authorize)), "dyn")
+
+    return LongLoops(running, loaded.prepare, evaluate_part)
 
 
 def data_types(variables: Mapping[str, Variable]) -> dict[str, Declared]:

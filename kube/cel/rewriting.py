@@ -15,7 +15,7 @@ _UNORDERED = {
 def rewrite(
     checked: CheckedExpr, places: Mapping[int, Declared],
     optional_functions: Collection[str], optional_variables: Collection[str],
-    renamed: Mapping[str, str],
+    renamed: Mapping[str, str], *, lists_result: bool = True,
 ) -> CheckedExpr:  # fmt: skip
     """Return the expression in the form that is evaluated.
 
@@ -23,6 +23,7 @@ def rewrite(
       and are read as its first item: `x` becomes `x[?0]`.
     * Lists of type set and map compare regardless of order, and `+` merges them.
     * `renamed` maps single overloads to the functions that replace them.
+    * With `lists_result`, an optional result becomes a list of zero or one items.
     """
     running = CheckedExpr()
     running.CopyFrom(checked)
@@ -36,7 +37,7 @@ def rewrite(
             _compare_unordered(running, expression, places)
         elif overloads := running.reference_map[expression.id].overload_id if function else ():
             expression.call_expr.function = renamed.get(overloads[0], function)
-    if _is_optional(running):
+    if lists_result and _is_optional(running):
         result = Expr(id=_unused(running))
         result.list_expr.elements.append(running.expr)
         result.list_expr.optional_indices.append(0)

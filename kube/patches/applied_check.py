@@ -34,15 +34,20 @@ def check(applied: Object, schema: Schema) -> None:
     """Raise a BadRequest that lists every error. Values are left out, because they may be
     secret.
     """
-    errors = list(_check(applied, schema.root, schema.find, ""))
-    if not errors:
+    detail = mistakes(applied, schema)
+    if not detail:
         return
-    detail = errors[0] if len(errors) == 1 else "\n".join(("errors:", *(f"  {e}" for e in errors)))
     group, _, version = applied.get("apiVersion", "").rpartition("/")
     raise BadRequest(
         f"failed to create typed patch object ({meta.namespace(applied)}/{meta.name(applied)}; "
         f"{group}/{version}, Kind={applied.get('kind')}): {detail}"
     )
+
+
+def mistakes(applied: Object, schema: Schema) -> str:
+    """Return the text that lists every error, or "" if there is none."""
+    errors = list(_check(applied, schema.root, schema.find, ""))
+    return "\n".join(("errors:", *(f"  {e}" for e in errors)) if len(errors) > 1 else errors)
 
 
 def _check(value: Any, field: Field, find: Find, path: str) -> Iterator[str]:

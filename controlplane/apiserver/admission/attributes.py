@@ -31,6 +31,7 @@ class Admission(Struct):
 
     It is None for DELETE. For CONNECT it holds the options, such as a PodExecOptions, and for the
     `token` subresource the TokenRequest. For `scale` and `binding` it is the whole updated object.
+    Webhooks and policies get a Binding or an Eviction instead, in a CREATE that only they see.
     """
     old: Object | None
     """The stored object; None for CREATE and CONNECT."""
@@ -42,6 +43,16 @@ class Admission(Struct):
     """A mutating plugin requests a second mutating pass by storing its state under its name."""
     is_reinvocation: bool = False
     """True during the second mutating pass."""
+    warnings: Sequence[str] = ()
+    """The warnings that the request has collected so far."""
+    weight: int = 0
+    """The number of JSON values in the object, as a measure of cost."""
+    is_exempt: bool = False
+    """True if webhooks and policies do not see this request."""
+    generates_name: bool = False
+    """True if `name` was made from `generateName`. Mutating webhooks do not see such a name."""
+    is_mutated: bool = False
+    """True once a webhook or policy has changed the object."""
 
     @property
     def dry_run(self) -> bool:

@@ -6,7 +6,7 @@ is retried after a conflict, the whole chain runs again. Source: the Kubernetes 
 control in Kubernetes".
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Sequence, Sized
 from typing import Protocol, TypeVar, runtime_checkable
 
 from podling.controlplane.apiserver.admission.attributes import CONNECT, WRITES, Admission
@@ -37,6 +37,27 @@ class ValidatingPlugin(Scope, Protocol):
         """Raise an ApiError to reject the request. Must not change the object."""
 
 
+class Configuration(Protocol):
+    """The webhooks or policies of a dynamic plugin."""
+
+    is_idle: bool
+    """True if there are none."""
+
+    def matching(self, kind: Kind, subresource: str, operation: str) -> Sized:
+        """Return those whose rules match such a request."""
+
+
+@runtime_checkable
+class DynamicPlugin(Protocol):
+    """A plugin that runs the webhooks or policies which users configure."""
+
+    calls_out: bool
+    """True if it calls other servers."""
+
+    @property
+    def configured(self) -> Configuration: ...
+
+
 AdmissionPlugin = MutatingPlugin | ValidatingPlugin
 P = TypeVar("P", bound=Scope)
 
@@ -47,6 +68,24 @@ class AdmissionChain:
     def __init__(self, plugins: Sequence[AdmissionPlugin]) -> None:
         self._mutating = _index([each for each in plugins if isinstance(each, MutatingPlugin)])
         self._validating = _index([each for each in plugins if isinstance(each, ValidatingPlugin)])
+        dynamic = [each for each in plugins if isinstance(each, DynamicPlugin)]
+        self._configured = [each.configured for each in dynamic]
+        self._webhooks = [each.configured for each in dynamic if each.calls_out]
+        self._dynamic = AdmissionChain(dynamic) if len(dynamic) < len(plugins) else self
+
+    def calls_webhooks(self, kind: Kind, subresource: str, operation: str) -> bool:
+        """Whether the rules of a webhook match such a request."""
+        for each in self._webhooks:  # noqa: SIM110 - a generator would cost every write more calls
+            if not each.is_idle and each.matching(kind, subresource, operation):
+                return True
+        return False
+
+    async def review(self, admission: Admission) -> None:
+        """Run only the webhooks and policies, mutating and validating."""
+        for each in self._configured:
+            if not each.is_idle:
+                await self._dynamic.mutate(admission)
+                return await self._dynamic.validate(admission)
 
     async def mutate(self, admission: Admission) -> None:
         by_kind = self._mutating[admission.operation]

@@ -84,7 +84,7 @@ class DefaultPolicy:
                 await self._registry.create(resource, namespace, expected, self._call())
 
     def _call(self) -> Call:
-        return self._registry.call(self._user)
+        return self._registry.exempt_call(self._user)
 
     def _resource(self, obj: Object) -> Resource:
         resource = self._catalogue.find_kind(obj["apiVersion"], obj["kind"])

@@ -174,7 +174,7 @@ class Bootstrap:
                 meta.namespace(wanted.obj),
                 meta.name(wanted.obj),
                 lambda old: {**copy.deepcopy(old), "data": old.get("data", {}) | data},
-                self._registry.call(USER),
+                self._registry.exempt_call(USER),
             )
         except (errors.Invalid, errors.Forbidden) as error:  # It may have been made immutable.
             log.warning("cannot update %s: %s", meta.key(wanted.obj), error)
@@ -188,7 +188,7 @@ class Bootstrap:
 
     async def _create_one(self, wanted: FirstObject) -> None:
         resource, namespace = self._catalogue.of(wanted.kind), meta.namespace(wanted.obj)
-        obj, call = copy.deepcopy(wanted.obj), self._registry.call(USER)
+        obj, call = copy.deepcopy(wanted.obj), self._registry.exempt_call(USER)
         with contextlib.suppress(errors.AlreadyExists):
             await self._registry.create(resource, namespace, obj, call)
 

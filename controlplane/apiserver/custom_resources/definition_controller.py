@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.ids import IdSource
 from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.custom_resources.served_definitions import ServedDefinitions
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.registry.collection_deletion import delete_all
@@ -36,6 +37,8 @@ log = logging.getLogger(__name__)
 
 HELD_SECONDS = 0.5
 """Seconds between checks on custom resources whose deletion waits for finalizers."""
+REFUSED_SECONDS = 1.0
+"""Seconds after which a write that a webhook or policy has refused is tried again."""
 REFRESH_SECONDS = 10.0
 """Seconds that the watch cache may take to show a write."""
 
@@ -87,6 +90,10 @@ class DefinitionController:
     def _enqueue(self, revision: int, name: str) -> None:
         self._queue.put_nowait((revision, name))
 
+    async def _enqueue_later(self, name: str) -> None:
+        await asyncio.sleep(REFUSED_SECONDS)
+        self._enqueue(self._cache.revision, name)
+
     async def _run(self) -> None:
         await self._cache.loaded.wait()
         while True:
@@ -103,6 +110,10 @@ class DefinitionController:
                 done = await work(name)
             except (errors.Conflict, StorageError, TimeoutError) as error:
                 log.info("cannot sync CRD %s yet, will retry: %s", name, error)
+            except Refusal as error:
+                log.warning("cannot sync CRD %s yet, will retry: %s", name, error)
+                self._tasks.spawn(self._enqueue_later(name), name=f"retry-{name}")
+                return
             except ApiError as error:
                 log.error("cannot sync CRD %s: %s", name, error)
                 return
@@ -182,7 +193,9 @@ class DefinitionController:
                 if not meta.is_deleting(entry.decode()):
                     fresh.append(entry)
             if fresh:
-                await delete_all(self._registry, stored, fresh, DeleteOptions(), call, turn)
+                # As upstream: the operator whose webhook guards them may be gone already.
+                exempt = self._registry.exempt_call(self._user)
+                await delete_all(self._registry, stored, fresh, DeleteOptions(), exempt, turn)
             elif entries:
                 await asyncio.sleep(HELD_SECONDS)
             if entries:

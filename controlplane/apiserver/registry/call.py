@@ -41,11 +41,13 @@ class Call:
     """The resource in the request's version, if that is not the storage version."""
     replaces: KeyValue | None = None
     """The stored value that the current attempt at an update replaces."""
+    is_exempt: bool = False
+    """True if webhooks and policies do not see the writes of this call."""
 
     def warn(self, texts: Sequence[str]) -> None:
         """Add warnings to the response, skipping those that an earlier attempt already added."""
         if texts:
-            self.warnings = list(dict.fromkeys((*self.warnings, *texts)))
+            self.warnings[:] = dict.fromkeys((*self.warnings, *texts))
 
     @property
     def manager(self) -> str:
@@ -79,4 +81,7 @@ class Call:
             user=self.user,
             options=options or self.options,
             warn=self.warn,
+            warnings=self.warnings,
+            weight=self.weight,
+            is_exempt=self.is_exempt,
         )

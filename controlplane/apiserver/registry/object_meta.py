@@ -122,6 +122,22 @@ def check_uid(kind: Kind, new: Object, old: Object) -> None:
         )
 
 
+def check_mutated(kind: Kind, new: Object, old: Object) -> None:
+    """Check that admission has left an updated object the same one, and restore the server's
+    metadata. Raises errors.BadRequest or errors.Invalid.
+    """
+    check_identity(kind, new, meta.namespace(old))
+    given = {"name": meta.name(new), "uid": meta.uid(new) or meta.uid(old)}
+    wrong = [
+        FieldError.invalid(f"metadata.{field}", value, "field is immutable")
+        for field, value in given.items()
+        if value != (old["metadata"].get(field) or "")
+    ]
+    if wrong:
+        raise errors.Invalid(kind=kind, name=meta.name(new), errors=wrong)
+    keep_server_fields(new, old)
+
+
 def check_no_uid(kind: Kind, obj: Object) -> None:
     """Raise errors.Conflict if the body has a UID, so that a deleted object is not recreated."""
     if uid := meta.uid(obj):

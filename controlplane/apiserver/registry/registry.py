@@ -11,7 +11,8 @@ write whose outcome is unknown is not repeated.
 
 The first attempt at an update or delete reads the object from the watch cache, which saves a quorum
 read. If that copy is stale, compare-and-swap fails and returns the newest state. Errors and no-ops
-are confirmed against the store, as in kube-apiserver's GuaranteedUpdate.
+are confirmed against the store, as in kube-apiserver's GuaranteedUpdate. A write that a webhook may
+see begins with the store instead, so that the webhook is not asked twice or about an old state.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -65,6 +66,9 @@ CacheLookup = Callable[[Resource, str, str], KeyValue | None]
 #: Computes the new object from the old one, which it may modify.
 Change = Callable[[Object], Object]
 
+#: Prepares and validates a new object in place, given the old one. Raises ApiError.
+Settle = Callable[[Object, Object], None]
+
 
 @dataclass(frozen=True, slots=True)
 class Deleted:
@@ -106,10 +110,19 @@ class Registry:
     def call(self, user: User, options: WriteOptions | None = None, agent: str = SELF) -> Call:
         return Call(user, self._dependencies.clock(), options or WriteOptions(), agent=agent)
 
+    def exempt_call(self, user: User) -> Call:
+        """Return a call that webhooks and policies do not see, for writes that the API needs."""
+        return Call(user, self._dependencies.clock(), agent=SELF, is_exempt=True)
+
     async def admit(self, admission: Admission) -> None:
         """Run mutating and validating admission, with no step between them."""
         await self._admission.mutate(admission)
         await self._admission.validate(admission)
+
+    async def review(self, admission: Admission, call: Call) -> None:
+        """Show webhooks and policies a request, such as a Binding, in place of its writes."""
+        await self._admission.review(admission)
+        call.is_exempt = True
 
     async def get(self, resource: Resource, namespace: str, name: str) -> KeyValue:
         """Read the object's current value from the store. Raises errors.NotFound."""
@@ -121,8 +134,7 @@ class Registry:
     async def create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
         """Store a new object. `obj` is modified, so the caller must not reuse it."""
         object_meta.check_identity(resource.kind, obj, namespace)
-        object_meta.require_name(resource.kind, obj)
-        if meta.name(obj):
+        if meta.name(obj) or not obj["metadata"].get("generateName"):
             return await self._create(resource, namespace, obj, call)
         template = orjson.dumps(obj)
         for _ in range(NAME_ATTEMPTS):
@@ -131,17 +143,26 @@ class Registry:
             name = generated_names.generate(base, self._dependencies.rng)
             candidate["metadata"]["name"] = name
             try:
-                return await self._create(resource, namespace, candidate, call)
-            except errors.AlreadyExists:
-                continue
+                return await self._create(resource, namespace, candidate, call, generated=True)
+            except errors.AlreadyExists as error:
+                name = error.details.get("name", name)
         raise errors.AlreadyExists(kind=resource.kind, name=name, generated=True)
 
-    async def _create(self, resource: Resource, namespace: str, obj: Object, call: Call) -> Object:
+    async def _create(
+        self, resource: Resource, namespace: str, obj: Object, call: Call, generated: bool = False
+    ) -> Object:
         name, uid = meta.name(obj), self._dependencies.ids()
         object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
         obj = await self._heavy.run(call.weight, write_steps.manage, resource, obj, None, call, "")
         admission = call.admission(CREATE, resource.kind, namespace, name, obj)
+        admission.generates_name = generated
         await self._admission.mutate(admission)
+        if admission.is_mutated:
+            object_meta.check_identity(resource.kind, obj, namespace)
+            object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
+            name, call.weight = admission.name, max(call.weight, admission.weight)
+        if not name:
+            object_meta.require_name(resource.kind, obj)
         await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
         call.warn([resource.warning] if resource.warning else [])
         await self._admission.validate(admission)
@@ -161,15 +182,17 @@ class Registry:
         call: Call,
         *,
         subresource: str = "",
+        settle: Settle | None = None,
     ) -> Object:
         """Update an object with `change`. Nothing is written if the result equals the stored state.
 
         For the `binding` and `finalize` subresources, `change` does its own validation.
+        `settle` repeats that after a webhook or policy has changed the object.
 
         `change` must return a new object each time. A result with a different resourceVersion than
         the stored one is a conflict; a result without one may replace any version.
         """
-        kv, newest = await self._begin(resource, namespace, name, dry_run=call.options.dry_run)
+        kv, newest = await self._begin(resource, namespace, name, call, UPDATE, subresource)
         for _ in range(ATTEMPTS):
             weight = weigh(kv.value, waits=resource.waits)
             call.weight, call.replaces = max(call.weight, weight), kv
@@ -179,7 +202,9 @@ class Registry:
                 new = await self._heavy.run(call.weight, change, new)
                 is_optional = resource.strategy.allow_unconditional_update
                 object_meta.check_version(resource.kind, new, old, is_optional=is_optional)
-                admission = await self._prepare_update(resource, new, old, call, subresource)
+                admission = await self._prepare_update(
+                    resource, new, old, call, subresource, settle
+                )
                 assert admission.obj is not None
                 new = managed_fields.settled(old, admission.obj)
             except errors.ApiError:
@@ -204,18 +229,27 @@ class Registry:
         return await self._heavy.run(weigh(kv.value, waits=resource.waits), resource.load, kv)
 
     async def _begin(
-        self, resource: Resource, namespace: str, name: str, *, dry_run: bool
+        self, resource: Resource, namespace: str, name: str, call: Call, operation: str, part: str
     ) -> tuple[KeyValue, bool]:
         """Return the value for a first attempt, and whether it is known to be the newest."""
         # A dry run is never put to the test, and what a hook reserves is not for trying.
-        if not dry_run and resource.kind not in self._dependencies.hooks:
+        is_asked = not call.is_exempt and self._admission.calls_webhooks(
+            (call.version or resource).kind, part, operation
+        )
+        if not (call.options.dry_run or is_asked or resource.kind in self._dependencies.hooks):
             found = self._dependencies.cached(resource, namespace, name)
             if found is not None:
                 return found, False
         return await self.get(resource, namespace, name), True
 
     async def _prepare_update(
-        self, resource: Resource, new: Object, old: Object, call: Call, subresource: str
+        self,
+        resource: Resource,
+        new: Object,
+        old: Object,
+        call: Call,
+        subresource: str,
+        settle: Settle | None,
     ) -> Admission:
         strategy, namespace, name = resource.strategy, meta.namespace(old), meta.name(old)
         object_meta.check_identity(resource.kind, new, namespace, name)
@@ -226,6 +260,11 @@ class Registry:
         )
         admission = call.admission(UPDATE, resource.kind, namespace, name, new, old, subresource)
         await self._admission.mutate(admission)
+        if admission.is_mutated:
+            object_meta.check_mutated(resource.kind, new, old)
+            call.weight = max(call.weight, admission.weight)
+            if settle is not None:
+                settle(new, old)
         await self._heavy.run(
             call.weight,
             write_steps.finish_update,
@@ -251,7 +290,10 @@ class Registry:
         self, resource: Resource, namespace: str, name: str, options: DeleteOptions, call: Call
     ) -> Deleted:
         """Remove an object, or mark it for deletion if it has finalizers or a grace period."""
-        kv, newest = await self._begin(resource, namespace, name, dry_run=options.dry_run)
+        if options.dry_run:
+            kv, newest = await self.get(resource, namespace, name), True
+        else:
+            kv, newest = await self._begin(resource, namespace, name, call, DELETE, "")
         for _ in range(ATTEMPTS):
             old = await self._load(resource, kv)
             try:

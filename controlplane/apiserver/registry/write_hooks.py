@@ -5,9 +5,12 @@ committed if the write happened and rolled back if it did not. If the outcome is
 reservation stays: a leaked address is freed later, but one allocated twice would be a fault.
 """
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
 
+from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
 
@@ -49,6 +52,27 @@ class NoHook:
         return Nothing()
 
     async def released(self, old: Object) -> None: ...
+
+
+class InForce:
+    """A write hook that holds back the response until this server acts on the written object."""
+
+    def __init__(self, refresh: Callable[[], Awaitable[None]]) -> None:
+        """`refresh` waits until the watch cache is as new as the store."""
+        self._refresh = refresh
+
+    async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
+        return self
+
+    async def commit(self) -> None:
+        # The write has happened, so it must not be reported as failed.
+        with contextlib.suppress(ApiError, StorageError):
+            await self._refresh()
+
+    async def rollback(self) -> None: ...
+
+    async def released(self, old: Object) -> None:
+        await self.commit()
 
 
 class Hooks:

@@ -6,6 +6,8 @@ DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason
 
 # The annotations of the current request, or None if it is not audited.
 current: ContextVar[dict[str, str] | None] = ContextVar("audit_annotations", default=None)
+# Whether the current request is audited at the level Request or above.
+has_bodies: ContextVar[bool] = ContextVar("audit_has_bodies", default=False)
 
 
 def annotate(key: str, value: str) -> None:
@@ -13,3 +15,9 @@ def annotate(key: str, value: str) -> None:
     annotations = current.get()
     if annotations is not None:
         annotations.setdefault(key, value)
+
+
+def annotate_body(key: str, value: str) -> None:
+    """Like `annotate`, for a value that shows part of the object, which may be a Secret."""
+    if has_bodies.get():
+        annotate(key, value)

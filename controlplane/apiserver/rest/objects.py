@@ -381,7 +381,8 @@ class RestObjects:
         shown = await delete_all(self._registry, request.stored, page.entries, options, call, turn)
         pieces = rendering.render_values(request.form, page.revision, shown)
         weight = WAITS if request.resource.waits else 0
-        return await list_responses.respond(pieces, negotiation.JSON, self._heavy, weight)
+        response = await list_responses.respond(pieces, negotiation.JSON, self._heavy, weight)
+        return replace(response, headers=warning_headers.encode(call.warnings))
 
     def _delete_call(self, request: ObjectRequest, options: DeleteOptions) -> Call:
         call = self._registry.call(request.http.user, WriteOptions(dry_run=options.dry_run))

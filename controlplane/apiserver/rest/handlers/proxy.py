@@ -112,9 +112,10 @@ class RestProxy:
     ) -> ApiResponse:
         """Admit a request and forward it to its backend. An unread `body` is streamed."""
         tail = proxy_targets.raw_tail(http.path, route)
-        warnings = await connect_admission.admit(
-            self._registry, http, route, resource, {"path": tail}
-        )
+        options = {"path": tail}
+        warnings = await connect_admission.admit(self._registry, http, route, resource, options)
+        if (path := options["path"] or "") != tail:  # A webhook has changed it.
+            tail = "/" + quote(str(path).removeprefix("/"), safe="/%")
         response = await self._forward(http, route, resource, body, tail)
         return connect_admission.with_warnings(response, warnings)
 

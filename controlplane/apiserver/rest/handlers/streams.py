@@ -44,6 +44,9 @@ class RestStreams:
         warnings = await connect_admission.admit(
             self._registry, http, request.route, request.resource, fields
         )
+        if fields != option_fields(request.route.subresource, query):
+            changed = {name: _parameter(name, value) for name, value in fields.items()}
+            query = {name: values for name, values in changed.items() if values}
         if not http_upgrade.is_upgrade(http.headers):
             raise errors.BadRequest("Upgrade request required")
         pod = encoded.load(
@@ -102,6 +105,15 @@ def node_target(subresource: str, pod: Object, query: Mapping[str, list[str]]) -
             raise errors.BadRequest("you must specify a command to execute")
         parameters += command
     return _path(f"/{subresource}/{place}/{quote(container)}", parameters)
+
+
+def _parameter(name: str, value: object) -> list[str]:
+    """Return the values of the query parameter for an option that admission may have changed."""
+    if isinstance(value, list):
+        return list(map(str, value))
+    if name in ("stdin", "stdout", "stderr", "tty"):
+        return [str(bool(value))]
+    return [str(value)] if value else []
 
 
 def _ports(query: Mapping[str, list[str]]) -> list[str]:

@@ -11,6 +11,7 @@ from functools import partial
 import orjson
 from msgspec import structs
 
+from podling.controlplane.apiserver.admission.attributes import CREATE
 from podling.controlplane.apiserver.registry import object_meta, patching
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.registry import Change, Registry
@@ -180,21 +181,34 @@ class RestSubresources:
             body = orjson.dumps(await self._objects.body(request, call))
             wanted = lambda _: _loads(body)  # noqa: E731
 
+        def settle(new: Object, old: Object) -> None:
+            if wrong := certificate_requests.approve(new, old, call.now):
+                raise errors.Invalid(kind=request.kind, name=request.name, errors=wrong)
+
         def change(old: Object) -> Object:
             new = wanted(copy.deepcopy(old))
-            wrong = certificate_requests.approve(new, old, call.now)
-            if wrong:
-                raise errors.Invalid(kind=request.kind, name=request.name, errors=wrong)
+            settle(new, old)
             return new
 
         updated = await self._registry.update(
-            request.stored, "", request.name, change, call, subresource="approval"
+            request.stored, "", request.name, change, call, subresource="approval", settle=settle
         )
         return await self._objects.written(request, updated, call)
 
     async def _bind(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
-        return await self._bind_pod(request, await self._body(request, call), call)
+        body = await self._body(request, call)
+        await self._review(request, body, call)
+        return await self._bind_pod(request, body, call)
+
+    async def _review(self, request: ObjectRequest, body: Object, call: Call) -> None:
+        """Pass a Binding or an Eviction through webhooks and policies, which may change it."""
+        metadata = body["metadata"] = body.get("metadata") or {}
+        metadata["namespace"] = metadata.get("namespace") or request.namespace
+        names = request.namespace, request.name or metadata.get("name") or ""
+        part = request.route.subresource
+        admission = call.admission(CREATE, request.kind, *names, body, None, part)
+        await self._registry.review(admission, call)
 
     async def create_binding(self, pods: Resource, request: ObjectRequest) -> ApiResponse:
         """Handle a POST to `bindings`, which is like `pods/binding` with the pod named in the
@@ -202,6 +216,7 @@ class RestSubresources:
         """
         call = self._objects.call(request, "CreateOptions")
         body = await self._objects.body(request, call)
+        await self._review(request, body, call)
         if not meta.name(body):
             raise errors.BadRequest("Name parameter required.")
         if wrong := names.path_segment_errors(meta.name(body)):
@@ -224,17 +239,20 @@ class RestSubresources:
             call,
             subresource="binding",
         )
-        return json_response(_success(), status=201)
+        return _success(call)
 
     async def _evict(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
         body = await self._body(request, call)
+        if "All" in ((body.get("deleteOptions") or {}).get("dryRun") or ()):
+            call.options = WriteOptions(dry_run=True)
+        await self._review(request, body, call)
         _check_names(request, body)
         options = delete_options({}, body.get("deleteOptions") or {})
         if call.options.dry_run or options.dry_run:
             call.options, options = WriteOptions(dry_run=True), replace(options, dry_run=True)
         await self._evictions.evict(request, options, call)
-        return json_response(_success(), status=201)
+        return _success(call)
 
     async def _issue_token(self, request: ObjectRequest) -> ApiResponse:
         call = self._objects.call(request, "CreateOptions")
@@ -250,16 +268,19 @@ class RestSubresources:
         object_meta.check_identity(request.kind, obj, "", request.name)
         body = orjson.dumps({"spec": {}, **obj})
 
-        def change(old: Object) -> Object:
-            new = _loads(body)
+        def settle(new: Object, old: Object) -> None:
             restore(new, old, "status")
             wrong = object_meta.finalizer_errors(new, old)
             if wrong := wrong + request.stored.strategy.validate_update(new, old):
                 raise errors.Invalid(kind=request.kind, name=request.name, errors=wrong)
+
+        def change(old: Object) -> Object:
+            new = _loads(body)
+            settle(new, old)
             return new
 
         updated = await self._registry.update(
-            request.stored, "", request.name, change, call, subresource="finalize"
+            request.stored, "", request.name, change, call, subresource="finalize", settle=settle
         )
         return await self._objects.written(request, updated, call)
 
@@ -316,5 +337,6 @@ def _loads(body: bytes) -> Object:
     return obj
 
 
-def _success() -> Object:
-    return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
+def _success(call: Call) -> ApiResponse:
+    done = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
+    return json_response(done, status=201, headers=warning_headers.encode(call.warnings))

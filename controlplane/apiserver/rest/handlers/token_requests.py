@@ -44,6 +44,8 @@ class TokenRequests:
             text = "this server has no key to sign tokens with (--service-account-signing-key-file)"
             raise errors.ApiError(text, code=501, reason="NotImplemented")
         namespace, name = request.namespace, request.name
+        body["spec"] = {"expirationSeconds": SECONDS, **(body.get("spec") or {})}
+        body["metadata"] = {"name": name, "namespace": namespace, **meta.metadata(body)}
         admission = call.admission(CREATE, request.kind, namespace, name, body, None, "token")
         await self._registry.admit(admission)
         account = await self._get(request.kind, namespace, name)

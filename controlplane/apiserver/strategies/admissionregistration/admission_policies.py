@@ -1,11 +1,11 @@
 """Validating and mutating admission policies, and their bindings."""
 
 import re
-from typing import Any
+from functools import partial
 
 from podling.controlplane.apiserver.strategies.admissionregistration.expressions import (
     expression,
-    syntax,
+    variable,
 )
 from podling.controlplane.apiserver.strategies.admissionregistration.match_rules import (
     MATCH_RESOURCES,
@@ -30,12 +30,14 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     value_at,
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    Check,
     choice,
     text,
     unique,
     value,
     values,
 )
+from podling.kube.cel.admission import ANYTHING, Environment
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -110,37 +112,38 @@ def _one_line(message: str, path: str) -> list[FieldError]:
 
 def _validate_expressions(spec: Object, path: str) -> list[FieldError]:
     """Validate a policy's CEL expressions, which may use its parameters and variables."""
-    known = {
-        "has_params": spec.get("paramKind") is not None,
-        "has_variables": bool(spec.get("variables")),
-    }
+    has_params = spec.get("paramKind") is not None
+    environment = Environment(params=ANYTHING if has_params else None, mutates="mutations" in spec)
 
-    def evaluating_to(*results: str) -> Any:
-        return lambda found, where: expression(found, where, results, **known)
+    def evaluating_to(*results: str, with_authorizer: bool = True) -> Check:
+        return partial(expression, environment, results, with_authorizer=with_authorizer)
+
+    def defined(item: Object, where: str) -> list[FieldError]:
+        define = partial(variable, environment, item.get("name") or "")
+        return check(written("expression", define, "expression is not specified"), item, where)
 
     rules = (
-        match_conditions(has_params=known["has_params"]),
+        match_conditions(has_params=has_params),
         each(
             "variables",
             required("name", "name is not specified"),
             value("name", text(_identifier_errors)),
-            *written("expression", syntax, "expression is not specified"),
+            defined,
         ),
         each(
             "validations",
             *written("expression", evaluating_to("bool"), "expression is not specified"),
             value("message", _one_line),
-            value("messageExpression", evaluating_to("string")),
+            value("messageExpression", evaluating_to("string", with_authorizer=False)),
             maybe_one_of("reason", *REASONS),
         ),
         each(
             "auditAnnotations",
             *written(
-                "valueExpression",
-                evaluating_to("string", "null_type"),
-                "valueExpression is not specified",
+                "valueExpression", evaluating_to("string", "null"), "valueExpression is not specified"
             ),
         ),
+        each("mutations", partial(_validate_mutation, evaluating_to())),
     )
     return check(rules, spec, path)
 
@@ -198,14 +201,14 @@ class ValidatingAdmissionPolicyStrategy(_PolicyStrategy):
         return errors
 
 
-def _validate_mutation(mutation: Object, path: str) -> list[FieldError]:
+def _validate_mutation(compiles: Check, mutation: Object, path: str) -> list[FieldError]:
     errors, kind = one_of("patchType", *PATCHES)(mutation, path), mutation.get("patchType")
     for type_, field in PATCHES.items():
         where, found = f"{path}.{field}", mutation.get(field)
         if kind == type_ and found is None:
             errors.append(FieldError.required(where, f"must be specified when patchType is {kind}"))
         elif kind == type_:
-            errors += check(written("expression", syntax), found, where)
+            errors += check(written("expression", compiles), found, where)
         elif kind in PATCHES and found is not None:
             detail = f"must not be specified when patchType is {kind}"
             errors.append(FieldError.invalid(where, f"{{{field}}}", detail))
@@ -223,7 +226,6 @@ class MutatingAdmissionPolicyStrategy(_PolicyStrategy):
             _mutated_operations("matchConstraints"),
             _validate_expressions,
             required("mutations", "mutations must contain at least one item"),
-            each("mutations", _validate_mutation),
             one_of("reinvocationPolicy", "IfNeeded", "Never"),
         ),
     )

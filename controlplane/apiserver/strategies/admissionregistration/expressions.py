@@ -1,49 +1,39 @@
 """CEL expressions in webhook configurations and admission policies."""
 
+from podling.kube.cel.admission import Environment
 from podling.kube.cel.errors import CelCompileError, CelUnavailable
-from podling.kube.cel.program import compile_rule
 from podling.kube.objects.errors import FieldError
-
-_VARIABLES = {
-    "object": "dyn",
-    "oldObject": "dyn",
-    "request": "dyn",
-    "namespaceObject": "dyn",
-    "authorizer": "kubernetes.authorization.Authorizer",
-    "authorizer.requestResource": "kubernetes.authorization.ResourceCheck",
-}
 
 
 def expression(
+    environment: Environment,
+    results: tuple[str, ...],
     written: str,
     path: str,
-    results: tuple[str, ...],
     *,
-    has_params: bool = False,
-    has_variables: bool = False,
+    with_authorizer: bool = True,
 ) -> list[FieldError]:
-    """Validate that a CEL expression about an admission request has one of the types `results`.
+    """Validate that an expression compiles and, if there are `results`, has one of those types.
 
     On platforms without a build of the CEL library, expressions are not checked in advance.
     """
-    known = dict(_VARIABLES)
-    if has_params:
-        known["params"] = "dyn"
-    if has_variables:
-        known["variables"] = "dyn"
     try:
-        found = compile_rule(written.strip(), known).result
+        found = environment.compile(written.strip(), with_authorizer=with_authorizer).result
     except CelCompileError as error:
         return [FieldError.invalid(path, written, f"compilation failed: {error}")]
     except CelUnavailable:
         return []
-    if found in (*results, "dyn", "any"):
+    if not results or found in (*results, "dyn", "any"):
         return []
     wanted = results[0] if len(results) == 1 else f"one of [{' '.join(results)}]"
+    wanted = wanted.replace("null", "null_type")
     return [FieldError.invalid(path, written, f"must evaluate to {wanted} but got {found}")]
 
 
-def syntax(written: str, path: str) -> list[FieldError]:
-    """Validate only the syntax of a CEL expression that builds objects of unknown types."""
-    errors = expression(written, path, ("dyn",), has_params=True, has_variables=True)
-    return [error for error in errors if "Syntax error" in error.message]
+def variable(environment: Environment, name: str, written: str, path: str) -> list[FieldError]:
+    """Validate a policy's variable, and define it for the expressions after it."""
+    try:
+        error = environment.define(name, written.strip())
+    except CelUnavailable:
+        return []
+    return [FieldError.invalid(path, written, f"compilation failed: {error}")] if error else []

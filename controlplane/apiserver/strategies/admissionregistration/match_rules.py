@@ -21,6 +21,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     value,
     values,
 )
+from podling.kube.cel.admission import ANYTHING, Environment
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill, items, section
@@ -112,7 +113,8 @@ def match_conditions(*, has_params: bool = False) -> Rule:
     """Return the rule for `matchConditions`, the CEL expressions that filter requests."""
 
     def condition(written: str, path: str) -> list[FieldError]:
-        return expression(written, path, ("bool",), has_params=has_params)
+        environment = Environment(params=ANYTHING if has_params else None)
+        return expression(environment, ("bool",), written, path)
 
     rules = (
         value("matchConditions", at_most(MAX_CONDITIONS)),

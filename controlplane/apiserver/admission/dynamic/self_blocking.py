@@ -1,0 +1,44 @@
+"""Recognizes a webhook that blocks the pods which would serve it, and says the way out. Pure."""
+
+from collections.abc import Iterator, Mapping
+
+from podling.controlplane.apiserver.admission.dynamic.matching import Criteria
+from podling.kube.kinds import POD
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+
+def selects(service: Object, labels: Mapping[str, str]) -> bool:
+    """Whether a pod with these labels would be a backend of the Service."""
+    selector = (service.get("spec") or {}).get("selector")
+    return bool(selector and selector.items() <= labels.items())
+
+
+def guarding_services(configuration: Object) -> Iterator[tuple[Object, Object]]:
+    """Yield each webhook that fails closed on new pods, with the reference to its Service."""
+    for hook in configuration.get("webhooks") or ():
+        service = hook["clientConfig"].get("service")
+        fails_closed = hook.get("failurePolicy") != "Ignore"
+        if service and fails_closed and Criteria(hook).select([POD], "", "CREATE"):
+            yield hook, service
+
+
+def matches_own_pods(hook: Object, namespace: Object, service: Object) -> bool:
+    """Whether the selectors of a guarding webhook match the pods of its own Service."""
+    selection = Criteria(hook).select([POD], "", "CREATE")
+    labels = (service.get("spec") or {}).get("selector")
+    return bool(
+        selection
+        and labels
+        and (not selection.namespaces or selection.namespaces.matches(meta.labels(namespace)))
+        and (not selection.objects or selection.objects.matches(labels))
+    )
+
+
+def advice(kind: str, configuration: str, hook: str, service: Object) -> str:
+    """Return the explanation for a webhook of a configuration of this `kind`."""
+    return (
+        f'webhook "{hook}" blocks the pods of its own Service {meta.key(service)}. Exclude the '
+        f"namespace {meta.namespace(service)} with a namespaceSelector, or set failurePolicy to "
+        f"Ignore until they run: kubectl edit {kind.lower()} {configuration}"
+    )

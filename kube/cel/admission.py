@@ -1,0 +1,215 @@
+"""Compiles and evaluates the expressions of admission webhooks and policies.
+
+    environment = Environment()
+    environment.define("count", "object.spec.replicas")
+    expression = environment.compile("variables.count < 5")
+    expression.evaluate(Inputs({"object": deployment}), Budget(BINDING_COST))
+
+The CEL library does not count cost, so loop iterations stand in for it: see `long_loops`.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from podling.kube.cel import bindings, composition, initializers, library, long_loops, syntax
+from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Type
+from podling.kube.cel.composition import FOR_FIELDS, NULLABLE, VARIABLES
+from podling.kube.cel.declarations import Declared, Field
+from podling.kube.cel.errors import (
+    CelCompileError,
+    CelEvaluationError,
+    CelIterationLimit,
+)
+from podling.kube.cel.functions import authorizers, json_patches
+from podling.kube.cel.functions.authorizers import AccessCheck, Authorize
+from podling.kube.cel.program import Variable, check, run_in_parts, runnable
+
+EXPRESSION_COST: Final = 1_000_000
+BINDING_COST: Final = 10_000_000
+CONDITIONS_COST: Final = 2_500_000
+OUT_OF_BUDGET: Final = (
+    "validation failed due to running out of cost budget, no further validation rules will be run"
+)
+
+ANYTHING: Final = Declared("dyn", 1)
+_TEXT = Declared("string", 2)
+
+
+def object_type(fields: Mapping[str, Declared]) -> Declared:
+    return Declared("object", 2, fields={name: Field((name,), of) for name, of in fields.items()})
+
+
+_KIND = object_type(dict.fromkeys(("group", "version", "kind"), _TEXT))
+_RESOURCE = object_type(dict.fromkeys(("group", "version", "resource"), _TEXT))
+_TEXTS = Declared("list", 2, element=_TEXT)
+_EXTRA = Declared("map", 2, element=_TEXTS)
+_REQUEST = object_type({
+    **dict.fromkeys(("subResource", "requestSubResource", "name", "namespace", "operation"), _TEXT),
+    "kind": _KIND, "requestKind": _KIND, "resource": _RESOURCE, "requestResource": _RESOURCE,
+    "userInfo": object_type({"username": _TEXT, "uid": _TEXT, "groups": _TEXTS, "extra": _EXTRA}),
+    "dryRun": Declared("bool", 4), "options": ANYTHING,
+})  # fmt: skip
+_AUTHORIZERS = {
+    "authorizer": authorizers.AUTHORIZER.name,
+    "authorizer.requestResource": authorizers.RESOURCE_CHECK.name,
+}
+
+
+class OutOfBudget(Exception):
+    """The expressions of one evaluation cost too much together."""
+
+
+class NeedsPatience(Exception):
+    """An expression loops for long, which an impatient `Budget` does not allow."""
+
+
+@dataclass(slots=True)
+class Budget:
+    """The cost that the expressions of one evaluation may still spend on long loops."""
+
+    left: int
+    is_patient: bool = True
+
+
+class Inputs:
+    """The values that expressions read. Each is converted for the CEL library once, when needed."""
+
+    def __init__(
+        self, values: Mapping[str, Any], access: tuple[Authorize, AccessCheck] | None = None
+    ) -> None:
+        """`access` decides the checks of `authorizer`, and describes `requestResource`."""
+        self.values = dict(values)
+        for name in NULLABLE:
+            self.values[FOR_FIELDS + name] = self.values.setdefault(name, None) or {}
+        self.authorize = None
+        if access is not None:
+            self.authorize = access[0]
+            for (name, type_), asked in zip(
+                _AUTHORIZERS.items(), (AccessCheck(), access[1]), strict=True
+            ):
+                self.values[name] = bindings.dump(asked, type_)
+        self.activation = library.load().activate(self.values, self.authorize)
+
+
+@dataclass(frozen=True, slots=True)
+class Expression:
+    """A compiled expression, with the variables that it needs."""
+
+    result: str
+    """The result type, such as `bool`."""
+    reads: frozenset[str]
+    """The inputs that the expression or its variables read, such as `namespaceObject`."""
+    _running: CheckedExpr
+    _prepared: Any
+    _variables: Mapping[str, "Expression"]
+
+    def evaluate(self, inputs: Inputs, budget: Budget) -> Any:
+        """Return the value. Raises CelEvaluationError, OutOfBudget or NeedsPatience."""
+        try:
+            return library.load().evaluate(self._prepared, inputs.activation)
+        except CelIterationLimit:
+            if not budget.is_patient:
+                raise NeedsPatience from None
+        except CelEvaluationError as error:
+            raise self._blamed(error, inputs, budget) from None
+        loops = run_in_parts(self._running, inputs.authorize)
+        try:
+            return loops.run(inputs.values)
+        finally:
+            budget.left -= EXPRESSION_COST * loops.parts // long_loops.PARTS_MAX
+            if budget.left < 0:
+                raise OutOfBudget(OUT_OF_BUDGET)
+
+    def _blamed(self, error: CelEvaluationError, inputs: Inputs, budget: Budget) -> Exception:
+        """Return the error with the name of the variable that it comes from, if any."""
+        for name, variable in self._variables.items():
+            try:
+                variable.evaluate(inputs, budget)
+            except CelEvaluationError as own:
+                if str(own).endswith(str(error)):
+                    text = f'composited variable "{name}" fails to evaluate: {own}'
+                    return CelEvaluationError(text)
+        return error
+
+
+class Environment:
+    """The inputs and variables that the expressions of one webhook or policy may use."""
+
+    def __init__(
+        self,
+        *,
+        params: Declared | None = None,
+        objects: Declared = ANYTHING,
+        mutates: bool = False,
+    ) -> None:
+        """`params` is None without parameters. `mutates` allows `Object{}` and `JSONPatch{}`."""
+        self._inputs: dict[str, Variable] = {
+            "object": objects,
+            "oldObject": objects,
+            "request": _REQUEST,
+            "namespaceObject": ANYTHING,
+            **({"params": params} if params else {}),
+        }
+        self._mutates = mutates
+        self._types: dict[str, Declared] = {}
+        self._trees: dict[str, CheckedExpr] = {}
+        self._needs: dict[str, set[str]] = {}
+        self._variables: dict[str, Expression] = {}
+        self._broken: dict[str, CelCompileError] = {}
+
+    def define(self, name: str, text: str) -> CelCompileError | None:
+        """Add a variable for later expressions. If it does not compile, return the error; the
+        expressions that use it then do not compile either.
+        """
+        try:
+            checked = self._check(text, with_authorizer=True)
+            tree = runnable(checked, self._inputs, lists_result=False)
+            self._variables[name], self._needs[name] = self._finish(checked, tree)
+        except CelCompileError as error:
+            self._types[name], self._broken[name] = ANYTHING, error
+            return error
+        self._types[name], self._trees[name] = _declared(checked.type_map[checked.expr.id]), tree
+        return None
+
+    def compile(self, text: str, *, with_authorizer: bool = True) -> Expression:
+        """Raises CelCompileError or CelUnavailable."""
+        checked = self._check(text, with_authorizer=with_authorizer)
+        return self._finish(checked, runnable(checked, self._inputs, lists_result=False))[0]
+
+    def _check(self, text: str, *, with_authorizer: bool) -> CheckedExpr:
+        known = {**self._inputs, **(_AUTHORIZERS if with_authorizer else {})}
+        known[VARIABLES] = object_type(self._types)
+        if self._mutates:
+            return check(initializers.as_maps(text), known, (json_patches.NAME,), mixed=True)
+        return check(text, known)
+
+    def _finish(self, checked: CheckedExpr, tree: CheckedExpr) -> tuple[Expression, set[str]]:
+        """Return the expression for a tree, and all variables that it needs."""
+        selected = composition.resolve_inputs(tree)
+        for name in selected & self._broken.keys():
+            text = f'composited variable "{name}" fails to compile: {self._broken[name]}'
+            raise CelCompileError(text)
+        direct = {name: each for name, each in self._variables.items() if name in selected}
+        needed = selected.union(*(self._needs[name] for name in direct))
+        running = composition.compose(tree, self._trees, needed)
+        own = (each.name.partition(".")[0] for each in checked.reference_map.values())
+        expression = Expression(
+            syntax.type_name(checked.type_map.get(checked.expr.id)),
+            frozenset(own).union(*(each.reads for each in direct.values())),
+            running,
+            library.load().prepare(syntax.serialize(running)),
+            direct,
+        )
+        return expression, needed
+
+
+def _declared(type_: Type) -> Declared:
+    """Return the type under which a variable is known: as upstream, objects become `dyn`."""
+    if type_.HasField("primitive") and (name := syntax.type_name(type_)) != "uint":
+        return Declared(name, 1)
+    if type_.HasField("list_type"):
+        return Declared("list", 2, element=_declared(type_.list_type.elem_type))
+    if type_.HasField("map_type") and syntax.type_name(type_.map_type.key_type) == "string":
+        return Declared("map", 2, element=_declared(type_.map_type.value_type))
+    return ANYTHING
