@@ -13,6 +13,8 @@ from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission import built_in as admission
+from podling.controlplane.apiserver.admission.dynamic import configured
+from podling.controlplane.apiserver.admission.dynamic.parts import Parts
 from podling.controlplane.apiserver.aggregation.aggregator import Aggregator
 from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
@@ -41,9 +43,10 @@ from podling.controlplane.apiserver.encryption.keyring import Keyring
 from podling.controlplane.apiserver.event_batches import EventBatches
 from podling.controlplane.apiserver.flow_control.fairness import Fairness
 from podling.controlplane.apiserver.metrics import ApiMetrics
+from podling.controlplane.apiserver.policy_status import PolicyStatus
 from podling.controlplane.apiserver.readiness import Readiness
 from podling.controlplane.apiserver.registry.registry import Registry, RegistryDependencies
-from podling.controlplane.apiserver.registry.write_hooks import Hooks
+from podling.controlplane.apiserver.registry.write_hooks import Hooks, InForce
 from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
@@ -125,8 +128,8 @@ class ApiCore:
             dependencies.clock,
             dependencies.ids,
         )
-        self.registry = self._registry()
         self._webhooks = WebhookClient(self._cluster_ip)
+        self.registry = self._registry()
         self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)
         self.watches = WatchStreams(
@@ -161,6 +164,9 @@ class ApiCore:
 
     async def start(self) -> None:
         """Start the background tasks without waiting, since the store may not have a quorum yet."""
+        policies = PolicyStatus(self.registry, self.catalogue, self.heavy, system_objects.USER)
+        self.cache.add_index(policies, [policies.resource])
+        self._tasks.spawn(policies.run(), name="policy-status")
         await self.cache.start()
         self._audit.start()
         if self._keys:
@@ -280,7 +286,7 @@ class ApiCore:
         )
 
     def _published(self, kind: Kind, concerns: Concerns, plan: Plan) -> PublishedKind:
-        call = partial(self.registry.call, system_objects.USER)
+        call = partial(self.registry.exempt_call, system_objects.USER)
         return PublishedKind(
             self.registry, self.cache, self.catalogue.of(kind), call, concerns, plan
         )
@@ -303,7 +309,9 @@ class ApiCore:
             config.not_ready_toleration_seconds,
             config.unreachable_toleration_seconds,
             config.pod_security,
+            self._dynamic_parts(),
         )
+        in_force = InForce(self._refresh)
         return Registry(
             RegistryDependencies(
                 storage=storage,
@@ -312,6 +320,7 @@ class ApiCore:
                 hooks={
                     SERVICE: self._service_hooks(),
                     SERVICE_CIDR: RoutedOnly(config.routed_service_blocks),
+                    **dict.fromkeys(configured.KINDS, in_force),
                 },
                 lease_for=EventLeases(storage, config.event_ttl_seconds),
                 cached=self._lookup_cached,
@@ -322,6 +331,14 @@ class ApiCore:
                 values_max=config.values_max,
             )
         )
+
+    def _dynamic_parts(self) -> Parts:
+        given, authorizer = self._dependencies, self.access.authorizer
+        stored = self.cache, self._storage, self.catalogue
+        return Parts(*stored, authorizer, self._webhooks, self.heavy, given.ids, given.rng)
+
+    async def _refresh(self) -> None:
+        await self.lists.refresh()
 
     def _default_policy(self, new: NewObjects) -> DefaultPolicy:
         return DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)

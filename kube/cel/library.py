@@ -143,7 +143,10 @@ class Library:
             if value.type() == self._cel.Type.ERROR:
                 raise CelEvaluationError(wording.evaluation_error(value.value()))
             return value.plain_value()
-        except (RuntimeError, SystemError) as error:  # a value of a type that Python has nothing for
+        except (
+            RuntimeError,
+            SystemError,
+        ) as error:  # a value of a type that Python has nothing for
             raise CelEvaluationError(str(error)) from None
 
     def _replace_all(self, text: str, pattern: str, by: str) -> str:

@@ -11,6 +11,17 @@ from random import Random
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission.chain import AdmissionChain, AdmissionPlugin
+from podling.controlplane.apiserver.admission.dynamic.mutating_policies import (
+    MutatingAdmissionPolicy,
+)
+from podling.controlplane.apiserver.admission.dynamic.parts import Parts
+from podling.controlplane.apiserver.admission.dynamic.validating_policies import (
+    ValidatingAdmissionPolicy,
+)
+from podling.controlplane.apiserver.admission.dynamic.webhooks import (
+    MutatingAdmissionWebhook,
+    ValidatingAdmissionWebhook,
+)
 from podling.controlplane.apiserver.admission.listers import Existing
 from podling.controlplane.apiserver.admission.plugins.always_pull_images import AlwaysPullImages
 from podling.controlplane.apiserver.admission.plugins.certificate_approval import (
@@ -80,6 +91,7 @@ class PluginDependencies:
     not_ready_seconds: int
     unreachable_seconds: int
     pod_security: pod_security.Config
+    dynamic: Parts
 
     def existing(self, kind: Kind) -> Existing:
         return Existing(self.cache, self.storage, self.catalogue.of(kind))
@@ -138,6 +150,10 @@ ORDERED_PLUGINS = (
     Row(
         "DeviceAdminAccess", lambda d: DeviceAdminAccess(d.existing(kinds.NAMESPACE)), required=True
     ),
+    Row("MutatingAdmissionPolicy", lambda d: MutatingAdmissionPolicy(d.dynamic)),
+    Row("MutatingAdmissionWebhook", lambda d: MutatingAdmissionWebhook(d.dynamic)),
+    Row("ValidatingAdmissionPolicy", lambda d: ValidatingAdmissionPolicy(d.dynamic)),
+    Row("ValidatingAdmissionWebhook", lambda d: ValidatingAdmissionWebhook(d.dynamic)),
 )
 QUOTA = "ResourceQuota"
 PLUGINS = frozenset({QUOTA, *(row.name for row in ORDERED_PLUGINS if not row.required)})

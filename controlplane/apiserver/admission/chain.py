@@ -7,6 +7,7 @@ control in Kubernetes".
 """
 
 from collections.abc import Collection, Sequence, Sized
+from operator import attrgetter
 from typing import Protocol, TypeVar, runtime_checkable
 
 from podling.controlplane.apiserver.admission.attributes import CONNECT, WRITES, Admission
@@ -75,17 +76,16 @@ class AdmissionChain:
 
     def calls_webhooks(self, kind: Kind, subresource: str, operation: str) -> bool:
         """Whether the rules of a webhook match such a request."""
-        for each in self._webhooks:  # noqa: SIM110 - a generator would cost every write more calls
+        for each in self._webhooks:
             if not each.is_idle and each.matching(kind, subresource, operation):
                 return True
         return False
 
     async def review(self, admission: Admission) -> None:
         """Run only the webhooks and policies, mutating and validating."""
-        for each in self._configured:
-            if not each.is_idle:
-                await self._dynamic.mutate(admission)
-                return await self._dynamic.validate(admission)
+        if not all(map(attrgetter("is_idle"), self._configured)):
+            await self._dynamic.mutate(admission)
+            await self._dynamic.validate(admission)
 
     async def mutate(self, admission: Admission) -> None:
         by_kind = self._mutating[admission.operation]

@@ -6,8 +6,10 @@ DECISION, REASON = "authorization.k8s.io/decision", "authorization.k8s.io/reason
 
 # The annotations of the current request, or None if it is not audited.
 current: ContextVar[dict[str, str] | None] = ContextVar("audit_annotations", default=None)
-# Whether the current request is audited at the level Request or above.
-has_bodies: ContextVar[bool] = ContextVar("audit_has_bodies", default=False)
+
+
+class WithBodies(dict[str, str]):
+    """The annotations of a request that is audited at the level Request or above."""
 
 
 def annotate(key: str, value: str) -> None:
@@ -19,5 +21,5 @@ def annotate(key: str, value: str) -> None:
 
 def annotate_body(key: str, value: str) -> None:
     """Like `annotate`, for a value that shows part of the object, which may be a Secret."""
-    if has_bodies.get():
+    if isinstance(current.get(), WithBodies):
         annotate(key, value)

@@ -9,21 +9,13 @@ from typing import Final
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 
-_NO_WEBHOOKS = "requests are not sent to admission webhooks"
-_NO_POLICIES = "admission policies are not evaluated"
 _NO_DRIVERS = "no CSI driver is called; volumes come from the node's disk or a shared folder"
 
 REASONS: Final[Mapping[Kind, str]] = {
     kinds.CSI_DRIVER: _NO_DRIVERS,
     kinds.CSI_STORAGE_CAPACITY: _NO_DRIVERS,
     kinds.INGRESS: "Podling has no ingress controller; one that you install serves it",
-    kinds.MUTATING_ADMISSION_POLICY: _NO_POLICIES,
-    kinds.MUTATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
-    kinds.MUTATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.NETWORK_POLICY: "traffic between pods is not filtered",
-    kinds.VALIDATING_ADMISSION_POLICY: _NO_POLICIES,
-    kinds.VALIDATING_ADMISSION_POLICY_BINDING: _NO_POLICIES,
-    kinds.VALIDATING_WEBHOOK_CONFIGURATION: _NO_WEBHOOKS,
     kinds.VOLUME_ATTACHMENT: _NO_DRIVERS,
     kinds.VOLUME_ATTRIBUTES_CLASS: _NO_DRIVERS,
 }

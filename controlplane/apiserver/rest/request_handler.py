@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from podling.aiokit.deadlines import Deadlines
 from podling.controlplane.apiserver.access_control import AccessControl
+from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.aggregation.forwarding import Forwarder
 from podling.controlplane.apiserver.discovery.remote import GroupVersion
 from podling.controlplane.apiserver.flow_control.fairness import Fairness
@@ -254,6 +255,8 @@ def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:
 def error_response(error: ApiError) -> ApiResponse:
     """Return an error as a Status response, with Retry-After if it has one."""
     headers = {"Retry-After": str(error.retry_after)} if error.retry_after else {}
+    if isinstance(error, Refusal):
+        headers |= warning_headers.encode(error.warnings)
     return json_response(error.to_status(), error.code, headers)
 
 

@@ -34,7 +34,7 @@ async def test_a_service_is_reached_at_its_cluster_ip_under_its_own_name(
     for wrong, said in (
         ({**service, "namespace": "other"}, "certificate"),
         ({**service, "name": "none"}, 'service "none" not found'),
-        ({**service, "path": "/nothing"}, "status 404"),
+        ({**service, "path": "/nothing"}, "could not find the requested resource"),
     ):
         with pytest.raises(WebhookError, match=said):
             await client.post({**config, "service": wrong}, REVIEW)

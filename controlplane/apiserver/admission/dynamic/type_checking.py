@@ -2,7 +2,7 @@
 
 import itertools
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator, Set
 
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
@@ -64,14 +64,14 @@ def _expressions(spec: Object) -> Iterator[tuple[str, str]]:
                 yield f"spec.validations[{index}].{field}", validation[field]
 
 
-def _type_of(resource: Resource, words: Collection[str]) -> Declared:
+def _type_of(resource: Resource, words: Set[str]) -> Declared:
     return _Types(resource.schema.find, words).declared(resource.schema.root)
 
 
 class _Types:
     """Derives CEL types from a table of types, with only the fields that expressions mention."""
 
-    def __init__(self, find: Find, words: Collection[str]) -> None:
+    def __init__(self, find: Find, words: Set[str]) -> None:
         self._find = find
         self._words = words
         self._structs: dict[str, Declared] = {}
@@ -88,9 +88,9 @@ class _Types:
             self._structs[name], type_ = ANYTHING, self._find(name)  # A type may contain itself.
             if not type_.preserve_unknown_fields:
                 fields = {
-                    key: declarations.Field(names, self.declared(field))
+                    key: declarations.Field(identifiers.names(key), self.declared(field))
                     for key, field in type_.fields.items()
-                    if any(each in self._words for each in (names := identifiers.names(key)))
+                    if not self._words.isdisjoint(identifiers.names(key))
                 }
                 self._structs[name] = Declared("object", 2, fields=fields)
         return self._structs[name]

@@ -38,7 +38,9 @@ class Violation(NamedTuple):
 class ValidatingPolicy(Policy):
     def _compile(self, environment: Environment) -> list[Compiled]:
         given = self.spec.get("validations") or ()
-        self._validations = list(zip(expressions.compile_all(environment, given), given, strict=True))
+        self._validations = list(
+            zip(expressions.compile_all(environment, given), given, strict=True)
+        )
         self._messages = {
             index: Compiled(environment, each["messageExpression"])
             for index, each in enumerate(given)

@@ -2,7 +2,7 @@
 
 import itertools
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from functools import partial
 
 import orjson
@@ -214,7 +214,8 @@ class ValidatingAdmissionWebhook(_Webhooks):
     async def validate(self, admission: Admission) -> None:
         if self.configured.is_idle or not (selected := await self.configured.select(admission)):
             return
-        review, calls = Review(admission, self._parts, mutating=False), []
+        review = Review(admission, self._parts, mutating=False)
+        calls: list[Callable[[], Coroutine[None, None, Refusal | None]]] = []
         for hook, selections in selected:
             if shown := await self._view(review, hook, selections):
                 calls.append(partial(self._verdict, admission, hook, shown, len(calls)))

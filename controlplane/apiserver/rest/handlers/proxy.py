@@ -10,7 +10,7 @@ from dataclasses import replace
 from http import HTTPStatus
 from random import Random
 from typing import Protocol
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 from msgspec import structs
 

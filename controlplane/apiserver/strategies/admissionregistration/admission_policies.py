@@ -140,7 +140,9 @@ def _validate_expressions(spec: Object, path: str) -> list[FieldError]:
         each(
             "auditAnnotations",
             *written(
-                "valueExpression", evaluating_to("string", "null"), "valueExpression is not specified"
+                "valueExpression",
+                evaluating_to("string", "null"),
+                "valueExpression is not specified",
             ),
         ),
         each("mutations", partial(_validate_mutation, evaluating_to())),

@@ -1,0 +1,76 @@
+"""The expressions of admission policies: variables, null inputs, initializers and budgets."""
+
+import pytest
+
+from podling.kube.cel.admission import (
+    ANYTHING,
+    BINDING_COST,
+    Budget,
+    Environment,
+    Inputs,
+    NeedsPatience,
+    OutOfBudget,
+)
+from podling.kube.cel.errors import CelCompileError
+
+VARIABLES = {
+    "count": "object.count",
+    "next": "variables.count + 1",
+    "missing": "object.missing",
+    "maybe": "object.?missing",
+    "size": "quantity('1Ki')",
+    "many": "lists.range(150)",
+}
+LONG = "variables.many.all(a, variables.many.all(b, a + b >= 0))"
+
+
+def value(text: str, budget: Budget | None = None) -> object:
+    environment = Environment(params=ANYTHING, mutates=True)
+    for name, expression in VARIABLES.items():
+        if name in text or name == "count":
+            assert environment.define(name, expression) is None
+    inputs = Inputs({"object": {"count": 2}})
+    return environment.compile(text).evaluate(inputs, budget or Budget(BINDING_COST))
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("[1, 2].map(n, n * variables.next)", [3, 6]),
+        ("variables.count == 2 ? 1 : variables.missing", 1),
+        ("variables.maybe.orValue(7) + variables.?count.orValue(0)", 9),
+        ("has(variables.size) && variables.size.asInteger() == 1024", True),
+        ("params == null && !has(oldObject.spec) && oldObject.?a.b.orValue(true)", True),
+        ("[{'count': 5}].map(object, object.count)", [5]),
+        ("Object{a: Object.a{b__dash__c: 1, ?d: object.?missing}}", {"a": {"b-c": 1}}),
+        (
+            "Object{a: 'Object{}', // b: {\n c: {'d': true ? 1 : 2}}",
+            {"a": "Object{}", "c": {"d": 1}},
+        ),
+        (LONG, True),
+    ],
+)
+def test_an_expression_evaluates_as_upstream(text: str, expected: object) -> None:
+    assert value(text) == expected
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("variables.none", "undefined field 'none'"),
+        ("request.none", "undefined field 'none'"),
+        ("params.a", "undeclared reference to 'params"),
+        ("Object{}", "undeclared reference to 'Object'"),
+        ("jsonpatch.escapeKey('')", "undeclared reference"),
+    ],
+)
+def test_an_expression_can_only_use_what_its_policy_has(text: str, error: str) -> None:
+    with pytest.raises(CelCompileError, match=error):
+        Environment().compile(text)
+
+
+def test_long_loops_spend_the_budget() -> None:
+    with pytest.raises(NeedsPatience):
+        value(LONG, Budget(BINDING_COST, is_patient=False))
+    with pytest.raises(OutOfBudget):
+        value(LONG, Budget(10_000))
