@@ -6,7 +6,7 @@ from podling.controlplane.apiserver.request.negotiation import PROTOBUF, YAML
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.kube import protobuf
 from podling.kube.encoding import strict_yaml
-from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, FLOW_SCHEMA
+from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, FLOW_SCHEMA, VALIDATING_ADMISSION_POLICY
 from podling.kube.objects import meta
 from tests.controlplane.apiserver.api import Api
 from tests.controlplane.apiserver.catalogue import CATALOGUE
@@ -16,8 +16,9 @@ MEDIA_TYPES = {YAML: lambda body: strict_yaml.loads(body)[0], PROTOBUF: protobuf
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 
-KINDS = [each for each in CATALOGUE if each.kind not in (CUSTOM_RESOURCE_DEFINITION, FLOW_SCHEMA)]
-"""The server itself changes those two: `custom_resources` and `flow_control` test that."""
+WITH_OWN_STATUS = (CUSTOM_RESOURCE_DEFINITION, FLOW_SCHEMA, VALIDATING_ADMISSION_POLICY)
+"""The server itself changes these: `custom_resources`, `flow_control` and `admission` test that."""
+KINDS = [each for each in CATALOGUE if each.kind not in WITH_OWN_STATUS]
 
 
 @pytest.mark.parametrize("resource", KINDS, ids=lambda each: each.kind.resource)

@@ -47,7 +47,7 @@ def failures(hooks: Hooks) -> dict[str, tuple[object, Object]]:
         "json parse error": (lambda _: web.Response(text="<html>"), {}),
         "Expected `bool | null`": ({"allowed": "yes"}, {}),
         "status code 307": (lambda _: web.Response(status=307, headers={"Location": "/0"}), {}),
-        'an error on the server ("s3cret")': (lambda _: web.Response(status=500, text="s3cret"), {}),
+        'on the server ("s3cret")': (lambda _: web.Response(status=500, text="s3cret"), {}),
         "webhook response was absent": (lambda _: web.json_response({}), {}),
         "expected response.uid=": ({**ALLOWED, "uid": "other"}, {}),
         "response.patch but not response.patchType": ({**ALLOWED, "patch": "W10="}, {}),

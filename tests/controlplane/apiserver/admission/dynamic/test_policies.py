@@ -186,10 +186,14 @@ async def test_the_status_has_the_type_errors_of_each_generation(api: Api) -> No
 
 
 async def test_mutations_merge_and_patch_one_after_the_other(api: Api) -> None:
-    sidecar = "Object{spec: Object.spec{containers: [Object.spec.containers{name: 'proxy', image: variables.image}]}}"
+    sidecar = (
+        "Object{spec: Object.spec{containers: ["
+        "Object.spec.containers{name: 'proxy', image: variables.image}]}}"
+    )
     label = (
         "[JSONPatch{op: 'add', path: '/metadata/labels', value: {}}, JSONPatch{op: 'add', path: "
-        "'/metadata/labels/' + jsonpatch.escapeKey('a.io/n'), value: string(size(object.spec.containers))}]"
+        "'/metadata/labels/' + jsonpatch.escapeKey('a.io/n'), "
+        "value: string(size(object.spec.containers))}]"
     )
     skipped = (
         "[JSONPatch{op: 'test', path: '/kind', value: ''}, JSONPatch{op: 'remove', path: '/spec'}]"
