@@ -161,3 +161,17 @@ async def test_plain_http_or_an_unknown_authority_takes_an_insecure_registry(
             await Puller(store, executor).pull(name)
         assert not isinstance(caught.value, RegistryUnreachable)
         await Puller(store, executor, RegistrySettings.parse("", registry.address)).pull(name)
+
+
+@pytest.mark.parametrize("first", [True, False])
+async def test_what_the_user_pulled_is_open_to_all_pods(
+    puller: Puller, registry: TestRegistry, first: bool
+) -> None:
+    registry.user, login = "ann:secret", Credentials("ann", "secret")
+    name = references.parse(registry.push("shop:1", image([layer({"a": b"1"})])))
+    pulled = await puller.pull(name, login, for_pod=first)
+    assert bool(pulled.logins(str(name))) == first
+    assert not (await puller.pull(name, login, for_pod=not first)).logins(str(name))
+    registry.push("shop:1", image([layer({"a": b"2"})]))
+    newer = await puller.pull(name, login, for_pod=True)
+    assert newer.logins(str(name)) == (login.fingerprint(name),)

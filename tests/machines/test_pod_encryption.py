@@ -1,0 +1,72 @@
+"""As root, pod traffic between machines can be encrypted."""
+
+import contextlib
+import socket
+from collections.abc import Iterator
+
+import pytest
+
+from tests.e2e.echo_pods import CLIENT, pod, service
+from tests.e2e.waiting import eventually
+from tests.machines.lan import Lan, Machine
+from tests.machines.test_pod_network import BULK, MIRROR, deploy, in_pod
+
+EVERY_PROTOCOL, RCVBUF_FORCE = socket.htons(3), 33
+SECRET = b"attack at dawn"
+SENDER = """
+import socket, sys
+message = b"attack " + b"at dawn"
+socket.socket(type=socket.SOCK_DGRAM).sendto(message, (sys.argv[1], 80))
+with socket.create_connection((sys.argv[1], 81), 5) as peer:
+    peer.sendall(message)
+    peer.shutdown(socket.SHUT_WR)
+    print(peer.recv(100) == message)
+"""
+
+
+@contextlib.contextmanager
+def capture(machine: Machine) -> Iterator[list[bytes]]:
+    """Yield a list that afterwards holds the frames which crossed the machine's cable."""
+    frames: list[bytes] = []
+    with machine.call(socket.socket, socket.AF_PACKET, socket.SOCK_RAW, EVERY_PROTOCOL) as tap:
+        tap.setsockopt(socket.SOL_SOCKET, RCVBUF_FORCE, 64 << 20)
+        yield frames
+        tap.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                frame, (interface, *_) = tap.recvfrom(1 << 17)
+                frames += [frame] * (interface == "eth0")
+
+
+@pytest.mark.slow
+def test_with_encryption_the_cable_shows_nothing_of_the_pods(lan: Lan) -> None:
+    lan[2].root("iptables -A INPUT -p udp --dport 8472 -j DROP")  # It needs no VXLAN port.
+    one, two = lan.cluster("node", options="--pod-encryption tls")
+    b = pod("b", "node-vm2", 80)
+    mirror = {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
+    b["spec"]["containers"].append(mirror)
+    pods = deploy(one, pod("a", "node-vm1", 80), b, service("b", 80))
+
+    def is_readable() -> bool:
+        with capture(one) as frames:
+            assert in_pod(one, "a", SENDER, pods["b"]) == ["True"]
+        assert frames
+        return any(SECRET in frame for frame in frames)
+
+    def switch_to(encryption: str) -> None:
+        for machine in (one, two):
+            machine(f"podling up --pod-encryption {encryption}")
+
+    assert not is_readable()
+    for caller, called in ("ab", "ba"):
+        assert in_pod(one, caller, CLIENT, f"{pods[called]}:80") == [f"{called} {pods[caller]}"] * 2
+    assert in_pod(one, "a", CLIENT, "b:80")[0].startswith("b ")
+    assert in_pod(one, "a", BULK, pods["b"]) == ["True"]
+    own = "import os; print(os.readlink('/proc/self/ns/net'))"
+    assert in_pod(one, "a", own) != one.root("readlink /proc/self/ns/net").split()
+    assert "eth0" not in one.root(f"ip route get {pods['b']}")
+
+    switch_to("none")
+    eventually(is_readable, 60, lambda: "the capture to show plain text")
+    switch_to("tls")
+    assert not is_readable()
