@@ -1,5 +1,6 @@
 """Images with files of their own, as pods of a cluster."""
 
+import asyncio
 import os
 import ssl
 from functools import partial
@@ -11,6 +12,7 @@ from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 from tests.node.images import made_images
 from tests.node.images.registry import serving
+from tests.node.images.signing import Key
 from tests.node.kubelet import certificates
 
 pytestmark = [
@@ -90,3 +92,28 @@ def test_a_scanner_of_the_machine_gets_the_image(
     (tmp_path / "trivy").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     assert "ID=shop --quiet" in podling("image", "scan", "shop:1", "--quiet", fails=True)
+
+
+@pytest.mark.slow
+async def test_a_cluster_runs_only_what_its_image_policy_accepts(
+    podling: Shell, tmp_path: Path
+) -> None:
+    shop = made_images.image([made_images.programs("sh")], Cmd=["sh", "-c", "echo $((6 * 7))"])
+    key, policy = Key(), tmp_path / "policy.yaml"
+    (tmp_path / "cosign.pub").write_text(key.pem)
+    kubectl = partial(podling.beside, "kubectl")
+    async with serving() as registry:
+        name = registry.push("shop:1", shop)
+        policy.write_text(f"rules: [{{images: '{registry.address}', keys: [cosign.pub]}}]")
+        await podling.beside("image", "pull", name)
+        await podling.beside("up", "--replicas=1", "--nodes=1", f"--image-policy={policy}")
+        await kubectl("run", "sum", f"--image={name}", "--restart=Never")
+        await kubectl("run", "shell", "--image=busybox")
+        events = partial(podling, "kubectl", "get", "events")
+        causes = "it has no cosign signature", "does not allow docker.io/library/busybox"
+        await asyncio.to_thread(eventually, lambda: all(map(events().count, causes)), 60, events)
+        key.sign(registry, "shop", shop.digest)
+        await podling.beside("image", "pull", name)
+    await kubectl("wait", "pod/sum", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=90s")
+    assert podling("kubectl", "logs", "sum") == "42\n"
+    assert "image policy does not allow" in podling("image", "pull", "127.0.0.1:1/a", fails=True)
