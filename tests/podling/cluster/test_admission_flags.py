@@ -32,7 +32,7 @@ def inline(**changes: Any) -> Any:
 
 
 def test_the_flags_know_exactly_the_plugins_that_exist() -> None:
-    assert built_in.PLUGINS <= configuration.OPTIONAL
+    assert configuration.OPTIONAL == built_in.PLUGINS
     assert {row.name for row in built_in.ORDERED_PLUGINS if row.required} == configuration.REQUIRED
 
 
