@@ -26,9 +26,9 @@ ACTIVE_SECONDS = 1.0
 """How long after a user's unpaced request the paced flows leave gaps for the next one."""
 GAP_MIN, GAP_MAX = 0.002, 0.005
 """The seconds between two paced requests then, if the first has ended, and if it has not."""
-PROMPT_REFUSALS = 50
-"""The refusals per second that a flow gets at once. Further ones take up to a second, because a
-client that ignores Retry-After would otherwise keep the server busy with refusing.
+PROMPT_REFUSALS, REFUSAL_GAP = 100, 0.01
+"""The refusals that a flow gets at once, and the seconds between further ones. A client that ignores
+Retry-After would otherwise keep the server busy with refusing.
 """
 
 
@@ -74,11 +74,11 @@ class Dispatcher:
         ticket = Ticket(flow, began)
         if not limits.flow_queued_max:
             if not level.has_seat(flow):
-                raise await _refusal(flow, "concurrency-limit")
+                raise await _refusal(flow, "concurrency-limit", seconds)
             _seat(ticket, began)
             return ticket
         if len(flow.queue) >= limits.flow_queued_max or level.queued >= limits.queued_max:
-            raise await _refusal(flow, "queue-full")
+            raise await _refusal(flow, "queue-full", seconds)
         seated = loop.create_future()
         ticket.wake = partial(_resolve, seated)
         flow.queue.append(ticket)
@@ -197,13 +197,12 @@ def _resolve(seated: "asyncio.Future[None]") -> None:
         seated.set_result(None)
 
 
-async def _refusal(flow: Flow, reason: str) -> errors.ApiError:
+async def _refusal(flow: Flow, reason: str, seconds: float) -> errors.ApiError:
+    """Return the error for a refused request, after at most `seconds`."""
     flow.counts.rejected[reason] += 1
     now = asyncio.get_running_loop().time()
-    if now >= flow.refusals_began + 1:
-        flow.refusals, flow.refusals_began = 0, now
-    flow.refusals += 1
-    if flow.refusals > PROMPT_REFUSALS and not flow.is_component:
-        # The delays differ, so that these clients do not all come back at the same moment.
-        await asyncio.sleep(0.5 + flow.refusals * 37 % 500 / 1000)
+    due = max(flow.refusal_due, now - PROMPT_REFUSALS * REFUSAL_GAP) + REFUSAL_GAP
+    flow.refusal_due = min(due, now + seconds)
+    if flow.refusal_due > now and not flow.is_component:
+        await asyncio.sleep(flow.refusal_due - now)
     return errors.TooManyRequests()

@@ -95,9 +95,8 @@ class Flow:
     """The number of arrivals since `burst_began`."""
     burst_began: float = -math.inf
     crowded_until: float = -math.inf
-    refusals: int = 0
-    """The number of refused requests since `refusals_began`."""
-    refusals_began: float = -math.inf
+    refusal_due: float = -math.inf
+    """When its latest refusal is answered, if that is in the future."""
 
 
 @dataclass(eq=False, slots=True)

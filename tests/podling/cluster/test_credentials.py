@@ -187,3 +187,18 @@ def test_the_kubeconfig_embeds_the_current_credentials_and_keeps_its_owners_chan
         "client-certificate-data": data(layout.certificate("admin")),
         "client-key-data": data(layout.key("admin")),
     }
+
+
+def test_the_front_proxy_ca_follows_from_the_ca_key_and_is_not_that_ca(layout: Layout) -> None:
+    def load(name: str) -> x509.Certificate:
+        return x509.load_pem_x509_certificate(layout.certificate(name).read_bytes())
+
+    published = load(credentials.FRONT_PROXY_CA)
+    for file in layout.pki.glob("front-proxy-*"):
+        file.unlink()  # As on another machine, or after a restore or an upgrade.
+    assert ensure(layout) == []
+    client = load(credentials.FRONT_PROXY_CLIENT)
+    client.verify_directly_issued_by(published)
+    assert published.public_key() != load("ca").public_key()
+    ensure(layout)
+    assert load(credentials.FRONT_PROXY_CLIENT) == client

@@ -7,8 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from podling.cluster.certificates import Authority
+from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
+from podling.controlplane.apiserver.bootstrap import published_objects
 from podling.simulate.memory_storage import MemoryStorage
-from tests.controlplane.apiserver.api import CONFIG, PATIENCE, TOKEN_KEY, Api, running_api
+from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, TOKEN_KEY, Api, running_api
 
 SERVICE = "/api/v1/namespaces/default/services/kubernetes"
 SYSTEM_CONFIG_MAPS = "/api/v1/namespaces/kube-system/configmaps"
@@ -115,6 +118,19 @@ async def test_a_stored_client_ca_is_replaced_by_the_current_one():
                 break
             await asyncio.sleep(0.005)
     assert data["other"] == "stays"
+
+
+def test_a_front_proxy_ca_that_another_machine_signed_is_kept_while_it_is_valid():
+    def signed(secret, now=NOW):
+        return Authority.of_secret("front-proxy-ca", secret, lambda: now).pem.decode()
+
+    own = signed(b"a")
+    (wanted,) = published_objects.client_ca("", FrontProxy(client_ca=own), lambda: NOW)
+    assert wanted.obj["data"]["requestheader-client-ca-file"] == own
+    assert wanted.obj["data"]["requestheader-username-headers"] == '["X-Remote-User"]'
+    assert wanted.is_same(signed(b"a"), own)
+    for stored in (signed(b"b"), signed(b"a", NOW * 2), own + signed(b"b"), ""):
+        assert not wanted.is_same(stored, own)
 
 
 async def test_token_tracking_has_the_date_of_the_first_start(api):

@@ -146,6 +146,16 @@ async def test_a_full_level_that_rejects_answers_429(api: Api, tasks: TaskSet) -
     assert f"apiserver_flowcontrol_dispatched_requests_total{{{labels}}} 2.0" in metrics
 
 
+@in_virtual_time
+async def test_a_client_that_ignores_refusals_gets_them_slowly(api: Api, tasks: TaskSet) -> None:
+    await give_the_team_one_seat(api, {"type": "Reject"})
+    tasks.spawn(create(api, BOB, asyncio.Event().wait), name="held")
+    refused = [tasks.spawn(get(api, ANN), name="flood") for _ in range(300)]
+    await asyncio.sleep(0.005)
+    assert sum(each.done() for each in refused) == dispatcher.PROMPT_REFUSALS
+    assert {(await each).status for each in refused} == {429}
+
+
 def replace_user(request: ApiRequest, user: User) -> ApiRequest:
     return ApiRequest(request.method, request.path, user=request.user, impersonated=user)
 

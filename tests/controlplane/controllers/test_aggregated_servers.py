@@ -1,0 +1,106 @@
+"""Controllers and aggregated API servers: metrics adapters, and servers that are down."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from podling.kube import kinds
+from podling.kube.objects import conditions, meta
+from podling.kube.objects.meta import Object
+from tests.controlplane.apiserver.aggregation.extension import GROUP, Extension, until, until_reason
+from tests.controlplane.apiserver.api import running_api
+from tests.controlplane.controllers.autoscaling.test_autoscaler import FAST, autoscaler, deployment
+from tests.controlplane.controllers.world import API, World, controlling
+
+CUSTOM, EXTERNAL = "custom.metrics.k8s.io", "external.metrics.k8s.io"
+METRIC = {"name": "load", "selector": {"matchLabels": {"verb": "get"}}}
+DESCRIBED = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+
+
+@asynccontextmanager
+async def beside(extension: Extension) -> AsyncIterator[World]:
+    config = replace(API, front_proxy=extension.identity)
+    async with (
+        extension.serving(),
+        running_api(config=config) as api,
+        controlling(api.core, FAST) as world,
+    ):
+        await extension.expose(world.client)
+        yield world
+
+
+async def scaled_by(world: World, kind: str, target: Object, **source: Any) -> None:
+    spec = autoscaler("web")["spec"] | {"maxReplicas": 10}
+    spec["metrics"] = [{"type": kind, kind.lower(): {"metric": METRIC, "target": target, **source}}]
+    await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, {"metadata": {"name": "web"}, "spec": spec})
+
+
+async def first_rescale(world: World) -> str:
+    events = sorted(await world.list(kinds.EVENT), key=lambda one: int(meta.resource_version(one)))
+    return next((one["message"] for one in events if one["reason"] == "SuccessfulRescale"), "")
+
+
+@pytest.mark.parametrize(
+    ("kind", "path", "target", "values", "expected"),
+    [
+        ("Pods", f"{CUSTOM}/v1beta2/namespaces/default/pods/*", "averageValue", ["2500m"], "3; reason: pods metric load"),
+        pytest.param("Object", f"{CUSTOM}/v1beta1/namespaces/default/deployments.apps/web", "value", ["4"], "4; reason: Deployment metric load", marks=pytest.mark.slow),
+        ("External", f"{EXTERNAL}/v1beta1/namespaces/default", "averageValue", ["1", "500m"], "2; reason: external metric load(verb=get)"),
+    ],
+)
+async def test_an_autoscaler_follows_the_metrics_of_an_adapter(
+    tmp_path: Path, kind: str, path: str, target: str, values: list[str], expected: str
+) -> None:
+    extension = Extension(tmp_path)
+    async with beside(extension) as world:
+        await extension.register(world.client, *path.split("/")[:2])
+        world.run_pods()
+        await world.make(kinds.DEPLOYMENT, deployment())
+        await world.until_counts("web", readyReplicas=1)
+        (pod,) = await world.list(kinds.POD)
+        items = [{"describedObject": {"name": meta.name(pod)}, "value": each} for each in values]
+        extension.answers[f"/apis/{path}/load"] = {"items": items}
+        source = {"describedObject": DESCRIBED} if kind == "Object" else {}
+        type_ = target[0].upper() + target[1:]
+        await scaled_by(world, kind, {"type": type_, target: "1"}, **source)
+        assert await until(lambda: first_rescale(world)) == f"New size: {expected} above target"
+        assert "verb=get" in extension.last(f"/apis/{path}/load").query.values()
+
+
+async def test_an_autoscaler_says_that_an_adapter_answers_garbage(tmp_path: Path) -> None:
+    async def message() -> str:
+        found = await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web")
+        return (conditions.of(found, "ScalingActive") or {}).get("message", "")
+
+    extension = Extension(tmp_path)
+    extension.answers[f"/apis/{EXTERNAL}/v1beta1/namespaces/default/load"] = {"items": [{}]}
+    async with beside(extension) as world:
+        await extension.register(world.client, EXTERNAL, "v1beta1")
+        await world.make(kinds.DEPLOYMENT, deployment())
+        await scaled_by(world, "External", {"type": "Value", "value": "1"})
+        assert "the response is malformed" in await until(message)
+
+
+async def test_a_namespace_is_emptied_but_stays_while_a_server_is_down(tmp_path: Path) -> None:
+    async def failure() -> str:
+        namespace = await world.get(kinds.NAMESPACE, "team")
+        found = conditions.of(namespace, "NamespaceDeletionDiscoveryFailure") or {}
+        return found["message"] if found.get("status") == "True" else ""
+
+    extension = Extension(tmp_path)
+    async with beside(extension) as world:
+        absent = extension.api_service(service={"name": "absent", "namespace": "default"})
+        await world.make(kinds.API_SERVICE, absent)
+        await until_reason(world.client, "ServiceNotFound")
+        await world.make(kinds.NAMESPACE, {"metadata": {"name": "team"}})
+        await world.make(kinds.SECRET, {"metadata": {"name": "a"}}, namespace="team")
+        await world.client.delete(kinds.NAMESPACE, "team")
+        assert f"{GROUP}/v1: stale GroupVersion discovery" in await until(failure)
+        assert await world.gone(kinds.SECRET, "a", "team")
+        await world.client.delete(kinds.API_SERVICE, f"v1.{GROUP}")
+        await world.patch(kinds.NAMESPACE, "team", {"metadata": {"labels": {"look": "again"}}})
+        await until(lambda: world.gone(kinds.NAMESPACE, "team"))
