@@ -4,7 +4,7 @@
     benchmarks/fairness.py [--rounds 5] [--seconds 2] [--only TEXT]
 
 The cluster has one replica and the default FlowSchemas. The flood comes from another process, and
-ignores Retry-After. Rounds with and without it alternate, and the latencies of each kind are pooled.
+ignores Retry-After. Rounds with and without it alternate, and their latencies are pooled.
 """
 
 import argparse
@@ -51,7 +51,9 @@ USERS = {
 }
 
 
-async def connect(layout: Layout, address: tuple[str, int], user: str, count: int) -> list[Connection]:
+async def connect(
+    layout: Layout, address: tuple[str, int], user: str, count: int
+) -> list[Connection]:
     return await http_load.connect([Endpoint(*address, client_context(layout, user))], count)
 
 
@@ -100,7 +102,9 @@ class Others:
                 await asyncio.sleep(PAUSE)
 
 
-async def compare(layout: Layout, address: tuple[str, int], name: str, others: Others, options: argparse.Namespace) -> None:
+async def compare(
+    layout: Layout, address: tuple[str, int], name: str, others: Others, options: argparse.Namespace
+) -> None:
     context = multiprocessing.get_context("spawn")
     on, served = context.Event(), context.Value("q", 0)
     process = context.Process(target=flood, args=(layout, address, name, on, served), daemon=True)
@@ -140,7 +144,9 @@ async def run(cluster: TestCluster, options: argparse.Namespace) -> None:
     signer = credentials.authority(layout, loaded, system_wall_clock)
     for name, subject in USERS.items():
         signer.issue(subject, layout.certificate(name), layout.key(name))
-    cluster.kubectl("create", "clusterrolebinding", "b", "--clusterrole=cluster-admin", "--group=benchmark")
+    cluster.kubectl(
+        "create", "clusterrolebinding", "b", "--clusterrole=cluster-admin", "--group=benchmark"
+    )
     (user,), (node,) = [await connect(layout, address, name, 1) for name in ("other", "beating")]
     await node.send(Request("POST", LEASES, b'{"metadata":{"name":"beating"}}'))
     await http_load.send_all([user], [Request("POST", LISTED, CREATE.body)] * 500)

@@ -1,7 +1,7 @@
 """A queue of tasks in memory, and a metrics adapter that reports its length.
 
-Port 8080 serves `POST /add?count=N` and `POST /take`. Port 8443 serves external.metrics.k8s.io, only
-to the cluster's API server, which has authorized each request before it forwards it.
+Port 8080 serves `POST /add?count=N` and `POST /take`. Port 8443 serves external.metrics.k8s.io,
+only to the cluster's API server, which has authorized each request before it forwards it.
 """
 
 import contextlib
@@ -64,7 +64,9 @@ class Metrics(Handler):
             case ["", "namespaces", _, name] if name == METRIC:
                 now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
                 items = [{"metricName": name, "timestamp": now, "value": str(tasks.qsize())}]
-                self.answer(200, {"apiVersion": API, "kind": "ExternalMetricValueList", "items": items})
+                self.answer(
+                    200, {"apiVersion": API, "kind": "ExternalMetricValueList", "items": items}
+                )
             case _:
                 self.answer(404)
 

@@ -51,7 +51,11 @@ def test_a_service_in_an_added_range_is_reachable(podling_cluster: TestCluster) 
     install_guestbook(podling_cluster, "default")
     spec = json.loads(podling_cluster.kubectl("get", "service/frontend", "-o=json"))["spec"]
     port = {"port": 8080, "targetPort": spec["ports"][0]["targetPort"]}
-    create("v1", "Service", {"clusterIP": str(first + 7), "selector": spec["selector"], "ports": [port]})
+    create(
+        "v1",
+        "Service",
+        {"clusterIP": str(first + 7), "selector": spec["selector"], "ports": [port]},
+    )
     url = f"http://{first + 7}:8080"
     eventually(lambda: "Guestbook" in fetch(url), 60, lambda: f"{url} to show the page")
 
@@ -83,7 +87,9 @@ def test_the_sample_server_of_kubernetes_works(podling_cluster: TestCluster) -> 
     assert listed() == ["kept", "owned", "in-team"]
     assert "referenceType" in kubectl("explain", "flunders.spec")
     assert "referenceType" in kubectl("explain", "flunders.spec", "--output=plaintext-openapiv2")
-    assert "ADDED" in kubectl("get", "--raw", "/apis/wardle.example.com/v1alpha1/flunders?watch=1&timeoutSeconds=1")
+    assert "ADDED" in kubectl(
+        "get", "--raw", "/apis/wardle.example.com/v1alpha1/flunders?watch=1&timeoutSeconds=1"
+    )
 
     # The sample server authorizes again, as the user that the front proxy names.
     with pytest.raises(KubectlError, match="Forbidden"):

@@ -15,6 +15,7 @@ import math
 from functools import partial
 
 from podling.controlplane.apiserver.flow_control.levels import WAIT_BUCKETS, Flow, Level, Ticket
+from podling.controlplane.apiserver.request.messages import Sink, Stream
 from podling.kube.objects import errors
 
 SEAT_SECONDS = 1.0
@@ -26,9 +27,13 @@ ACTIVE_SECONDS = 1.0
 """How long after a user's unpaced request the paced flows leave gaps for the next one."""
 GAP_MIN, GAP_MAX = 0.002, 0.005
 """The seconds between two paced requests then, if the first has ended, and if it has not."""
+LIST_REST = 4
+"""How many times as long as a paced list took its flow then rests, for at most SEAT_SECONDS. A list
+may cost a thousand times as much as another request.
+"""
 PROMPT_REFUSALS, REFUSAL_GAP = 100, 0.01
-"""The refusals that a flow gets at once, and the seconds between further ones. A client that ignores
-Retry-After would otherwise keep the server busy with refusing.
+"""The refusals that a flow gets at once, and the seconds between further ones. A client that
+ignores Retry-After would otherwise keep the server busy with refusing.
 """
 
 
@@ -66,7 +71,7 @@ class Dispatcher:
         flow.counts.dispatched += 1
         return ticket
 
-    async def wait(self, flow: Flow, seconds: float) -> Ticket:
+    async def wait(self, flow: Flow, seconds: float, verb: str) -> Ticket:
         """Queue a request for at most `seconds`. Raises errors.TooManyRequests."""
         loop = asyncio.get_running_loop()
         level, limits, began = flow.level, flow.level.limits, loop.time()
@@ -81,10 +86,11 @@ class Dispatcher:
             raise await _refusal(flow, "queue-full", seconds)
         seated = loop.create_future()
         ticket.wake = partial(_resolve, seated)
+        ticket.is_paced_list = verb == "list" and not flow.is_component
         flow.queue.append(ticket)
         level.queued += 1
         level.backlog[flow] = self._backlog[level] = None
-        self.wake()
+        self._wake()
         try:
             async with asyncio.timeout(seconds):
                 await seated
@@ -105,10 +111,24 @@ class Dispatcher:
         if ticket in seated:
             del seated[ticket]
             ticket.flow.seated -= 1
+            if ticket.is_paced_list:
+                now = asyncio.get_running_loop().time()
+                ticket.flow.rests_until = now + min(LIST_REST * (now - ticket.since), SEAT_SECONDS)
             if self._backlog:
-                self.wake()
+                self._wake()
 
-    def wake(self) -> None:
+    def release_after(self, ticket: Ticket, stream: Stream) -> Stream:
+        """Return a stream that keeps the seat until its end; long lists are rendered meanwhile."""
+
+        async def write(sink: Sink) -> None:
+            try:
+                await stream(sink)
+            finally:
+                self.release(ticket)
+
+        return write
+
+    def _wake(self) -> None:
         """Look at the queues in the next iteration of the loop."""
         if self._backlog and self._due != -math.inf:
             self._cancel_timer()
@@ -165,8 +185,10 @@ class Dispatcher:
         _seat(ticket, now)
         if not ticket.flow.is_component:
             self._paced = ticket
+        if ticket.is_paced_list:
+            ticket.flow.rests_until = now + SEAT_SECONDS
         wake()
-        self.wake()
+        self._wake()
 
     def _leaves_gaps(self, flow: Flow, now: float) -> bool:
         other, when = self._unpaced
@@ -176,7 +198,8 @@ class Dispatcher:
         last = self._paced
         if last is None or flow.is_component or not self._leaves_gaps(flow, now):
             return now
-        return last.since + (GAP_MAX if last in last.flow.level.seated else GAP_MIN)
+        gap = GAP_MAX if last in last.flow.level.seated else GAP_MIN
+        return max(last.since + gap, flow.rests_until)
 
 
 def _seat(ticket: Ticket, now: float) -> None:

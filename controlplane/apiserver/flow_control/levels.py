@@ -95,6 +95,8 @@ class Flow:
     """The number of arrivals since `burst_began`."""
     burst_began: float = -math.inf
     crowded_until: float = -math.inf
+    rests_until: float = -math.inf
+    """When its next paced request may start after a list, while another user is active."""
     refusal_due: float = -math.inf
     """When its latest refusal is answered, if that is in the future."""
 
@@ -108,3 +110,4 @@ class Ticket:
     """When it arrived, and later when it got its seat."""
     wake: Callable[[], None] | None = None
     """Tells a queued request that it has its seat."""
+    is_paced_list: bool = False

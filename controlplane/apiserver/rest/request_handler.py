@@ -164,7 +164,9 @@ class RequestHandler:
             request = await self._impersonate(request, request.impersonated, route)
         flow, ticket = self._classifier.classify(request.user, route), None
         try:
-            ticket = self._seats.enter(flow, now) or await self._seats.wait(flow, seconds / 4)
+            ticket = self._seats.enter(flow, now) or await self._seats.wait(
+                flow, seconds / 4, route.verb
+            )
             if route.is_resource:
                 with (
                     self._in_flight.admitted(route.verb, request.user),
@@ -179,6 +181,9 @@ class RequestHandler:
                         response = await self._resource(request, route, body)
             else:
                 response = await self._path(request, route, seconds)
+            if ticket.is_paced_list and response.stream is not None:
+                stream, ticket = self._seats.release_after(ticket, response.stream), None
+                response = replace(response, stream=stream)
         except TimeoutError:
             response = error_response(_timed_out(route.verb, seconds))
         except Exception as error:  # noqa: BLE001 - it becomes a Status

@@ -47,9 +47,28 @@ async def first_rescale(world: World) -> str:
 @pytest.mark.parametrize(
     ("kind", "path", "target", "values", "expected"),
     [
-        ("Pods", f"{CUSTOM}/v1beta2/namespaces/default/pods/*", "averageValue", ["2500m"], "3; reason: pods metric load"),
-        pytest.param("Object", f"{CUSTOM}/v1beta1/namespaces/default/deployments.apps/web", "value", ["4"], "4; reason: Deployment metric load", marks=pytest.mark.slow),
-        ("External", f"{EXTERNAL}/v1beta1/namespaces/default", "averageValue", ["1", "500m"], "2; reason: external metric load(verb=get)"),
+        (
+            "Pods",
+            f"{CUSTOM}/v1beta2/namespaces/default/pods/*",
+            "averageValue",
+            ["2500m"],
+            "3; reason: pods metric load",
+        ),
+        pytest.param(
+            "Object",
+            f"{CUSTOM}/v1beta1/namespaces/default/deployments.apps/web",
+            "value",
+            ["4"],
+            "4; reason: Deployment metric load",
+            marks=pytest.mark.slow,
+        ),
+        (
+            "External",
+            f"{EXTERNAL}/v1beta1/namespaces/default",
+            "averageValue",
+            ["1", "500m"],
+            "2; reason: external metric load(verb=get)",
+        ),
     ],
 )
 async def test_an_autoscaler_follows_the_metrics_of_an_adapter(

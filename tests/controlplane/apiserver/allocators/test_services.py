@@ -144,16 +144,22 @@ async def test_a_full_range_is_said_to_be_full() -> None:
 
 
 async def test_a_service_cidr_takes_over_when_the_range_is_full() -> None:
-    config = replace(CONFIG, service_range="127.9.0.0/29", routed_service_blocks=[("127.9.0.0", "127.9.9.255")])
+    config = replace(
+        CONFIG, service_range="127.9.0.0/29", routed_service_blocks=[("127.9.0.0", "127.9.9.255")]
+    )
     cidrs = "/apis/networking.k8s.io/v1/servicecidrs"
     async with running_api(config=config) as api:
         for number in range(5):
             await api.create(SERVICES, service(f"s{number}"))
         assert "is full" in (await api.post(SERVICES, service("more"))).json["message"]
-        refused = await api.post(cidrs, {"metadata": {"name": "a"}, "spec": {"cidrs": ["10.0.0.0/24"]}})
+        refused = await api.post(
+            cidrs, {"metadata": {"name": "a"}, "spec": {"cidrs": ["10.0.0.0/24"]}}
+        )
         assert "only addresses from 127.9.0.0 to 127.9.9.255" in refused.json["message"]
         await api.create(cidrs, {"metadata": {"name": "a"}, "spec": {"cidrs": ["127.9.9.0/24"]}})
-        assert (await api.create(SERVICES, service("more")))["spec"]["clusterIP"].startswith("127.9.9.")
+        assert (await api.create(SERVICES, service("more")))["spec"]["clusterIP"].startswith(
+            "127.9.9."
+        )
 
 
 async def test_a_cluster_begins_with_its_namespaces_and_its_own_service(api: Api) -> None:

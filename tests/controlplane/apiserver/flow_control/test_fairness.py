@@ -19,7 +19,7 @@ from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 from podling.simulate.event_loop import VirtualTime
 from tests.controlplane.apiserver.aggregation.extension import until
-from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, Api, running_api
+from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, Api, MemorySink, running_api
 
 SCHEMAS, LEVELS = kinds.FLOW_SCHEMA.path(), kinds.PRIORITY_LEVEL_CONFIGURATION.path()
 ANN, BOB = (User(name, ("team", AUTHENTICATED)) for name in ("ann", "bob"))
@@ -226,6 +226,21 @@ async def test_a_flood_is_paced_while_another_user_is_active_and_delays_nobody(
         assert loop.time() == pytest.approx(before, abs=0.0001)
     assert {(await each).status for each in flood} == {201}
     assert started[-1] - started[0] > 80 * dispatcher.GAP_MIN
+
+
+@in_virtual_time
+async def test_a_flood_of_lists_rests_in_proportion_to_their_duration(
+    api: Api, tasks: TaskSet
+) -> None:
+    loop, fairness = asyncio.get_running_loop(), api.core.fairness
+    flow = fairness.classifier.classify(ANN, routes.parse("GET", CONFIG_MAPS, {}))
+    assert (await get(api, BOB)).status == 200
+    first = await fairness.dispatcher.wait(flow, 15, "list")
+    second = tasks.spawn(fairness.dispatcher.wait(flow, 15, "list"), name="second")
+    await fairness.dispatcher.release_after(first, lambda sink: asyncio.sleep(0.05))(MemorySink())
+    assert not second.done()
+    await second
+    assert loop.time() - first.since == pytest.approx(0.05 * (1 + dispatcher.LIST_REST))
 
 
 async def test_a_flow_schema_is_dangling_and_ignored_without_its_level(api: Api) -> None:

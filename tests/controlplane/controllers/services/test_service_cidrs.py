@@ -15,7 +15,9 @@ PORTS = [{"port": 80}]
 @simulated()
 async def test_a_range_stays_until_no_service_depends_on_it(user: User) -> None:
     def reason() -> str:
-        return (conditions.of(user.state.get(SERVICE_CIDR, "more"), "Ready") or {}).get("reason", "")
+        return (conditions.of(user.state.get(SERVICE_CIDR, "more"), "Ready") or {}).get(
+            "reason", ""
+        )
 
     await user.create(SERVICE_CIDR, "more", {"cidrs": ["10.9.0.0/24"]})
     await user.until_condition(SERVICE_CIDR, "more", "Ready")
