@@ -30,6 +30,9 @@ from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
 
+MALFORMED_SECONDS: Final = 30.0
+"""Seconds until a kind is listed again whose server has sent something other than objects."""
+
 T = TypeVar("T")
 
 #: Called with the key of an object that was added, changed or removed. It must be quick.
@@ -239,6 +242,16 @@ class Informer:
         return [obj for key in keys if (obj := self._cache.get(key)) is not None]
 
 
+async def _run_untrusted(reflector: Reflector, source: Source) -> NoReturn:
+    """Run a reflector whose kind may come from an aggregated server, which can answer anything."""
+    while True:
+        try:
+            await reflector.run()
+        except Exception:
+            log.exception("the objects of %s are malformed; listing them again later", source)
+        await asyncio.sleep(MALFORMED_SECONDS)
+
+
 class InformerFactory:
     """The component that creates one shared informer per source, and starts and stops them
     together.
@@ -315,5 +328,7 @@ class InformerFactory:
 
     def _follow(self, informer: Informer) -> None:
         reflector = Reflector(self._client, informer.source, informer, self._rng)
-        task = self._tasks.spawn(reflector.run(), name=str(informer.source))
+        is_built_in = find_kind(informer.kind.api_version, informer.kind.kind) is not None
+        run = reflector.run() if is_built_in else _run_untrusted(reflector, informer.source)
+        task = self._tasks.spawn(run, name=str(informer.source))
         self._following[informer.source] = task

@@ -4,14 +4,22 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import pytest
 
 from podling.kube import kinds
+from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.aggregation.extension import GROUP, Extension, until, until_reason
+from tests.controlplane.apiserver.aggregation.extension import (
+    GROUP,
+    ROOT,
+    Extension,
+    until,
+    until_reason,
+)
 from tests.controlplane.apiserver.api import running_api
 from tests.controlplane.controllers.autoscaling.test_autoscaler import FAST, autoscaler, deployment
 from tests.controlplane.controllers.world import API, World, controlling
@@ -102,6 +110,27 @@ async def test_an_autoscaler_says_that_an_adapter_answers_garbage(tmp_path: Path
         await world.make(kinds.DEPLOYMENT, deployment())
         await scaled_by(world, "External", {"type": "Value", "value": "1"})
         assert "the response is malformed" in await until(message)
+
+
+@pytest.mark.parametrize("answer", [[], {"items": [1]}, {"items": [{"metadata": 1}]}])
+async def test_an_informer_survives_a_server_that_lists_garbage(
+    tmp_path: Path, answer: Any, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def has_failed() -> bool:
+        return bool(deaths) or "flunders" in caplog.text
+
+    extension, deaths = Extension(tmp_path), []
+    extension.answers[f"{ROOT}/flunders"] = answer
+    async with beside(extension) as world:
+        await extension.register(world.client)
+        informers = InformerFactory(
+            world.client, Random(1), on_death=lambda *why: deaths.append(why)
+        )
+        informers.informer(kinds.Kind(GROUP, "v1", "Flunder", "flunders", namespaced=True))
+        await informers.start()
+        await until(has_failed)
+        await informers.stop()
+    assert not deaths
 
 
 async def test_a_namespace_is_emptied_but_stays_while_a_server_is_down(tmp_path: Path) -> None:
