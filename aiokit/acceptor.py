@@ -99,6 +99,8 @@ class Acceptor:
         task = asyncio.current_task()
         assert task is not None
         peer = self._anonymous.add(self._serve(), task.cancel)
+        if self._context is not None:
+            self._anonymous.begin_handshake(peer, connection)
         try:
             async with asyncio.timeout(limit):
                 await loop.connect_accepted_socket(

@@ -6,18 +6,24 @@ the others hold.
 
 Every byte counts for as long as its connection is anonymous, because only the HTTP library knows
 which bytes it still buffers (incomplete headers, a pipelined request, an unread body, or a response
-to one of those). TLS buffers, up to 400 KiB for a hostile handshake, are limited only by the
-connection count and the timeout. Once a peer has authenticated, its bytes no longer pass through
-here.
+to one of those). The bytes of a TLS handshake never reach a protocol, so the kernel is asked how
+many have arrived. Once a peer has authenticated, its bytes no longer pass through here.
 """
 
 import asyncio
 import resource
+import socket
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import cast
 
 from aiohttp import StreamReader, web
+
+HANDSHAKE_PERIOD = 0.02
+"""Seconds between measurements of the handshakes in progress."""
+_BYTES_RECEIVED = slice(128, 136)
+"""The place of `tcpi_bytes_received` in Linux's `struct tcp_info`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +47,8 @@ class AnonymousPeers:
         """The connections, keyed by the server's protocol object, oldest first."""
         self.bytes = 0
         """Total bytes received from these connections."""
+        self._handshakes: dict[AnonymousPeer, socket.socket] = {}
+        self._timer: asyncio.TimerHandle | None = None
 
     def __len__(self) -> int:
         return len(self._peers)
@@ -54,6 +62,32 @@ class AnonymousPeers:
             self.give_up_oldest()
         peer = self._peers[protocol] = AnonymousPeer(self, protocol, cancel)
         return peer
+
+    def begin_handshake(self, peer: "AnonymousPeer", connection: socket.socket) -> None:
+        """Count what `connection` receives, until `end_handshake`."""
+        self._handshakes[peer] = connection
+        self._measure_later()
+
+    def end_handshake(self, peer: "AnonymousPeer") -> None:
+        """Stop counting the bytes of a handshake, whose buffers are freed when it ends."""
+        if self._handshakes.pop(peer, None):
+            self.bytes -= peer.bytes
+            peer.bytes = 0
+        if self._timer and not self._handshakes:
+            self._timer.cancel()
+            self._timer = None
+
+    def _measure_later(self) -> None:
+        if self._timer is None and self._handshakes:
+            # A measurement takes a microsecond or two for each handshake.
+            period = HANDSHAKE_PERIOD * (1 + len(self._handshakes) / 1000)
+            self._timer = asyncio.get_running_loop().call_later(period, self._measure)
+
+    def _measure(self) -> None:
+        self._timer = None
+        for peer, connection in tuple(self._handshakes.items()):
+            self.charge(peer, max(_bytes_received(connection) - peer.bytes, 0))
+        self._measure_later()
 
     def requested(self, request: web.BaseRequest) -> None:
         """Record that a request's headers arrived. From now on the server handles idle timeouts."""
@@ -79,8 +113,17 @@ class AnonymousPeers:
             next(each for each in self._peers.values() if each.bytes).abort()
 
     def discard(self, peer: "AnonymousPeer") -> None:
+        self.end_handshake(peer)
         if self._peers.pop(peer.protocol, None):
             self.bytes -= peer.bytes
+
+
+def _bytes_received(connection: socket.socket) -> int:
+    try:
+        info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _BYTES_RECEIVED.stop)
+    except OSError:
+        return 0
+    return int.from_bytes(info[_BYTES_RECEIVED], sys.byteorder)
 
 
 class AnonymousPeer(asyncio.Protocol):
@@ -119,6 +162,7 @@ class AnonymousPeer(asyncio.Protocol):
             self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._peers.end_handshake(self)
         self._transport = cast(asyncio.Transport, transport)
         self.protocol.connection_made(transport)
 

@@ -144,3 +144,23 @@ async def test_answers_that_are_not_read_count(site: Site) -> None:
 async def test_an_upgraded_connection_is_anonymous_until_it_ends(site: Site) -> None:
     assert await status(await site.send(request("/upgrade"))) == 101
     assert len(site.anonymous) == 1
+
+
+async def test_the_bytes_of_unfinished_handshakes_count(tmp_path):
+    # A ClientHello that announces 120,000 bytes, of which 96,000 come.
+    hello = b"\x01" + (120_000).to_bytes(3, "big") + bytes(95_996)
+    records = b"".join(
+        b"\x16\x03\x01\x3e\x80" + hello[at:][:16_000] for at in range(0, 96_000, 16_000)
+    )
+    site = Site(None, AnonymousLimits(bytes_max=150_000))
+    site.port = await site.server.start(HOST, 0, Certificates(tmp_path).server_context("server"))
+    try:
+        first = await site.send(records)
+        await until(lambda: site.anonymous.bytes == len(records), "the handshake is counted")
+        await site.send(records)
+        await cut_off(first)
+        assert (len(site.anonymous), site.anonymous.bytes) == (1, len(records))
+    finally:
+        for connection in site.connections:
+            connection.writer.transport.abort()
+        await site.server.stop()

@@ -32,6 +32,7 @@ from podling.controlplane.apiserver.frontends.request_bodies import (
     BodyShare,
     RequestBody,
 )
+from podling.controlplane.apiserver.frontends.request_heads import CountingProtocol
 from podling.controlplane.apiserver.frontends.stream_sink import StreamSink, WriteCoalescer
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
 from podling.controlplane.apiserver.rest.request_handler import error_response
@@ -88,6 +89,8 @@ class HttpServerConfig:
     """Seconds that requests get to finish when the server stops."""
     body_bytes_max: int = 64 << 20
     """The most bytes that the bodies of all requests in progress may use together."""
+    head_bytes_max: int = 32 << 20
+    """The most bytes that large request lines and headers may use together."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     timeouts: PeerTimeouts = field(default_factory=PeerTimeouts)
     allows: Callable[[str], bool] | None = None
@@ -108,7 +111,7 @@ def server_context(files: TlsFiles) -> ssl.SSLContext:
     return context
 
 
-class StatusProtocol(web.RequestHandler):
+class StatusProtocol(CountingProtocol):
     """One HTTP connection. Malformed HTTP gets a Status response and logs no traceback."""
 
     def handle_error(
@@ -160,6 +163,7 @@ class HttpServer:
         protocol = partial(
             StatusProtocol,
             server,
+            BodyBudget(config.head_bytes_max),
             loop=asyncio.get_running_loop(),
             access_log=None,  # type: ignore[arg-type]  # as aiohttp documents it
             keepalive_timeout=KEEP_ALIVE,
@@ -214,6 +218,8 @@ class HttpServer:
 
     async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
         self._anonymous.requested(request)
+        protocol: CountingProtocol = request.protocol  # type: ignore[assignment]
+        protocol.requested(request)
         with BodyShare(self._budget) as share:
             body = RequestBody(request, share, self._config.timeouts.body)
             try:

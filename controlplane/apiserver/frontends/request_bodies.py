@@ -37,6 +37,8 @@ class BodyShare:
         self._budget.left += self._taken
         self._taken = 0
 
+    release = __exit__
+
     def grow(self, size: int) -> None:
         """Account for a body that has grown to `size` bytes.
 

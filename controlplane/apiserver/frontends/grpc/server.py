@@ -78,7 +78,7 @@ class GrpcServerConfig:
     """A further `host:port` on which all replicas of a machine listen (SO_REUSEPORT)."""
     allows: Callable[[str], bool] | None = None
     """Decides by its IP address whether a client may make calls (default: all may)."""
-    connections_max: int = 256
+    connections_max: int = 512
     """The most connections. The library's handshakes cannot be measured, but each is bounded."""
 
 

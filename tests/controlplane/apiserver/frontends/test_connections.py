@@ -212,3 +212,33 @@ async def test_a_request_line_may_be_long_but_not_endless(certificates: Certific
         ):
             client.send(f"GET {path} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
             assert (await client.answer())[0] == status
+
+
+async def test_large_heads_share_a_budget_also_after_authentication(certificates):
+    large = LIVEZ[:-2] + b"".join(b"X-%d: %b\r\n" % (n, b"a" * 30_000) for n in range(20))
+    async with (
+        running_server(certificates, head_bytes_max=MEGABYTE * 3 // 4) as server,
+        peer(server, "nobody") as second,
+        peer(server, "nobody") as small,peer(server, "nobody") as first
+    ):
+        for client, head in ((first, large + b"\r\n"), (second, LIVEZ)):
+            client.send(head)
+            assert (await client.answer())[0] == 200
+        second.send(large)
+        await second.cut_off()
+        # A connection's next request gives the memory back.
+        for client, head in ((small, LIVEZ), (first, LIVEZ), (small, large + b"\r\n")):
+            client.send(head)
+            assert (await client.answer())[0] == 200
+
+
+async def test_an_address_that_is_not_allowed_gets_no_handshake(certificates):
+    allowed = set()
+    async with running_server(certificates, allows=allowed.__contains__) as server:
+        with pytest.raises(OSError):
+            async with peer(server, "admin"):
+                pass
+        allowed.add("127.0.0.1")
+        async with peer(server) as client:
+            client.send(LIVEZ)
+            assert (await client.answer())[0] == 200

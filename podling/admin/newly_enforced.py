@@ -1,0 +1,80 @@
+"""Lists the objects that an earlier version only stored, and that take effect after an upgrade."""
+
+from collections.abc import Iterator
+from http import HTTPStatus
+from typing import Any, NamedTuple
+
+from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
+
+REQUEST_SECONDS = 10.0
+NAMES_MAX = 10
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+POD_SECURITY = "pod-security.kubernetes.io/"
+
+
+class Feature(NamedTuple):
+    noun: str
+    path: str
+    plugin: str = ""
+    """The admission plugin that enforces it; empty for aggregation."""
+
+
+FEATURES = (
+    Feature(
+        "mutating webhooks",
+        f"{ADMISSION}/mutatingwebhookconfigurations",
+        "MutatingAdmissionWebhook",
+    ),
+    Feature(
+        "validating webhooks",
+        f"{ADMISSION}/validatingwebhookconfigurations",
+        "ValidatingAdmissionWebhook",
+    ),
+    Feature(
+        "mutating policy bindings",
+        f"{ADMISSION}/mutatingadmissionpolicybindings",
+        "MutatingAdmissionPolicy",
+    ),
+    Feature(
+        "validating policy bindings",
+        f"{ADMISSION}/validatingadmissionpolicybindings",
+        "ValidatingAdmissionPolicy",
+    ),
+    Feature("Pod Security labels of the namespaces", "/api/v1/namespaces", "PodSecurity"),
+    Feature("APIServices", "/apis/apiregistration.k8s.io/v1/apiservices"),
+)
+
+
+def describe(layout: Layout, cluster: Cluster) -> list[str]:
+    """Return a heading and a line for each feature, or nothing. Raises ProbeError."""
+    if cluster.enforces_admission:
+        return []
+    with ApiProbe.of(layout).session(REQUEST_SECONDS) as session:
+        lines = list(_lines(session, cluster))
+    heading = "these objects had no effect in earlier versions of Podling, and do in this one:"
+    return [heading, *lines] if lines else []
+
+
+def _lines(session: ProbeSession, cluster: Cluster) -> Iterator[str]:
+    for noun, path, plugin in FEATURES:
+        is_off = plugin in cluster.disable_admission_plugins.split(",")
+        if is_off if plugin else not cluster.aggregation:
+            continue
+        try:
+            items = session.get_json(cluster.api_address, cluster.api_port, path)["items"]
+        except ProbeError as error:
+            if error.status == HTTPStatus.NOT_FOUND:  # The running version lacks that kind.
+                continue
+            raise
+        if names := [each["metadata"]["name"] for each in items if _acts(each, plugin)]:
+            more = f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else ""
+            flag = f"--disable-admission-plugins={plugin}" if plugin else "--aggregation=false"
+            yield f"  {noun} {', '.join(names[:NAMES_MAX])}{more}; turn off with: podling up {flag}"
+
+
+def _acts(obj: Any, plugin: str) -> bool:
+    if plugin == "PodSecurity":
+        return any(key.startswith(POD_SECURITY) for key in obj["metadata"].get("labels") or ())
+    return bool(plugin or (obj.get("spec") or {}).get("service"))

@@ -1,0 +1,92 @@
+import json
+
+import pytest
+
+from podling.controlplane.apiserver.audit import policy
+from podling.controlplane.apiserver.request import routes
+from podling.controlplane.apiserver.users import User
+
+ANN = User("ann", ("team",))
+NODE = User("system:node:a", ("system:nodes",))
+POD = "/api/v1/namespaces/web/pods/a"
+LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/a"
+
+
+def parse(*rules, **more):
+    head = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy"}
+    return policy.parse(json.dumps({**head, "rules": rules, **more}))
+
+
+def verdict(rules, line, user=ANN):
+    return rules.verdict(routes.attributes(user, routes.parse(*line.split(), {})))
+
+
+@pytest.mark.parametrize(
+    ("rule", "matched", "missed"),
+    [
+        ({"verbs": ["get"]}, f"GET {POD}", f"PUT {POD}"),
+        ({"resources": [{"resources": ["pods"]}]}, f"GET {POD}", f"GET {POD}/log"),
+        ({"resources": [{"resources": ["*/log"]}]}, f"GET {POD}/log", f"GET {POD}"),
+        (
+            {"resources": [{"resources": ["pods/*"]}]},
+            f"GET {POD}/log",
+            "GET /api/v1/nodes/a/status",
+        ),
+        ({"resources": [{"group": "coordination.k8s.io"}]}, f"GET {LEASE}", f"GET {POD}"),
+        (
+            {"resources": [{"resources": ["*"], "resourceNames": ["a"]}]},
+            f"GET {POD}",
+            f"GET {POD}b",
+        ),
+        ({"namespaces": [""]}, "GET /api/v1/nodes", f"GET {POD}"),
+        ({"namespaces": ["web"]}, "GET /api/v1/namespaces/web", "GET /version"),
+        ({"nonResourceURLs": ["/healthz*"]}, "GET /healthz/etcd", "GET /version"),
+        ({"nonResourceURLs": ["*"]}, "GET /version", f"GET {POD}"),
+    ],
+)
+def test_a_rule_matches_only_its_requests(rule, matched, missed):
+    rules = parse({"level": "Request", **rule})
+    assert verdict(rules, matched).level == "Request"
+    assert verdict(rules, missed) is None
+
+
+def test_the_first_rule_decides_and_adds_to_the_omitted_stages():
+    rules = parse(
+        {"level": "None", "userGroups": ["system:nodes"]},
+        {"level": "Metadata", "users": ["ann", NODE.name], "omitStages": ["ResponseStarted"]},
+        omitStages=["RequestReceived"],
+    )
+    assert verdict(rules, f"GET {POD}", NODE) is None
+    assert verdict(rules, f"GET {POD}").omitted == {"RequestReceived", "ResponseStarted"}
+
+
+@pytest.mark.parametrize(
+    ("user", "line", "is_logged"),
+    [
+        (ANN, f"DELETE {POD}", True),
+        (ANN, f"GET {POD}", False),
+        (ANN, f"GET {POD}/exec", True),
+        (ANN, "GET /api/v1/secrets", True),
+        (ANN, f"PUT {LEASE}", True),
+        (NODE, f"PUT {LEASE}", False),
+        (NODE, "PATCH /api/v1/nodes/a/status", False),
+        (NODE, "GET /api/v1/namespaces/web/secrets/s", True),
+    ],
+)
+def test_the_default_has_writes_and_secrets_but_no_heartbeats(user, line, is_logged):
+    assert bool(verdict(policy.DEFAULT, line, user)) is is_logged
+
+
+@pytest.mark.parametrize(
+    ("rules", "error"),
+    [
+        ([], "no rules"),
+        ([{"level": "All"}], "Invalid enum value 'All'"),
+        ([{"level": "None", "user": ["a"]}], "unknown field `user`"),
+        ([{"level": "None", "nonResourceURLs": ["a*b"]}], "must begin with"),
+        ([{"level": "None", "nonResourceURLs": ["/a"], "namespaces": ["a"]}], "both"),
+    ],
+)
+def test_a_mistake_is_named(rules, error):
+    with pytest.raises(ValueError, match=error):
+        parse(*rules)

@@ -1,0 +1,52 @@
+"""Who reaches the gRPC API, and what the audit log says about its calls."""
+
+import asyncio
+import contextlib
+
+import grpc
+
+from podling.controlplane.apiserver.frontends.grpc.server import GrpcServer, GrpcServerConfig
+from podling.controlplane.apiserver.frontends.http_server import TlsFiles
+from podling.controlplane.clusterpb import cluster_pb2
+from tests.controlplane.apiserver.audit.test_auditor import Log
+from tests.controlplane.apiserver.frontends.grpc.test_server import Client, connect, refused, report
+from tests.controlplane.apiserver.server import HOST, Certificates
+
+SECRETS = cluster_pb2.ListRequest(kind=cluster_pb2.Kind(api_version="v1", kind="Secret"))
+
+
+@contextlib.asynccontextmanager
+async def client_of(api, folder, **config):
+    certificates = Certificates(folder)
+    files = (str(certificates.path(name)) for name in ("server.crt", "server.key", "ca.crt"))
+    server = GrpcServer(
+        GrpcServerConfig(f"{HOST}:0", TlsFiles(*files), "1", **config), api.core, report
+    )
+    await server.start()
+    try:
+        async with connect(server, certificates, "admin") as channel:
+            yield Client(channel), server.port
+    finally:
+        await server.stop()
+
+
+async def test_a_list_of_secrets_is_audited_and_needs_an_allowed_address(tmp_path):
+    log, allowed = Log(tmp_path / "audit.log"), set()
+    async with (
+        log.server() as api,
+        client_of(api, tmp_path, allows=allowed.__contains__) as (client, _),
+    ):
+        assert (await refused(client.objects.List(SECRETS)))[0] == grpc.StatusCode.PERMISSION_DENIED
+        allowed.add("127.0.0.1")
+        await client.objects.List(SECRETS)
+    seen = [(e["verb"], e["sourceIPs"], e["responseStatus"]["code"]) for e in log.events()]
+    assert seen == [("list", ["127.0.0.1"], 403), ("list", ["127.0.0.1"], 200)]
+
+
+async def test_connections_beyond_the_limit_are_closed(api, tmp_path):
+    async with client_of(api, tmp_path, connections_max=1) as (client, port):
+        await client.objects.List(SECRETS)
+        reader, writer = await asyncio.open_connection(HOST, port)
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            async with asyncio.timeout(5):  # Less than a handshake may take.
+                assert await reader.read() == b""

@@ -1,0 +1,37 @@
+import pytest
+
+from podling.admin.backups import passphrases
+from podling.admin.backups.passphrases import CHUNK, TAG
+from podling.cluster.errors import LauncherError
+
+
+def encrypted(path, data):
+    with path.open("wb") as file, passphrases.encrypting(file, b"open sesame") as stream:
+        stream.write(data)
+    return path
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [0, CHUNK, 2 * CHUNK + 1])
+def test_data_comes_back_with_the_passphrase(tmp_path, size):
+    path = encrypted(tmp_path / "backup", b"x" * size)
+    assert passphrases.is_encrypted(path)
+    assert b"xxxxxxxx" not in path.read_bytes()
+    passphrases.decrypt(path, tmp_path / "plain", b"open sesame")
+    assert (tmp_path / "plain").read_bytes() == b"x" * size
+
+
+@pytest.mark.slow
+def test_a_file_that_is_cut_between_chunks_is_damaged(tmp_path):
+    path = encrypted(tmp_path / "backup", bytes(CHUNK + 1))
+    path.write_bytes(path.read_bytes()[: -1 - TAG])
+    with pytest.raises(LauncherError, match="it is damaged"):
+        passphrases.decrypt(path, tmp_path / "plain", b"open sesame")
+
+
+def test_the_passphrase_is_the_first_line_of_its_file(tmp_path):
+    (file := tmp_path / "passphrase").write_bytes(b"two words \r\nmore")
+    assert passphrases.read_file(file) == b"two words "
+    file.write_text("\n")
+    with pytest.raises(LauncherError, match="is empty"):
+        passphrases.read_file(file)
