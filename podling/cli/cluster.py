@@ -2,11 +2,13 @@
 
 import os
 import shlex
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import click
 
+from podling.admin import newly_enforced
 from podling.admin.machines.administration import Administration
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
@@ -16,11 +18,14 @@ from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
 from podling.cluster import cluster_file, reconfiguration, roster, settings, user_kubeconfig
+from podling.cluster.api_client import ProbeError
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.private_files import LOCK_SECONDS
 from podling.cluster.setting_rows import Section
+from podling.cluster.waiting import Deadline
 from podling.launcher import machine_limits, outdated
 from podling.launcher.local_cluster import LocalCluster
 
@@ -118,6 +123,7 @@ def up(
     cluster = local_cluster(layout).up(spec, timeout)
     if new_keys and layout.encryption.exists():
         context.invoke(load_command("podling.cli.encryption:rotate"))
+    announce_enforcement(layout)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")
@@ -141,6 +147,22 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
             context.invoke(load_command("podling.cli.maintenance:upgrade"))
         except click.ClickException as refusal:
             say(f"warning: the machine keeps that version for now: {refusal.message}")
+
+
+def announce_enforcement(layout: Layout) -> None:
+    """After an upgrade, say once which stored objects have begun to act."""
+    cluster = cluster_file.load(layout.cluster_file)
+    if cluster.enforces_admission or not cluster.replicas or outdated.find(layout, cluster):
+        return
+    try:
+        for line in newly_enforced.describe(layout, cluster):
+            say(line)
+    except ProbeError as error:  # The next `up` tries again.
+        say(f"warning: cannot list the webhooks and policies that are in force now: {error}")
+        return
+    with local_cluster(layout).one_at_a_time(Deadline(LOCK_SECONDS, say)):
+        told = replace(cluster_file.load(layout.cluster_file), enforces_admission=True)
+        cluster_file.save(told, layout.cluster_file)
 
 
 def announce(layout: Layout, cluster: Cluster) -> None:

@@ -10,11 +10,13 @@ from pathlib import Path
 import click
 
 from podling import __version__
+from podling.admin import newly_enforced
 from podling.admin.machines import diagnosis, upgrades
-from podling.cli.cluster import local_cluster
+from podling.cli.cluster import announce_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cluster import cluster_file, membership
+from podling.cluster.api_client import ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
@@ -152,6 +154,7 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     if plan:
         _show(upgrades.plan(states, release))
         _show_cluster_version(diagnosis.cluster_version(states))
+        _show_enforcement(launcher)
         return
     membership.check_not_removed(layout, me)
     step = upgrades.step(next(s for s in states if s.machine.uid == me.uid), states, release)
@@ -159,6 +162,7 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas keep serving'}")
     launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
+    announce_enforcement(layout)
     click.echo(f"{me.name} runs {__version__}")
 
 
@@ -171,9 +175,20 @@ def _upgrade_only_machine(launcher: LocalCluster, *, plan: bool) -> None:
     elif plan:
         pods = "pods restart" if old.restarts_pods else "pods keep running"
         click.echo(f"from {old.version} to {__version__}: the API pauses, and {pods}")
+        _show_enforcement(launcher)
     else:
         launcher.up(ClusterSpec(), TIMEOUT)
+        announce_enforcement(launcher.layout)
         click.echo(f"the cluster runs {__version__}")
+
+
+def _show_enforcement(launcher: LocalCluster) -> None:
+    cluster = launcher.load()
+    try:
+        for line in newly_enforced.describe(launcher.layout, cluster) if cluster.replicas else ():
+            click.echo(line)
+    except ProbeError as error:
+        say(f"warning: cannot list the webhooks and policies that will begin to act: {error}")
 
 
 def _show(steps: list[upgrades.Step]) -> None:

@@ -68,6 +68,7 @@ def design(
             _replica(f"replica-{n}", f"{prefix}.255.{n}", new_id()) for n in range(1, replicas + 1)
         ),
         nodes=tuple(_node(f"node-{n}", f"{prefix}.254.{n}") for n in range(1, nodes + 1)),
+        enforces_admission=former is None or former.enforces_admission,
     )
     return cluster, listener
 

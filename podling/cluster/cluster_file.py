@@ -125,6 +125,10 @@ class Cluster(Settings):
     """Whether the cluster has been Ready before. From then on, an empty data directory means that a
     replica lost its data, and it must not rejoin under its old identity.
     """
+    enforces_admission: bool = False
+    """False in a cluster of a version that only stored webhooks, policies and APIServices, until
+    its administrator has been told which of them begin to act.
+    """
 
     @property
     def api_url(self) -> str:

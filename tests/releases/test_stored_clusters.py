@@ -72,3 +72,32 @@ def test_a_backup_is_restored(podling, release):
 def test_a_roster_of_machines_is_read(path):
     (machine,) = roster.load(Layout(path.parent)).machines
     assert (machine.name, machine.address, machine.has_replica) == ("vm1", "192.168.77.1", True)
+
+
+@pytest.mark.slow
+def test_an_upgraded_cluster_says_what_begins_to_act_and_can_encrypt_its_secrets(podling):
+    podling.root.mkdir(mode=0o700)
+    archive = RELEASES["57fb068f"] / "cluster.tar.gz"
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", podling.root], check=True)
+    assert "had no effect" not in podling("up")
+    podling("kubectl", "label", "namespace", "kept", "pod-security.kubernetes.io/warn=baseline")
+    settings = Layout(podling.root).cluster_file
+    settings.write_text(settings.read_text().replace("enforces_admission: true\n", ""))
+
+    advice = "namespaces kept; turn off with: podling up --disable-admission-plugins=PodSecurity"
+    assert advice in podling("up")
+    assert advice not in podling("up")
+
+    assert "does not encrypt" in podling("encryption", "status")
+    for _ in range(2):  # After the second rotation, plain text is no longer read.
+        podling("encryption", "rotate")
+    assert_whole(podling, "57fb068f")
+
+
+@pytest.mark.slow
+def test_an_encrypted_backup_of_format_2_is_restored(podling, tmp_path):
+    (tmp_path / "passphrase").write_text("fixture")
+    backup = record.HERE / "formats" / "backup-2.tar.gz.enc"
+    podling("up", f"--restore={backup}", f"--passphrase-file={tmp_path}/passphrase", "--nodes=0")
+    assert "encrypts Secrets with aesgcm" in podling("encryption", "status")
+    assert_whole(podling, "57fb068f")

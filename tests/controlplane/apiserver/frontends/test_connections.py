@@ -219,7 +219,8 @@ async def test_large_heads_share_a_budget_also_after_authentication(certificates
     async with (
         running_server(certificates, head_bytes_max=MEGABYTE * 3 // 4) as server,
         peer(server, "nobody") as second,
-        peer(server, "nobody") as small,peer(server, "nobody") as first
+        peer(server, "nobody") as small,
+        peer(server, "nobody") as first,
     ):
         for client, head in ((first, large + b"\r\n"), (second, LIVEZ)):
             client.send(head)
