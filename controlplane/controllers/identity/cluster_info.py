@@ -104,6 +104,7 @@ class ClusterInfoController:
             self._reconciler.enqueue(self._key)
 
     async def _reconcile(self, key: str) -> Result:
+        await self._tokens.wait_synced()  # The manager does not wait for Secrets.
         now = self._clock()
         tokens = [each for each in self._tokens.objects() if meta.namespace(each) == SYSTEM]
         for secret in tokens:
