@@ -11,7 +11,7 @@ from typing import BinaryIO, Final
 import aiohttp
 
 from podling.aiokit.tls import verifying_context
-from podling.node.images import descriptors, layers, unfinished_pulls, verification
+from podling.node.images import descriptors, layers, references, unfinished_pulls, verification
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
@@ -121,7 +121,7 @@ class Puller:
         """Store and return the indexes that lead to this machine's manifest, and that manifest."""
         try:
             digest = await registry.resolve(reference.wanted)
-            way = [await self._manifest(registry, reference.wanted, digest)]
+            way = [await self._manifest(registry, reference, digest)]
         finally:
             if registry.found and self._store.find(str(reference)) is None:
                 mark = unfinished_pulls.found_mark(self._store, reference)
@@ -130,22 +130,34 @@ class Puller:
         while way[-1].media_type in descriptors.INDEXES and len(way) <= descriptors.NESTING_LIMIT:
             index = descriptors.read_json(self._store.blob(way[-1].digest).read_bytes())
             digest = descriptors.for_this_machine(index).digest
-            way.append(await self._manifest(registry, digest, digest))
+            way.append(await self._manifest(registry, reference.at(digest), digest))
         if way[-1].media_type not in descriptors.MANIFESTS:
             raise InvalidImage(f"{reference}: {way[-1].media_type} is not supported")
         return way
 
-    async def _manifest(self, registry: Registry, wanted: str, digest: str) -> Descriptor:
+    async def _manifest(self, registry: Registry, wanted: Reference, digest: str) -> Descriptor:
         """Return a manifest from the store if its resolved `digest` is there, or else download
         it.
         """
-        if digest and self._store.has_blob(digest):
+        if digest and self._store.has_blob(digest) and not self._is_foreign(wanted, digest):
             blob = self._store.blob(digest)
             if blob.stat().st_size <= MANIFEST_LIMIT:
                 return descriptors.describe(blob.read_bytes())
-        found, content = await registry.manifest(wanted)
+        found, content = await registry.manifest(wanted.wanted)
         self._store.add_blob(content)
         return found
+
+    def _is_foreign(self, wanted: Reference, digest: str) -> bool:
+        """Whether a manifest is that of another repository's private image.
+
+        Its digest is no secret, so a registry must do more than name it.
+        """
+        return any(
+            origin.logins and references.parse(name).name != wanted.name
+            for image in self._store.images()
+            if digest in (image.manifest.digest, *image.index_digests.values())
+            for name, origin in image.origins.items()
+        )
 
     async def _download_all(self, registry: Registry, blobs: Collection[Descriptor]) -> None:
         self._on_download(blobs)

@@ -184,6 +184,8 @@ def map_image(
         ImageTable(layout).add(name, mapped)
         shadowed = ImageStore(layout.image_store).find(name)
     click.echo(f"{name} runs: {_describe(mapped)}")
+    if not _registries(layout).policy.is_local(name):
+        click.echo("warning: the image policy has no rule with `local: true` for it", err=True)
     if shadowed:
         remedy = f"podling image remove {name}"
         click.echo(
@@ -245,10 +247,14 @@ def _say_where(layout: Layout) -> None:
         click.echo(f"on {machine.name} only: each machine has its own images", err=True)
 
 
-async def _pull(layout: Layout, reference: Reference) -> Image:
-    settings = RegistrySettings()
+def _registries(layout: Layout) -> RegistrySettings:
     if layout.cluster_file.exists():
-        settings = cluster_file.load(layout.cluster_file).registries
+        return cluster_file.load(layout.cluster_file).registries
+    return RegistrySettings()
+
+
+async def _pull(layout: Layout, reference: Reference) -> Image:
+    settings = _registries(layout)
     store, name = ImageStore(layout.image_store), references.familiar(reference)
     blobs: set[Descriptor] = set()
     *others, last = _logins(reference) or [Credentials()]

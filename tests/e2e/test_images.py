@@ -116,4 +116,5 @@ async def test_a_cluster_runs_only_what_its_image_policy_accepts(
         await podling.beside("image", "pull", name)
     await kubectl("wait", "pod/sum", "--for=jsonpath={.status.phase}=Succeeded", "--timeout=90s")
     assert podling("kubectl", "logs", "sum") == "42\n"
+    assert "no rule with `local: true`" in podling("image", "map", "web", "true")
     assert "image policy does not allow" in podling("image", "pull", "127.0.0.1:1/a", fails=True)

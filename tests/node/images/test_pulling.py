@@ -5,6 +5,7 @@ from concurrent.futures import Executor
 from pathlib import Path
 
 import pytest
+from aiohttp import web
 
 from podling.node.images import references
 from podling.node.images.descriptors import InvalidImage
@@ -175,3 +176,21 @@ async def test_what_the_user_pulled_is_open_to_all_pods(
     registry.push("shop:1", image([layer({"a": b"2"})]))
     newer = await puller.pull(name, login, for_pod=True)
     assert newer.logins(str(name)) == (login.fingerprint(name),)
+
+
+async def test_naming_the_digest_of_a_private_image_does_not_get_it(
+    puller: Puller, registry: TestRegistry
+) -> None:
+    made = image([layer({"a": b"1"})])
+    registry.user = "ann:secret"
+    name = references.parse(registry.push("shop:1", made))
+    await puller.pull(name, Credentials("ann", "secret"), for_pod=True)
+
+    async def claim(request: web.Request) -> web.Response | None:
+        headers = {"Docker-Content-Digest": made.digest}
+        return web.Response(headers=headers) if request.method == "HEAD" else None
+
+    async with serving() as other:
+        other.intercept = claim
+        with pytest.raises(RegistryError, match="404"):
+            await puller.pull(references.parse(f"{other.address}/mine:1"), for_pod=True)
