@@ -36,6 +36,8 @@ TEMPLATES = {
 """The path of the pod template in each kind of workload."""
 HARMLESS = frozenset({"binding", "eviction", "status"})
 """The subresources of a pod that cannot change what it runs."""
+SERVER = "system:apiserver"
+"""The API server's own user. Its only pods stand for the control plane, and run nothing."""
 
 _ENFORCED = f"{policy.PREFIX}enforce-policy"
 _EXEMPT = f"{policy.PREFIX}exempt"
@@ -74,7 +76,7 @@ class PodSecurity:
         catch_up: Callable[[], Awaitable[None]],
     ) -> None:
         """`catch_up` waits until the watch cache has reached the store."""
-        self._config = config
+        self._config = config._replace(exempt_users=config.exempt_users | {SERVER})
         self._namespaces = namespaces
         self._pods = pods
         self._catch_up = catch_up
