@@ -52,6 +52,12 @@ async def garbage(user: User) -> None:
     for number, kind in enumerate((CONFIG_MAP, WIDGET, CONFIG_MAP), 1):
         owned = {"ownerReferences": [meta.controller_reference(owner)]}
         owner = await user.create(kind, f"link-{number}", metadata=owned)
+    migrations, resource = (
+        kinds.STORAGE_VERSION_MIGRATION,
+        {"group": WIDGET.group, "resource": WIDGET.plural},
+    )
+    await user.create(migrations, "widgets", {"resource": resource})
+    await user.until_condition(migrations, "widgets", "Succeeded")
     await user.delete(WIDGET, "link-0")
     await user.until_count(CONFIG_MAP, "link", 0)
     for _ in range(FINISHED_PODS_KEPT + 2):
@@ -74,12 +80,16 @@ async def namespaces(user: User) -> None:
     team, ports = {"namespace": "team"}, [{"port": 80}]
     await user.create(kinds.NAMESPACE, "team")
     await user.create(kinds.DEPLOYMENT, "app", specs.workload("app", replicas=2), metadata=team)
-    await user.create(kinds.SERVICE, "outside", {"ports": ports}, metadata=team)
+    await user.create(kinds.SERVICE_CIDR, "more", {"cidrs": ["10.200.0.0/24"]})
+    await user.until_condition(kinds.SERVICE_CIDR, "more", "Ready")
+    added = {"ports": ports, "clusterIP": "10.200.0.7"}
+    await user.create(kinds.SERVICE, "outside", added, metadata=team)
     subsets = [{"addresses": [{"ip": "192.0.2.1"}], "ports": ports}]
     await user.create(kinds.ENDPOINTS, "outside", subsets=subsets, metadata=team)
     await user.until_count(kinds.ENDPOINT_SLICE, "outside", 1)
     await user.until("the team's pods run", lambda: len(user.ready("app")) == 2)
     await user.delete(kinds.NAMESPACE, "team")
+    await user.delete(kinds.SERVICE_CIDR, "more")
 
 
 async def identity(user: User) -> None:
