@@ -130,9 +130,9 @@ class WebhookClient:
                     return await self._post(url, None, context, body, limit)
                 return await self._post_to_service(service, url, context, body, limit)
         except (aiohttp.ClientError, OSError, LookupError, ValueError) as error:
-            cause = _cause(error)
-            summary = f'Post "{url}": {cause or type(error).__name__}'
-            raise WebhookError(summary if cause else f'Post "{url}": {error}', summary) from None
+            call, cause = f'Post "https://{url.raw_authority}{url.raw_path_qs}"', _cause(error)
+            summary = f"{call}: {cause or type(error).__name__}"
+            raise WebhookError(summary if cause else f"{call}: {error}", summary) from None
 
     async def _post_to_service(
         self, service: Object, url: URL, context: ssl.SSLContext, body: bytes, limit: int

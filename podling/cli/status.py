@@ -15,7 +15,7 @@ from podling.cli.options import directory, output_format
 from podling.cluster import cluster_file, roster
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
-from podling.launcher import health, machine_limits, strays
+from podling.launcher import blocking_webhooks, health, machine_limits, strays
 from podling.launcher.status import ClusterStatus, observe
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
@@ -48,6 +48,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [*_machines(machines), ""]
         lines += [f"the cluster version is {version}"] if version else []
         well = _resilience(cluster, machines)
+    if any(replica.serves for replica in seen.replicas):
+        problems += blocking_webhooks.problems(layout, cluster)
     content |= {"version": podling.__version__, "problems": problems}
     abilities = machine_limits.of_nodes(layout, cluster)
     content["limits"] = machine_limits.limits(abilities)

@@ -9,10 +9,7 @@ from tests.e2e.shell import PODLING
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1500)]
 
-LEFT_OUT = (
-    "admission_policies",  # not there yet
-    "compaction",  # lasts as long as a server keeps history
-)
+LEFT_OUT = ("compaction",)  # It lasts as long as a server keeps history.
 
 
 @pytest.mark.slow
@@ -20,12 +17,13 @@ LEFT_OUT = (
     "levels",
     [
         "A",
+        "W",
         # On a cluster of their own, because they taint nodes and preempt pods.
         pytest.param("C,S", marks=[pytest.mark.slow, pytest.mark.podling(fresh=True, nodes=3)]),
     ],
 )
 def test_the_control_plane_conforms(podling_cluster: TestCluster, levels: str) -> None:
-    """All tests of the API, controllers and scheduler, but those about admission."""
+    """All tests of the API, webhooks, controllers and scheduler."""
     chosen = " and ".join(f"not {module}" for module in LEFT_OUT)
     command = [PODLING, "conformance", "--kubeconfig", podling_cluster.kubeconfig]
     command += [

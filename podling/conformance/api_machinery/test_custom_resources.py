@@ -206,6 +206,29 @@ def test_an_object_is_read_in_another_version(kube: Client, namespace: str) -> N
 
 
 @pytest.mark.upstream(
+    "[sig-api-machinery] CustomResourceConversionWebhook [Privileged:ClusterAdmin] should be able to convert a non homogeneous list of CRs [Conformance]",
+    needs="W",
+)
+def test_a_list_of_objects_stored_in_different_versions(kube: Client, namespace: str) -> None:
+    def store_the_other(crd: Json) -> None:
+        for one in crd["spec"]["versions"]:
+            one["storage"] = one["name"] == "v2"
+
+    with converting(kube, namespace, HOST_PORT, HOST_AND_PORT) as things:
+        v1, v2 = things.path("v1", namespace), things.path("v2", namespace)
+        kube.create(v1, things.new("a", "v1", hostPort="a:1"))
+        kube.update_on_conflict(things.crd, store_the_other)
+        eventually(lambda: kube.create(v1, things.new("b", "v1", hostPort="b:2")), "a new object")
+        assert [shown(one) for one in kube.get(v1)["items"]] == [
+            {"apiVersion": f"{things.group}/v1", "hostPort": both} for both in ("a:1", "b:2")
+        ]
+        assert [shown(one) for one in kube.get(v2)["items"]] == [
+            {"apiVersion": f"{things.group}/v2", "host": host, "port": port}
+            for host, port in ("a1", "b2")
+        ]
+
+
+@pytest.mark.upstream(
     "[sig-api-machinery] CustomResourceFieldSelectors [Privileged:ClusterAdmin] CustomResourceFieldSelectors MUST list and watch custom resources matching the field selector [Conformance]",
     needs="W",
 )

@@ -216,3 +216,49 @@ def test_prune_after_mutation(kube: Client, namespace: str) -> None:
                 things.path(namespace=namespace), things.new("a", data={"start": "yes"})
             )
     assert made["data"] == {"start": "yes", "stage-1": "yes"}
+
+
+@pytest.mark.upstream(
+    "[sig-api-machinery] AdmissionWebhook [Privileged:ClusterAdmin] should be able to deny pod and configmap creation [Conformance]",
+    needs="W",
+)
+def test_deny_pods_and_config_maps(kube: Client, namespace: str) -> None:
+    pods, maps = (f"/api/v1/namespaces/{namespace}/{each}" for each in ("pods", "configmaps"))
+
+    def judge(request: Json) -> Json:
+        if request["name"] == "hanging":
+            time.sleep(4)
+        judged = request["object"]
+        is_unwanted = "unwanted" in (*judged.get("data", ()), request["name"])
+        return denial("it is unwanted") if is_unwanted else ALLOWED
+
+    hooks = webhook("pods", "CREATE", timeoutSeconds=3), webhook("configmaps", "CREATE", "UPDATE")
+    with registered(kube, VALIDATING, namespace, judge, *hooks):
+        for name, error in (("unwanted", "it is unwanted"), ("hanging", "deadline|timeout")):
+            with pytest.raises(StatusError, match=f"webhook.*({error})"):
+                kube.create(pods, {"metadata": {"name": name}, "spec": pod(**NOWHERE)})
+            assert not kube.exists(f"{pods}/{name}")
+        with pytest.raises(StatusError, match="it is unwanted"):
+            kube.create(maps, named("a", unwanted="yes"))
+        kube.create(maps, named("a", wanted="yes"))
+        with pytest.raises(StatusError, match="it is unwanted"):
+            kube.update_on_conflict(f"{maps}/a", lambda it: it["data"].update(unwanted="yes"))
+        with pytest.raises(StatusError, match="it is unwanted"):
+            kube.patch(f"{maps}/a", {"data": {"unwanted": "yes"}})
+        # The namespace selector leaves out every other namespace.
+        other = "/api/v1/namespaces/default/configmaps"
+        kube.create(other, named(namespace, unwanted="yes"), dryRun="All")
+
+
+@pytest.mark.upstream(
+    "[sig-api-machinery] AdmissionWebhook [Privileged:ClusterAdmin] should mutate pod and apply defaults after mutation [Conformance]",
+    needs="W",
+)
+def test_defaults_after_mutation(kube: Client, namespace: str) -> None:
+    added = [{"name": "added", "image": "added"}]
+    injected = mutation({"op": "add", "path": "/spec/initContainers", "value": added})
+    body = {"metadata": {"name": "a"}, "spec": pod(**NOWHERE)}
+    with registered(kube, MUTATING, namespace, lambda _: injected, webhook("pods", "CREATE")):
+        made = kube.create(f"/api/v1/namespaces/{namespace}/pods", body)
+    [container] = made["spec"]["initContainers"]
+    assert (container["name"], container["terminationMessagePolicy"]) == ("added", "File")

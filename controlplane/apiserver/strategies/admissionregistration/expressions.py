@@ -4,6 +4,9 @@ from podling.kube.cel.admission import Environment
 from podling.kube.cel.errors import CelCompileError, CelUnavailable
 from podling.kube.objects.errors import FieldError
 
+_LOOSELY_TYPED = frozenset({"namespaceObject", "request", "variables"})
+"""The inputs of which a part may be `dyn` here, although kube-apiserver knows its type."""
+
 
 def expression(
     environment: Environment,
@@ -18,12 +21,13 @@ def expression(
     On platforms without a build of the CEL library, expressions are not checked in advance.
     """
     try:
-        found = environment.compile(written.strip(), with_authorizer=with_authorizer).result
+        compiled = environment.compile(written.strip(), with_authorizer=with_authorizer)
     except CelCompileError as error:
         return [FieldError.invalid(path, written, f"compilation failed: {error}")]
     except CelUnavailable:
         return []
-    if not results or found in (*results, "dyn", "any"):
+    found = compiled.result
+    if not results or found in results or (found == "dyn" and compiled.reads & _LOOSELY_TYPED):
         return []
     wanted = results[0] if len(results) == 1 else f"one of [{' '.join(results)}]"
     wanted = wanted.replace("null", "null_type")

@@ -1,4 +1,5 @@
 // An operator as controller-runtime's users write them: it answers each Greeting with a ConfigMap.
+// `greeter NAMESPACE CERTIFICATES PORT` also serves the webhooks of Addresses.
 package main
 
 import (
@@ -81,19 +82,28 @@ func (r *reconciler) sayFarewell(ctx context.Context, object *unstructured.Unstr
 
 func main() {
 	ctrl.SetLogger(zap.New())
-	if err := run(os.Args[1]); err != nil {
+	if err := run(os.Args[1], os.Args[2:]); err != nil {
 		ctrl.Log.Error(err, "ended")
 		os.Exit(1)
 	}
 }
 
-func run(namespace string) error {
-	manager, err := ctrl.NewManager(ctrl.GetConfigOrDie(), ctrl.Options{
+func run(namespace string, serving []string) (err error) {
+	options := ctrl.Options{
 		LeaderElection:          true,
 		LeaderElectionID:        "greeter",
 		LeaderElectionNamespace: namespace,
 		Metrics:                 server.Options{BindAddress: "0"},
-	})
+	}
+	if len(serving) > 0 {
+		if options.WebhookServer, err = webhookServer(serving[0], serving[1]); err != nil {
+			return err
+		}
+	}
+	manager, err := ctrl.NewManager(ctrl.GetConfigOrDie(), options)
+	if err == nil && len(serving) > 0 {
+		err = serveWebhooks(manager)
+	}
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,11 @@ async def test_a_policy_denies_with_its_message_and_reason(api: Api) -> None:
         {"expression": "variables.n != '1'"},
         {"expression": "variables.n != '2'", "message": "not two", "reason": "Forbidden"},
         {"expression": "variables.n != '3'", "messageExpression": "'not ' + variables.n"},
-        {"expression": "variables.n != '4'", "messageExpression": "object.x", "message": "plain"},
+        {
+            "expression": "variables.n != '4'",
+            "messageExpression": "string(object.x)",
+            "message": "plain",
+        },
     ]
     variables = [
         {"name": "unused", "expression": "object.no.such.field"},

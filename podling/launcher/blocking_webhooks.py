@@ -1,0 +1,54 @@
+"""Finds the admission webhooks that keep their own pods from being created, for `podling status`."""
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from http import HTTPStatus
+from typing import Any
+from urllib.parse import quote
+
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
+from podling.controlplane.apiserver.admission.dynamic import self_blocking
+from podling.kube import kinds
+from podling.kube.objects import label_selectors, meta, pod_state
+from podling.kube.objects.meta import Object
+from podling.launcher.status import ASK_SECONDS
+
+#: Returns the JSON at an API path. Raises ProbeError.
+Get = Callable[[str], Any]
+
+
+def problems(layout: Layout, cluster: Cluster) -> list[str]:
+    """Return a problem, with its remedy, for each such webhook; none if the API is down."""
+    with ApiProbe.of(layout).session(ASK_SECONDS) as session:
+        try:
+            return list(_find(partial(session.get_json, cluster.api_address, cluster.api_port)))
+        except ProbeError:
+            return []
+
+
+def _find(get: Get) -> Iterator[str]:
+    for kind in (kinds.MUTATING_WEBHOOK_CONFIGURATION, kinds.VALIDATING_WEBHOOK_CONFIGURATION):
+        for configuration in get(f"{kind.path()}?resourceVersion=0")["items"]:
+            for hook, reference in self_blocking.guarding_services(configuration):
+                if service := _starved_service(get, hook, reference):
+                    name = meta.name(configuration)
+                    yield self_blocking.advice(kind.kind, name, hook["name"], service)
+
+
+def _starved_service(get: Get, hook: Object, reference: Object) -> Object | None:
+    """Return the webhook's Service if it has no pods, and the webhook would see new ones."""
+    namespace = reference["namespace"]
+    try:
+        service: Object = get(kinds.SERVICE.path(namespace, reference["name"]))
+    except ProbeError as error:
+        if error.status == HTTPStatus.NOT_FOUND:
+            return None
+        raise
+    if not self_blocking.matches_own_pods(hook, get(kinds.NAMESPACE.path("", namespace)), service):
+        return None
+    selector = quote(str(label_selectors.from_map(service["spec"]["selector"])))
+    pods = get(f"{kinds.POD.path(namespace)}?labelSelector={selector}")["items"]
+    has_pods = any(not pod_state.is_finished(pod) and not meta.is_deleting(pod) for pod in pods)
+    return None if has_pods else service
