@@ -13,7 +13,7 @@ PORTS = (("dns", 53, "UDP"), ("dns-tcp", 53, "TCP"), ("metrics", 9153, "TCP"))
 def service(address: str) -> list[FirstObject]:
     """Return the `kube-dns` Service, or nothing if `address` is empty.
 
-    Readiness does not wait for it, because a webhook may reject it.
+    Readiness does not wait for it, because its address may be taken.
     """
     labels = {"kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS"}
     ports = [{"name": name, "port": port, "protocol": protocol} for name, port, protocol in PORTS]

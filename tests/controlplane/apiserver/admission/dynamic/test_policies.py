@@ -13,6 +13,7 @@ from tests.controlplane.apiserver.admission.dynamic.hooks import (
     Hooks,
     add,
     applying,
+    bound,
     checks,
     deployment,
     enforce,
@@ -135,19 +136,31 @@ async def test_the_failure_policy_decides_what_cannot_be_evaluated(
     assert found.endswith(text) if failure_policy == "Fail" else not found
 
 
+async def grant(api: Api, user: str, *rules: tuple[str, str, str]) -> None:
+    """Allow a user the verbs on the resources, given as (group, resource, verb)."""
+    rbac, named = "/apis/rbac.authorization.k8s.io/v1", {"metadata": {"name": user}}
+    allowed = [{"apiGroups": [a], "resources": [b], "verbs": [c]} for a, b, c in rules]
+    await api.create(f"{rbac}/clusterroles", {**named, "rules": allowed})
+    reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": user}
+    binding = {**named, "roleRef": reference, "subjects": [{"kind": "User", "name": user}]}
+    await api.create(f"{rbac}/clusterrolebindings", binding)
+
+
+async def test_parameters_can_only_be_named_by_those_who_may_read_them(api: Api) -> None:
+    await grant(api, "ada", ("admissionregistration.k8s.io", "*", "*"), ("", "configmaps", "get"))
+    api.user = User("ada", (AUTHENTICATED,))
+    secrets = policy(paramKind={**CONFIG_MAP, "kind": "Secret"}, validations=checks("true"))
+    refused = await api.post(*bound(secrets)[0])
+    assert 'spec.paramKind: Forbidden: user ada must have "get"' in refused.json["message"]
+    body = policy(paramKind=CONFIG_MAP, validations=checks("true"))
+    await enforce(api, body, paramRef={"name": "a", "parameterNotFoundAction": "Deny"})
+    all_of_them = {"spec": {"paramRef": {"name": None, "selector": {}}}}
+    refused = await api.patch(f"{GROUP}/validatingadmissionpolicybindings/p", all_of_them)
+    assert 'user ada does not have "list" permission' in refused.json["message"]
+
+
 async def test_expressions_see_the_namespace_and_the_permissions_of_the_user(api: Api) -> None:
-    role = {
-        "metadata": {"name": "r"},
-        "rules": [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]}],
-    }
-    reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "r"}
-    granted = {
-        "metadata": {"name": "r"},
-        "roleRef": reference,
-        "subjects": [{"kind": "User", "name": "ada"}],
-    }
-    await api.create("/apis/rbac.authorization.k8s.io/v1/clusterroles", role)
-    await api.create("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", granted)
+    await grant(api, "ada", ("", "configmaps", "create"))
     may_delete = "authorizer.requestResource.check('delete').allowed()"
     validations = checks(
         "namespaceObject.metadata.name == 'default'",
