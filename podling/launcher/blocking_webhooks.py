@@ -1,4 +1,4 @@
-"""Finds the admission webhooks that keep their own pods from being created, for `podling status`."""
+"""Finds admission webhooks that keep their own pods from being created, for `podling status`."""
 
 from collections.abc import Callable, Iterator
 from functools import partial

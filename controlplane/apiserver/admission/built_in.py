@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.admission.chain import AdmissionChain, Admis
 from podling.controlplane.apiserver.admission.dynamic.mutating_policies import (
     MutatingAdmissionPolicy,
 )
+from podling.controlplane.apiserver.admission.dynamic.parameter_access import ParameterAccess
 from podling.controlplane.apiserver.admission.dynamic.parts import Parts
 from podling.controlplane.apiserver.admission.dynamic.validating_policies import (
     ValidatingAdmissionPolicy,
@@ -145,11 +146,12 @@ ORDERED_PLUGINS = (
     Row("DefaultIngressClass", lambda d: DefaultIngressClass(d.existing(kinds.INGRESS_CLASS))),
     Row("PodTopologyLabels", lambda d: PodTopologyLabels(d.existing(kinds.NODE))),
     Row("PodResizeValidator", lambda d: PodResizeValidator(d.existing(kinds.NODE))),
-    # Upstream makes these two checks outside of admission.
+    # Upstream makes these three checks outside of admission.
     Row("EscalationPrevention", lambda d: EscalationPrevention(d.access), required=True),
     Row(
         "DeviceAdminAccess", lambda d: DeviceAdminAccess(d.existing(kinds.NAMESPACE)), required=True
     ),
+    Row("ParameterAccess", lambda d: ParameterAccess(d.access, d.dynamic), required=True),
     Row("MutatingAdmissionPolicy", lambda d: MutatingAdmissionPolicy(d.dynamic)),
     Row("MutatingAdmissionWebhook", lambda d: MutatingAdmissionWebhook(d.dynamic)),
     Row("ValidatingAdmissionPolicy", lambda d: ValidatingAdmissionPolicy(d.dynamic)),

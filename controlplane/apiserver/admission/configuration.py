@@ -25,7 +25,7 @@ OPTIONAL = OFF_BY_DEFAULT | {
 }  # fmt: skip
 REQUIRED = frozenset({
     "CertificateApproval", "CertificateSigning", "CertificateSubjectRestriction",
-    "ClusterTrustBundleAttest", "DeviceAdminAccess", "EscalationPrevention",
+    "ClusterTrustBundleAttest", "DeviceAdminAccess", "EscalationPrevention", "ParameterAccess",
 })  # fmt: skip
 """The plugins that authorization relies on, which cannot be disabled."""
 LACKING = frozenset({

@@ -38,14 +38,17 @@ class ParameterAccess:
                 f"paramKind (kind={wanted['kind']}, apiVersion={wanted['apiVersion']})"
             )
             everywhere = {"name": "*", "namespace": "*"}
-            await self._require(admission, wanted, everywhere, FieldError.forbidden("spec.paramKind", text))
+            await self._require(
+                admission, wanted, everywhere, FieldError.forbidden("spec.paramKind", text)
+            )
         elif reference := spec.get("paramRef"):
             verb = "get" if reference.get("name") else "list"
-            text = (
-                f'user {user} does not have "{verb}" permission on the object referenced by paramRef'
-            )
+            text = f'user {user} does not have "{verb}" permission on the object referenced by '
+            text += "paramRef"
             wanted = await self._param_kind(admission, spec["policyName"])
-            await self._require(admission, wanted, reference, FieldError.forbidden("spec.paramRef", text))
+            await self._require(
+                admission, wanted, reference, FieldError.forbidden("spec.paramRef", text)
+            )
 
     async def _param_kind(self, admission: Admission, policy: str) -> Object | None:
         resource = self._parts.catalogue.of(_POLICIES[admission.kind])

@@ -1,4 +1,4 @@
-"""The same requests go to a real kube-apiserver and to Podling, with the same webhooks and policies.
+"""The same requests go to kube-apiserver and to Podling, with the same webhooks and policies.
 
 Codes, reasons, messages and warnings must agree, and so must what the webhooks are sent.
 """

@@ -3,7 +3,6 @@
 `KUBESCAPE_LIBRARY` names a checkout of github.com/kubescape/cel-admission-library.
 """
 
-import asyncio
 import contextlib
 import json
 import os
@@ -14,9 +13,10 @@ import pytest
 import yaml
 
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PATIENCE, Api
+from tests.controlplane.apiserver.api import Api
 
 LIBRARY = Path(os.environ.get("KUBESCAPE_LIBRARY", ""))
+CASES = sorted(LIBRARY.glob("controls/*/tests.json"))
 
 pytestmark = [
     pytest.mark.slow,
@@ -78,13 +78,12 @@ async def verdict(api: Api, name: str, case: Object) -> str:
 
 async def test_every_case_gets_its_verdict(api: Api) -> None:
     definition = load(LIBRARY / "configuration" / "policy-configuration-definition.yaml")
+    watch = await api.watch(url(api, definition))
     await api.create(url(api, definition), definition)
     await api.create("/api/v1/namespaces", {"metadata": {"name": "test-namespace"}})
-    async with asyncio.timeout(PATIENCE):
-        while not api.core.catalogue.in_group(definition["spec"]["group"]):
-            await asyncio.sleep(0)
+    await watch.events(2)  # The second one establishes it.
     wrong, count = [], 0
-    for path in sorted(LIBRARY.glob("controls/*/tests.json")):
+    for path in CASES:
         policy = load(path.with_name("policy.yaml"))
         await api.create(url(api, policy), policy)
         for case in json.loads(path.read_text()):
