@@ -45,7 +45,7 @@ pytestmark = [
 
 
 def real_server(folder, port, *flags):
-    """It serves with the certificates that Podling's server generated."""
+    """It serves and signs with the keys that Podling's server generated."""
     pki = folder / "pki"
     return running(
         KUBE_APISERVER,
@@ -57,8 +57,8 @@ def real_server(folder, port, *flags):
         f"--tls-private-key-file={pki}/apiserver.key",
         f"--client-ca-file={pki}/ca.crt",
         "--service-account-issuer=https://kubernetes.default.svc",
-        f"--service-account-key-file={pki}/sa.key",
-        f"--service-account-signing-key-file={pki}/sa.key",
+        f"--service-account-key-file={pki}/ca.crt",
+        f"--service-account-signing-key-file={pki}/ca.key",
         *flags,
     )
 

@@ -53,7 +53,7 @@ def test_a_new_cluster_keeps_secrets_off_its_disk_and_logs_who_read_them(podling
     layout = Layout(podling.root)
     podling("up", *SMALL, "--anonymous-auth=false")
     create(podling, "s")
-    key = podling("encryption", "rotate").rpartition("(")[2].strip(")\n")
+    key = podling("encryption", "rotate").partition("(")[2].partition(")")[0]
 
     assert values(podling) == {"s": STORED}
     assert files_with(podling, f"k8s:enc:aesgcm:v1:{key}:".encode())
