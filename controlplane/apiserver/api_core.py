@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.admission import built_in as admission
 from podling.controlplane.apiserver.admission.dynamic import configured
 from podling.controlplane.apiserver.admission.dynamic.parts import Parts
 from podling.controlplane.apiserver.aggregation.aggregator import Aggregator
+from podling.controlplane.apiserver.aggregation.server_client import directly
 from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.controlplane.apiserver.allocators.service_addresses import (
@@ -50,6 +51,7 @@ from podling.controlplane.apiserver.registry.write_hooks import Hooks, InForce
 from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.rest.handlers.pod_tunnels import PodTunnels
 from podling.controlplane.apiserver.rest.in_flight import InFlight
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
 from podling.controlplane.apiserver.rest_assembly import RestAssembly
@@ -138,9 +140,8 @@ class ApiCore:
         self.in_flight = InFlight(config.in_flight)
         stored = self.registry, self.catalogue, self.cache
         self.fairness = Fairness(config.in_flight.seats, *stored, dependencies.metrics)
-        self._aggregator = Aggregator(
-            config.front_proxy if config.aggregation else None, *stored, self.heavy
-        )
+        self._tunnels = PodTunnels(dependencies.nodes, self.cache, self.catalogue)
+        self._aggregator = self._new_aggregator()
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
@@ -199,6 +200,7 @@ class ApiCore:
         await self._tasks.close()
         await self.withdraw()
         await self._aggregator.stop()
+        await self._tunnels.close()
         await self._definitions.stop()
         await self._webhooks.stop()
         await self.cache.stop()
@@ -374,6 +376,11 @@ class ApiCore:
         )
         addresses = ServiceAddresses(self._claims, self._range, added, self._dependencies.rng)
         return Hooks(addresses, ServiceNodePorts(self._node_ports))
+
+    def _new_aggregator(self) -> Aggregator:
+        identity = self._config.front_proxy if self._config.aggregation else None
+        reach = directly if self._config.has_pod_network else self._tunnels.reach
+        return Aggregator(identity, self.registry, self.catalogue, self.cache, self.heavy, reach)
 
     def _definition_controller(self) -> DefinitionController:
         return DefinitionController(

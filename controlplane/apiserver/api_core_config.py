@@ -41,6 +41,8 @@ class ApiCoreConfig:
     """The addresses to which ServiceCIDRs may extend that range; empty: any."""
     aggregation: bool = field(default=True, kw_only=True)
     """Whether requests are forwarded to the servers that APIServices name."""
+    has_pod_network: bool = field(default=True, kw_only=True)
+    """Whether this machine can connect to pods. If not, aggregation goes through their kubelets."""
     front_proxy: FrontProxy = field(default_factory=FrontProxy, kw_only=True)
     cluster_dns: str = field(default="", kw_only=True)
     """The cluster IP of the Service `kube-system/kube-dns`; if empty, the Service is not created.

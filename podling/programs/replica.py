@@ -147,6 +147,7 @@ def _api_config(
             service_range=cluster.service_network,
             routed_service_blocks=cluster.routed_service_blocks,
             aggregation=cluster.aggregation,
+            has_pod_network=cluster.machine is None or bool(cluster.nodes),
             front_proxy=credentials.front_proxy(layout),
             cluster_dns=cluster.dns_address,
             client_ca=layout.certificate("ca").read_text(),
@@ -184,11 +185,15 @@ def _api_config(
             listener_fd=listener,
             allows=_allowed_clients(cluster, machines),
         ),
-        kubelet_client=KubeletClientFiles(
-            str(layout.certificate(credentials.KUBELET_CLIENT)),
-            str(layout.key(credentials.KUBELET_CLIENT)),
-            str(layout.certificate("ca")),
-        ),
+        kubelet_client=_kubelet_client(layout),
+    )
+
+
+def _kubelet_client(layout: Layout) -> KubeletClientFiles:
+    return KubeletClientFiles(
+        str(layout.certificate(credentials.KUBELET_CLIENT)),
+        str(layout.key(credentials.KUBELET_CLIENT)),
+        str(layout.certificate("ca")),
     )
 
 

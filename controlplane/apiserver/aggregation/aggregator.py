@@ -11,6 +11,7 @@ from podling.controlplane.apiserver.aggregation.backend import Backend, BackendD
 from podling.controlplane.apiserver.aggregation.forwarding import Forwarder
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.aggregation.registration import Registration
+from podling.controlplane.apiserver.aggregation.server_client import Reach
 from podling.controlplane.apiserver.discovery.remote import GroupVersion, RemoteVersions
 from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.registry.own_writes import Condition, NameQueue, write_condition
@@ -45,6 +46,7 @@ class Aggregator:
         catalogue: Catalogue,
         cache: WatchCache,
         heavy: HeavyWork,
+        reach: Reach,
     ) -> None:
         """With no `identity`, aggregation is off and nothing is forwarded."""
         self.forwarders: dict[GroupVersion, Forwarder] = {}
@@ -54,7 +56,7 @@ class Aggregator:
         self._services, self._slices = catalogue.of(SERVICE), catalogue.of(ENDPOINT_SLICE)
         self._report = partial(write_condition, registry, catalogue.of(API_SERVICE))
         self._parts = identity and BackendDependencies(
-            identity, self.versions, heavy, self._locate, self._report
+            identity, reach, self.versions, heavy, self._locate, self._report
         )
         self._backends: dict[str, tuple[Backend, asyncio.Task[None]]] = {}
         self._follows_services = False

@@ -18,7 +18,7 @@ from podling.controlplane.apiserver.aggregation.availability import (
 )
 from podling.controlplane.apiserver.aggregation.forwarding import Forwarder
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
-from podling.controlplane.apiserver.aggregation.server_client import ServerClient
+from podling.controlplane.apiserver.aggregation.server_client import Reach, ServerClient
 from podling.controlplane.apiserver.discovery import remote
 from podling.controlplane.apiserver.discovery.remote import RemoteVersion, RemoteVersions
 from podling.controlplane.apiserver.heavy_work import HeavyWork
@@ -47,6 +47,7 @@ class BackendDependencies:
     """The parts of the API server that all backends use."""
 
     identity: FrontProxy
+    reach: Reach
     versions: RemoteVersions
     heavy: HeavyWork
     locate: Callable[[Object], list[Address]]
@@ -63,7 +64,7 @@ class Backend:
         self.key = spec["group"], spec["version"]
         self.api_service = api_service
         self._parts = parts
-        self._client = ServerClient(spec, parts.identity)
+        self._client = ServerClient(spec, parts.identity, parts.reach)
         self._woken = asyncio.Event()
         self._answered = asyncio.Event()
         self.forwarder = Forwarder(self._client, self._woken.set)

@@ -2,7 +2,7 @@
 
 import base64
 import ssl
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 import aiohttp
 from multidict import CIMultiDict
@@ -25,6 +25,14 @@ AGGREGATOR = User("system:kube-aggregator", (MASTERS,))
 
 Headers = Sequence[tuple[str, str]]
 
+#: Returns where to connect for an endpoint, given its namespace, host and port. Raises OSError.
+Reach = Callable[[str, str, int], Awaitable[tuple[str, int]]]
+
+
+async def directly(namespace: str, host: str, port: int) -> tuple[str, int]:
+    """The `Reach` of a machine that has the pod network."""
+    return host, actual_port(host, port)
+
 
 class NotConnected(OSError):
     """No connection was made, so the request was not sent and may go to another endpoint."""
@@ -33,9 +41,10 @@ class NotConnected(OSError):
 class ServerClient:
     """Keeps connections to the endpoints of one APIService, with the front-proxy certificate."""
 
-    def __init__(self, spec: Object, identity: FrontProxy) -> None:
+    def __init__(self, spec: Object, identity: FrontProxy, reach: Reach) -> None:
         """`spec` is the APIService's."""
         self._spec = spec
+        self._reach = reach
         self.identity = identity
         self._server_name = "{name}.{namespace}.svc".format(**spec["service"])
         self._context: ssl.SSLContext | None = None
@@ -52,13 +61,14 @@ class ServerClient:
 
         `target` is the percent-encoded path and query. The caller must release the response.
         """
+        url = URL(await self._url(address) + target, encoded=True)
         self._session = self._session or _new_session()
         if self._session.closed:
             raise NotConnected("the APIService has changed")
         try:
             return await self._session.request(
                 method,
-                URL(_url(address) + target, encoded=True),
+                url,
                 headers=[
                     ("Host", f"{self._server_name}:{self._spec['service']['port']}"),
                     *headers,
@@ -83,7 +93,11 @@ class ServerClient:
     ) -> Upgrade:
         """Ask for a protocol upgrade on a new connection. Raises OSError or UpgradeError."""
         return await http_upgrade.request(
-            method, _url(address) + target, CIMultiDict(headers), self._tls(), self._server_name
+            method,
+            await self._url(address) + target,
+            CIMultiDict(headers),
+            self._tls(),
+            self._server_name,
         )
 
     async def document(self, address: Address, path: str, etag: str = "") -> tuple[int, bytes, str]:
@@ -103,6 +117,9 @@ class ServerClient:
             except aiohttp.ClientError as error:
                 raise OSError(str(error)) from error
             return response.status, bytes(body), response.headers.get("ETag", "")
+
+    async def _url(self, address: Address) -> str:
+        return Address(*await self._reach(self._spec["service"]["namespace"], *address)).url
 
     def _tls(self) -> ssl.SSLContext:
         """Raises OSError if the `caBundle` or the client certificate cannot be used."""
@@ -130,7 +147,3 @@ def _new_session() -> aiohttp.ClientSession:
         cookie_jar=aiohttp.DummyCookieJar(),
         skip_auto_headers=("Accept", "Accept-Encoding", "Content-Type", "User-Agent"),
     )
-
-
-def _url(address: Address) -> str:
-    return address._replace(port=actual_port(*address)).url
