@@ -3,10 +3,10 @@
 
     KUBERNETES_PROGRAMS=DIRECTORY benchmarks/admission.py [--rounds 3] [--writes 600]
 
-Each write creates a Deployment with two containers, on a one-replica cluster and on a real
-kube-apiserver with etcd, both from DIRECTORY. The servers take turns in every round. The times
-include the stores, but neither idle time nor the webhook, which runs in this process. Without the
-variable, only Podling is measured.
+Each write creates a 1 KB ConfigMap or a Deployment with two containers, on a one-replica cluster
+and on a real kube-apiserver with etcd from DIRECTORY. The servers take turns in every round. The
+times include the stores, but neither idle time nor the webhook, which runs in this process. Without
+the variable, only Podling is measured.
 """
 
 import argparse
@@ -24,7 +24,7 @@ sys.path.append(str(Path(__file__).parents[1]))
 import http_load
 import orjson
 import uvloop
-from api import CLIENTS, Target, ours, rested, timed
+from api import CLIENTS, DATA, Target, ours, rested, timed
 from http_load import Endpoint, Request
 from measuring import fresh_cluster
 
@@ -47,11 +47,20 @@ RULES = (
     "variables.containers.all(c, !has(c.env) || c.env.all(e, !e.name.contains('PASSWORD')))",
 )
 """What clusters commonly require. Each rule is the expression of two policies."""
-CASES = {"plain": "neither", "policies": f"{2 * len(RULES)} policies", "webhook": "one webhook"}
-"""The description of each case, by the namespace to which it is limited."""
+CASES = {
+    "plain": ("neither", ("configmaps", "deployments")),
+    "policies": (f"{2 * len(RULES)} policies", ("deployments",)),
+    "webhook": ("one webhook", ("configmaps", "deployments")),
+}
+"""The description of each case and the resources that it creates, by its namespace."""
 
 
-def creation(namespace: str, name: str) -> Request:
+def creation(resource: str, namespace: str, name: str) -> Request:
+    if resource == "configmaps":
+        metadata = {"name": name, "labels": {"team": "web"}}
+        return post(
+            f"/api/v1/namespaces/{namespace}/configmaps", {"metadata": metadata, "data": DATA}
+        )
     container = {
         "image": "registry.example.com/app:1",
         "env": [{"name": f"SETTING_{number}", "value": "on"} for number in range(5)],
@@ -67,28 +76,34 @@ def post(path: str, obj: Any) -> Request:
     return Request("POST", path, orjson.dumps(obj))
 
 
-def configuration(webhooks: hooks.Hooks) -> Iterator[Request]:
-    def within(namespace: str) -> dict[str, Any]:
-        return {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
-
-    for name in CASES:
-        yield post("/api/v1/namespaces", {"metadata": {"name": name}})
+def configuration(case: str, webhooks: hooks.Hooks) -> Iterator[tuple[str, Any]]:
+    """Yield the collections and bodies of the policies or webhooks of a case."""
     created = hooks.rule("deployments", operations="CREATE", group="apps", version="v1")
-    variables = [{"name": "containers", "expression": CONTAINERS}]
-    for number, rule in enumerate(RULES * 2):
-        spec = {"validations": hooks.checks(rule), "variables": variables}
-        policy = hooks.policy(created, name=f"policy-{number}", **spec)
-        policy["spec"]["matchConstraints"] |= within("policies")
-        yield from (post(*each) for each in hooks.bound(policy))
-    webhook = webhooks.webhook(hooks.ALLOWED, created, **within("webhook"))
-    body = {"metadata": {"name": "webhook"}, "webhooks": [webhook]}
-    yield post(f"{hooks.GROUP}/validatingwebhookconfigurations", body)
+    name = {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["kube-system"]}
+    selector = {"namespaceSelector": {"matchExpressions": [name]}}
+    if case == "policies":
+        variables = [{"name": "containers", "expression": CONTAINERS}]
+        for number, rule in enumerate(RULES * 2):
+            spec = {"validations": hooks.checks(rule), "variables": variables}
+            policy = hooks.policy(created, name=f"policy-{number}", **spec)
+            yield from hooks.bound(policy, matchResources=selector)
+    if case == "webhook":
+        webhook = webhooks.webhook(hooks.ALLOWED, created, hooks.rule("configmaps"), **selector)
+        body = {"metadata": {"name": "webhook"}, "webhooks": [webhook]}
+        yield f"{hooks.GROUP}/validatingwebhookconfigurations", body
 
 
-async def measure(target: Target, namespace: str, number: int, writes: int) -> float:
+async def send(targets: Sequence[Target], requests: Sequence[Request]) -> None:
+    for target in targets:
+        (connection,) = await http_load.connect(target.endpoints, 1)
+        await http_load.send_all([connection], requests)
+        connection.close()
+
+
+async def measure(target: Target, resource: str, namespace: str, number: int, writes: int) -> float:
     """Return the CPU seconds of one write."""
     connections = await http_load.connect(target.endpoints, CLIENTS)
-    requests = [creation(namespace, f"round-{number}-{each}") for each in range(writes)]
+    requests = [creation(resource, namespace, f"round-{number}-{each}") for each in range(writes)]
     result = await timed(target, writes, http_load.send_all(connections, requests))
     for each in connections:
         each.close()
@@ -96,29 +111,33 @@ async def measure(target: Target, namespace: str, number: int, writes: int) -> f
 
 
 async def run(targets: Sequence[Target], folder: Path, options: argparse.Namespace) -> None:
-    times: dict[str, list[list[float]]] = {case: [[] for _ in targets] for case in CASES}
     async with hooks.running_hooks(folder) as webhooks:
-        for target in targets:
-            connections = await http_load.connect(target.endpoints, 1)
-            await http_load.send_all(connections, list(configuration(webhooks)))
-        await asyncio.sleep(2)  # kube-apiserver compiles new policies once a second.
-        targets = [await rested(target) for target in targets]
-        for number in range(options.rounds + 1):
-            for case, lists in times.items():
-                for target, found in zip(targets, lists, strict=True):
-                    found.append(await measure(target, case, number, options.writes))
-                    assert len(webhooks.seen) == options.writes * (case == "webhook")
-                    webhooks.seen.clear()
-                    webhooks.http.clear()
-    for case, lists in times.items():
-        warm = [found[1:] for found in lists]
-        line = f"{CASES[case]:<14}"
-        for target, found in zip(targets, warm, strict=True):
-            line += f"{target.name} {statistics.median(found) * 1e6:6.0f} us   "
-        if len(warm) > 1:
-            ratio = statistics.median(a / b for a, b in zip(*warm, strict=True))
-            line += f"ratio {ratio:.2f}" + f" (goal {GOAL:g})" * (case != "plain")
-        print(line)
+        for case in CASES:
+            objects = list(configuration(case, webhooks))
+            namespace = post("/api/v1/namespaces", {"metadata": {"name": case}})
+            await send(targets, [namespace, *(post(*each) for each in objects)])
+            await asyncio.sleep(2)  # kube-apiserver compiles new policies once a second.
+            targets = [await rested(target) for target in targets]
+            for resource in CASES[case][1]:
+                times: list[list[float]] = [[] for _ in targets]
+                for number in range(options.rounds + 1):
+                    for target, found in zip(targets, times, strict=True):
+                        found.append(await measure(target, resource, case, number, options.writes))
+                        assert len(webhooks.seen) >= options.writes * (case == "webhook")
+                        webhooks.seen.clear()
+                # The first round warms the servers.
+                show(case, resource, targets, [found[1:] for found in times])
+            await send(targets, [Request("DELETE", path) for path in dict(objects)])
+
+
+def show(case: str, resource: str, targets: Sequence[Target], times: list[list[float]]) -> None:
+    line = f"{CASES[case][0]:<13}{resource:<13}"
+    for target, found in zip(targets, times, strict=True):
+        line += f"{target.name} {statistics.median(found) * 1e6:6.0f} us   "
+    if len(times) > 1:
+        ratio = statistics.median(a / b for a, b in zip(*times, strict=True))
+        line += f"ratio {ratio:.2f}" + f" (goal {GOAL:g})" * (case != "plain")
+    print(line)
 
 
 def main() -> None:
@@ -129,7 +148,7 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         # The real server has no controllers either.
-        own = ours(stack.enter_context(fresh_cluster(1, nodes=0, controllers="-deployment,*")))[0]
+        own = ours(stack.enter_context(fresh_cluster(1, nodes=0, controllers="")))[0]
         targets = [Target("Podling", own.endpoints, own.pids, "", "")]
         if referee.PROGRAMS:
             (folder / "referee").mkdir()

@@ -6,18 +6,17 @@ Errors have the words of kube-apiserver, which people search for. Source: k8s.io
 
 import asyncio
 import base64
-import errno
 import re
 import ssl
 from collections.abc import Callable, Mapping
 from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 
-import aiohttp
 import orjson
 from yarl import URL
 
 from podling.aiokit.deadlines import Deadlines
+from podling.aiokit.kept_connections import ConnectError, ExchangeError, KeptConnections, Peer
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
 from podling.aiokit.tasks import TaskSet
 from podling.aiokit.tls import verifying_context
@@ -26,16 +25,14 @@ from podling.kube.objects.meta import Object
 CONVERSION_SECONDS = 30
 CONVERSION_MAX = 256 << 20
 """The most bytes in the response of a conversion webhook, which may hold a page of a list."""
-IDLE_SECONDS = 60.0
-"""How long an unused connection is kept."""
 QUOTED_MAX = 2048
-"""The most bytes of an error response that are read and quoted."""
+"""The most bytes of an error response that are quoted."""
 HTTPS = 443
-HEADERS = {
-    "Content-Type": "application/json",
-    "Accept": "application/json, */*",
-    "User-Agent": "kube-apiserver-admission",
-}
+HEADERS = (
+    "Content-Type: application/json\r\n"
+    "Accept: application/json, */*\r\n"
+    "User-Agent: kube-apiserver-admission\r\n"
+)
 _STATUS_TEXTS = {
     400: "the server rejected our request for an unknown reason",
     401: "the server has asked for the client to provide credentials",
@@ -69,18 +66,16 @@ class WebhookClient:
         self._tasks = TaskSet(self.name)
         self._deadlines = Deadlines()
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._session: aiohttp.ClientSession | None = None
-        self._shifts_ports = False
-        """Whether a Service last answered on the port to which a low one is shifted."""
+        self._connections = KeptConnections()
+        self._shift = 0
+        """What was added to the low port of the Service that answered last."""
 
     async def start(self) -> None:
         self._loop = asyncio.get_running_loop()
 
     async def stop(self) -> None:
         await self._tasks.close()
-        if self._session is not None:
-            await self._session.close()
-            self._session = None
+        await self._connections.close()
 
     def call_webhook(self, config: Mapping[str, Any], review: Object) -> Any:
         """Call a webhook from a worker thread, and block until it responds. Raises WebhookError.
@@ -121,87 +116,60 @@ class WebhookClient:
             host = f"{service['name']}.{service['namespace']}.svc"
             address = f"https://{host}:{service.get('port') or HTTPS}{service.get('path') or ''}"
         try:
-            url, context = _url(address, seconds), _context(bundle)
+            target, context = _target(address, seconds), _context(bundle)
         except (OSError, ValueError) as error:
             raise WebhookError(f"unable to load root certificates or the URL: {error}") from None
+        request = b"%b%d\r\n\r\n%b" % (target.head, len(body), body)
+        peer = Peer(target.host, target.port, target.host, context)
         try:
             with self._deadlines.timeout(seconds):
                 if service is None:
-                    return await self._post(url, None, context, body, limit)
-                return await self._post_to_service(service, url, context, body, limit)
-        except (aiohttp.ClientError, OSError, LookupError, ValueError) as error:
-            call, cause = f'Post "https://{url.raw_authority}{url.raw_path_qs}"', _cause(error)
-            summary = f"{call}: {cause or type(error).__name__}"
-            raise WebhookError(summary if cause else f"{call}: {error}", summary) from None
-
-    async def _post_to_service(
-        self, service: Object, url: URL, context: ssl.SSLContext, body: bytes, limit: int
-    ) -> bytes:
-        address, port = self._cluster_ip(service["namespace"], service["name"]), url.port or HTTPS
-        if not address:
-            raise LookupError(f'service "{service["name"]}" not found')
-        # A proxy without root listens on a shifted port.
-        ports = [port, port + HIGH_PORT_OFFSET] if port < PRIVILEGED_BELOW else [port]
-        *firsts, last = reversed(ports) if self._shifts_ports else ports
-        for each in firsts:
-            try:
-                return await self._post(_at(url, address, each), url.host, context, body, limit)
-            except aiohttp.ClientConnectorError as error:
-                failure = error
-        try:
-            answer = await self._post(_at(url, address, last), url.host, context, body, limit)
-        except aiohttp.ClientConnectorError as error:
-            raise failure if firsts and error.errno == errno.ECONNREFUSED else error from None
-        self._shifts_ports ^= bool(firsts)
+                    status, answer = await self._connections.exchange(peer, request, limit)
+                else:
+                    status, answer = await self._ask_service(service, peer, request, limit)
+        except (ConnectError, ExchangeError, TimeoutError) as error:
+            raise WebhookError(f'Post "{target.url}": {_cause(error)}') from None
+        if not 200 <= status <= 206:
+            raise _status_error(status, answer[:QUOTED_MAX])
         return answer
 
-    async def _post(
-        self, url: URL, server_name: str | None, context: ssl.SSLContext, body: bytes, limit: int
-    ) -> bytes:
-        session = self._session = self._session or _session()
-        options: dict[str, Any] = {"ssl": context, "server_hostname": server_name}
-        try:
-            response = await session.post(url, data=body, allow_redirects=False, **options)
-        except aiohttp.ClientConnectorError:
-            raise
-        except (aiohttp.ServerDisconnectedError, aiohttp.ClientOSError):
-            # The webhook may have closed a kept connection just as it was used again.
-            response = await session.post(url, data=body, allow_redirects=False, **options)
-        async with response:
-            if not 200 <= response.status <= 206:
-                raise _status_error(response.status, await response.content.read(QUOTED_MAX))
-            pieces, size = [], 0
-            while piece := await response.content.readany():
-                pieces.append(piece)
-                if (size := size + len(piece)) > limit:
-                    raise WebhookError(f"the response is larger than {limit} bytes")
-            return b"".join(pieces)
+    async def _ask_service(
+        self, service: Object, named: Peer, request: bytes, limit: int
+    ) -> tuple[int, bytes]:
+        address = self._cluster_ip(service["namespace"], service["name"])
+        if not address:
+            raise ExchangeError(f'service "{service["name"]}" not found')
+        # A proxy without root listens on a shifted port.
+        shifts = (self._shift, HIGH_PORT_OFFSET - self._shift)
+        failures = []
+        for shift in shifts if named.port < PRIVILEGED_BELOW else (0,):
+            peer = Peer(address, named.port + shift, named.server_name, named.context)
+            try:
+                response = await self._connections.exchange(peer, request, limit)
+            except ConnectError as error:
+                failures.append(error)
+            else:
+                self._shift = shift if failures else self._shift
+                return response
+        raise min(failures, key=lambda each: isinstance(each.cause, ConnectionRefusedError))
 
 
-def _session() -> aiohttp.ClientSession:
-    # Requests in flight are limited already, and a webhook that calls back into the API must not
-    # wait for a connection that its own call holds.
-    return aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(limit=0, keepalive_timeout=IDLE_SECONDS),
-        headers=HEADERS,
-        skip_auto_headers=("Accept-Encoding",),
-        auto_decompress=False,
-        cookie_jar=aiohttp.DummyCookieJar(),
-        timeout=aiohttp.ClientTimeout(),
-    )
+class _Target(NamedTuple):
+    url: str
+    host: str
+    port: int
+    head: bytes
+    """The head of a request, up to the value of Content-Length."""
 
 
 @lru_cache(maxsize=256)
-def _url(address: str, seconds: int) -> URL:
-    """Return the URL to call. As upstream, repeated slashes in its path become one."""
+def _target(address: str, seconds: int) -> _Target:
+    """Parse the URL to call. As upstream, repeated slashes in its path become one."""
     url = URL(address)
-    path = re.sub("/+", "/", url.raw_path)
-    return url.with_path(path, encoded=True).with_query(timeout=f"{seconds}s")
-
-
-@lru_cache(maxsize=256)
-def _at(url: URL, host: str, port: int) -> URL:
-    return url.with_host(host).with_port(port)
+    path = f"{re.sub('/+', '/', url.raw_path)}?timeout={seconds}s"
+    head = f"POST {path} HTTP/1.1\r\nHost: {url.raw_authority}\r\n{HEADERS}Content-Length: "
+    shown = f"https://{url.raw_authority}{path}"
+    return _Target(shown, url.raw_host or "", url.port or HTTPS, head.encode())
 
 
 @lru_cache(maxsize=64)
@@ -222,17 +190,14 @@ def _status_error(status: int, body: bytes) -> WebhookError:
 
 
 def _cause(error: Exception) -> str:
-    """Return why a call failed, in Go's words; "" if the reason may quote the response."""
+    """Return why a call failed, in Go's words."""
     match error:
         case TimeoutError():
             return "context deadline exceeded"
-        case aiohttp.ClientConnectorCertificateError(certificate_error=wrong):
-            is_unknown = getattr(wrong, "verify_code", 0) in _UNKNOWN_AUTHORITY
-            why = getattr(wrong, "verify_message", wrong)
-            why = "certificate signed by unknown authority" if is_unknown else why
+        case ConnectError(cause=ssl.SSLCertVerificationError() as wrong):
+            is_unknown = wrong.verify_code in _UNKNOWN_AUTHORITY
+            why = "certificate signed by unknown authority" if is_unknown else wrong.verify_message
             return f"tls: failed to verify certificate: x509: {why}"
-        case aiohttp.ClientConnectorError() if error.errno == errno.ECONNREFUSED:
-            return f"dial tcp {error.host}:{error.port}: connect: connection refused"
-        case aiohttp.ServerDisconnectedError():
-            return "EOF"
-    return str(error) if isinstance(error, (OSError, LookupError)) else ""
+        case ConnectError(cause=ConnectionRefusedError(), peer=peer):
+            return f"dial tcp {peer.host}:{peer.port}: connect: connection refused"
+    return str(error) or "EOF"

@@ -48,6 +48,7 @@ class Review:
         self._is_mutating = mutating
         self._views: dict[Kind, View] = {}
         self._namespace: Object | None = None
+        self._labels_of_namespace: Mapping[str, str] | None = None
 
     async def match(self, selections: Sequence[Selection]) -> Kind | None:
         """Return the version to show the request in, or None if a name or selector rules it out."""
@@ -58,7 +59,8 @@ class Review:
             if selection.objects and not any(map(selection.objects.matches, self._labels())):
                 return None
             if selection.namespaces:
-                labels = await self._namespace_labels()
+                labels = self._labels_of_namespace or await self._namespace_labels()
+                self._labels_of_namespace = labels
                 if labels is not None and not selection.namespaces.matches(labels):
                     return None
         return selections[0].kind_for(name)
@@ -176,6 +178,7 @@ class Review:
         admission.obj.update(new)
         admission.is_mutated, admission.reinvocation["changed"] = True, True
         self._views.clear()
+        self._labels_of_namespace = None  # The object may be the namespace itself.
         return True
 
     def _with_server_fields(self, new: Object, before: Object) -> Object:
