@@ -115,17 +115,17 @@ class Keyring:
         name = self._resource(key)
         if name not in self._by_resource:
             config = self._configuration
-            providers = config.providers(name) if config and name else (PLAIN,)
+            providers = config.providers(name) if config else (PLAIN,)
             self._by_resource[name] = [t for each in providers for t in self._build(each)]
         return self._by_resource[name]
 
     def _resource(self, key: bytes) -> str:
-        """Return the resource of a key in the store, or "" if the key is not an object's."""
+        """Return the resource of a key. As upstream, wildcards cover the server's own keys too."""
         first, second, *_ = (*key.removeprefix(ROOT).split(b"/", 2), b"")
         for prefix in (b"%b%b/%b/" % (ROOT, first, second), b"%b%b/" % (ROOT, first)):
             if prefix in self._names:
                 return self._names[prefix]
-        return (b"%b.%b" % (second, first)).decode() if b"." in first else ""
+        return (b"%b.%b" % (second, first) if b"." in first else first).decode()
 
     def _build(self, provider: Provider) -> list[Transformer | None]:
         """Return a provider's transformers. They outlast a reload, and so do unwrapped seeds."""
