@@ -4,6 +4,7 @@ Code that needs one takes an `IdSource` (or a `random.Random`) in its constructo
 simulation can supply a seeded one.
 """
 
+import os
 import random
 import secrets
 import string
@@ -15,6 +16,9 @@ from podling.compat import old_names
 #: Returns a new unique identifier, for example an RFC 9562 UUID.
 IdSource = Callable[[], str]
 
+#: Returns that many unpredictable bytes, for keys and nonces.
+random_bytes = os.urandom
+
 
 def random_uuid() -> str:
     """A random UUID (RFC 9562, version 4) in its 36-character form."""
@@ -24,11 +28,6 @@ def random_uuid() -> str:
 def random_u64() -> int:
     """A random, non-zero, unsigned 64-bit number: cluster, member and request ids."""
     return secrets.randbits(64) or 1
-
-
-def random_bytes(count: int) -> bytes:
-    """Return unpredictable bytes, for keys and nonces."""
-    return secrets.token_bytes(count)
 
 
 def random_word(length: int) -> str:

@@ -1,7 +1,9 @@
 """The commands `podling up` and `podling down`."""
 
+import contextlib
 import os
 import shlex
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -25,7 +27,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import LOCK_SECONDS
 from podling.cluster.setting_rows import Section
-from podling.cluster.waiting import Deadline
+from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher import machine_limits, outdated
 from podling.launcher.local_cluster import LocalCluster
 
@@ -120,10 +122,10 @@ def up(
         raise click.UsageError(f"{flag} needs --restore FILE")
     if layout.cluster_file.exists():
         _prepare_existing(context, layout, given)
-    cluster = local_cluster(layout).up(spec, timeout)
+    with announcing_enforcement(layout):
+        cluster = local_cluster(layout).up(spec, timeout)
     if new_keys and layout.encryption.exists():
         context.invoke(load_command("podling.cli.encryption:rotate"))
-    announce_enforcement(layout)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")
@@ -149,20 +151,32 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
             say(f"warning: the machine keeps that version for now: {refusal.message}")
 
 
-def announce_enforcement(layout: Layout) -> None:
-    """After an upgrade, say once which stored objects have begun to act."""
+@contextlib.contextmanager
+def announcing_enforcement(layout: Layout) -> Iterator[None]:
+    """Around the start of an upgraded cluster, say once which stored objects have begun to act."""
+    try:
+        yield
+    except WaitTimeout:
+        _announce_enforcement(layout)  # One of them may be what keeps the nodes from starting.
+        raise
+    if _announce_enforcement(layout):
+        with local_cluster(layout).one_at_a_time(Deadline(LOCK_SECONDS, say)):
+            told = replace(cluster_file.load(layout.cluster_file), enforces_admission=True)
+            cluster_file.save(told, layout.cluster_file)
+
+
+def _announce_enforcement(layout: Layout) -> bool:
+    if not layout.cluster_file.exists():
+        return False
     cluster = cluster_file.load(layout.cluster_file)
     if cluster.enforces_admission or not cluster.replicas or outdated.find(layout, cluster):
-        return
+        return False
     try:
         for line in newly_enforced.describe(layout, cluster):
             say(line)
-    except ProbeError as error:  # The next `up` tries again.
-        say(f"warning: cannot list the webhooks and policies that are in force now: {error}")
-        return
-    with local_cluster(layout).one_at_a_time(Deadline(LOCK_SECONDS, say)):
-        told = replace(cluster_file.load(layout.cluster_file), enforces_admission=True)
-        cluster_file.save(told, layout.cluster_file)
+    except (ProbeError, OSError):  # The next `up` tries again.
+        return False
+    return True
 
 
 def announce(layout: Layout, cluster: Cluster) -> None:

@@ -12,7 +12,7 @@ import click
 from podling import __version__
 from podling.admin import newly_enforced
 from podling.admin.machines import diagnosis, upgrades
-from podling.cli.cluster import announce_enforcement, local_cluster
+from podling.cli.cluster import announcing_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cluster import cluster_file, membership
@@ -161,8 +161,8 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
     if step.obstacles and not force:
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas keep serving'}")
-    launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
-    announce_enforcement(layout)
+    with announcing_enforcement(layout):
+        launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
     click.echo(f"{me.name} runs {__version__}")
 
 
@@ -177,8 +177,8 @@ def _upgrade_only_machine(launcher: LocalCluster, *, plan: bool) -> None:
         click.echo(f"from {old.version} to {__version__}: the API pauses, and {pods}")
         _show_enforcement(launcher)
     else:
-        launcher.up(ClusterSpec(), TIMEOUT)
-        announce_enforcement(launcher.layout)
+        with announcing_enforcement(launcher.layout):
+            launcher.up(ClusterSpec(), TIMEOUT)
         click.echo(f"the cluster runs {__version__}")
 
 

@@ -101,3 +101,27 @@ def test_an_encrypted_backup_of_format_2_is_restored(podling, tmp_path):
     podling("up", f"--restore={backup}", f"--passphrase-file={tmp_path}/passphrase", "--nodes=0")
     assert "encrypts Secrets with aesgcm" in podling("encryption", "status")
     assert_whole(podling, "57fb068f")
+
+
+@pytest.mark.slow
+def test_a_webhook_that_keeps_an_upgraded_cluster_from_starting_is_named(podling, tmp_path):
+    everything = dict.fromkeys(("apiGroups", "apiVersions", "operations", "resources"), ("*",))
+    webhook = {
+        "name": "gone.example.com",
+        "admissionReviewVersions": ["v1"],
+        "sideEffects": "None",
+        "clientConfig": {"service": {"namespace": "default", "name": "gone"}},
+        "rules": [everything | {"resources": ["*/*"]}],
+    }
+    head = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "gone"}}
+    manifest = head | {"kind": "ValidatingWebhookConfiguration", "webhooks": [webhook]}
+    (tmp_path / "webhook.json").write_text(json.dumps(manifest))
+    podling("up", "--replicas=1", "--nodes=1")
+    podling("kubectl", "create", "-f", str(tmp_path / "webhook.json"))
+    podling("chaos", "kill", "node-1")
+    settings = Layout(podling.root).cluster_file
+    settings.write_text(settings.read_text().replace("enforces_admission: true\n", ""))
+
+    flag = "--disable-admission-plugins=ValidatingAdmissionWebhook"
+    assert f"gone; turn off with: podling up {flag}" in podling("up", "--timeout", "5", fails=True)
+    podling("up", flag)

@@ -62,7 +62,7 @@ class EncryptedStorage:
         result = await self._storage.put(
             key, value, expected_revision=expected_revision, lease=lease, patient=patient
         )
-        return await self._result(result)
+        return result if result.succeeded else await self._result(result)
 
     async def put_all(self, puts: Sequence[Put]) -> int:
         keys = self._keys
@@ -127,10 +127,10 @@ class _DecryptingWatch:
                 yield batch
 
     async def _event(self, event: Event) -> Event:
-        kv = event.kv
-        if not event.deleted:
-            kv = kv._replace(value=await self._keys.decrypt(kv.key, kv.value))
-        return Event(kv, await _if_readable(self._keys, event.previous), event.deleted)
+        kv, previous, deleted = event
+        if not deleted:
+            kv = KeyValue(kv.key, await self._keys.decrypt(kv.key, kv.value), *kv[2:])
+        return Event(kv, previous and await _if_readable(self._keys, previous), deleted)
 
 
 async def _if_readable(keys: Keyring, kv: KeyValue | None) -> KeyValue | None:

@@ -25,6 +25,7 @@ KMS = "podling.controlplane.apiserver.encryption.kms"
 """This module and its gRPC stubs are imported only if a configuration names a plugin."""
 PERIOD = 5.0
 ROOT, SECRETS = b"/registry/", b"/registry/secrets/"
+_SECRETS_END = len(SECRETS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +42,7 @@ class Keyring:
         self.covered: tuple[bytes, ...] = (SECRETS,)
         """The prefixes of all keys whose values may need encryption."""
         self._file = file
+        self._path = str(file.path)
         self._entropy = entropy
         self._names = {
             each.storage_prefix.encode(): each.stored.kind.resource
@@ -112,7 +114,7 @@ class Keyring:
         raise CipherError(f"no matching prefix found: {reason}")
 
     def _transformers(self, key: bytes) -> list[Transformer | None]:
-        name = self._resource(key)
+        name = "secrets" if key[:_SECRETS_END] == SECRETS else self._resource(key)
         if name not in self._by_resource:
             config = self._configuration
             providers = config.providers(name) if config else (PLAIN,)
@@ -141,7 +143,7 @@ class Keyring:
     def _load(self) -> bool:
         """Read the file if it has changed. One that is gone or invalid leaves the keys in use."""
         try:
-            stat = os.stat(self._file.path)
+            stat = os.stat(self._path)
             seen = stat.st_ino, stat.st_mtime_ns, stat.st_ctime_ns, stat.st_size
             if seen == self._seen:
                 return False
