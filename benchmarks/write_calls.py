@@ -16,7 +16,7 @@ import http.client
 import importlib
 import json
 import os
-import pstats
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -38,7 +38,7 @@ from podling.controlplane.apiserver.authentication.config import AuthenticationC
 from podling.controlplane.apiserver.frontends.http_server import HttpServerConfig
 from podling.simulate.memory_storage import MemoryStorage
 
-COUNT = 100
+BATCHES, COUNT = 9, 20
 BASE = "/api/v1/namespaces/default"
 CONTAINER = {"name": "main", "image": "busybox", "ports": [{"containerPort": 80}]}
 WRITES = {
@@ -101,10 +101,13 @@ async def count(folder: Path) -> dict[str, float]:
     connection = http.client.HTTPConnection("127.0.0.1", server.http.port)
     in_thread, calls = asyncio.get_running_loop().run_in_executor, {}
     for write in WRITES:
-        await in_thread(None, send, connection, write, range(COUNT, COUNT + 20))
-        with cProfile.Profile() as profile:
-            await in_thread(None, send, connection, write, range(COUNT))
-        calls[write] = pstats.Stats(profile).total_calls / COUNT
+        totals = []
+        for first in range(0, BATCHES * COUNT, COUNT):
+            with cProfile.Profile() as profile:
+                await in_thread(None, send, connection, write, range(first, first + COUNT))
+            totals.append(sum(each.callcount for each in profile.getstats()))
+        # The median leaves out the first batch, which fills caches, and those with periodic work.
+        calls[write] = statistics.median(totals) / COUNT
     connection.close()
     await server.stop()
     return calls

@@ -23,11 +23,11 @@ from podling.cluster import cluster_file, reconfiguration, roster, settings, use
 from podling.cluster.api_client import ProbeError
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
-from podling.cluster.errors import LauncherError
+from podling.cluster.errors import ClusterError, LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import LOCK_SECONDS
 from podling.cluster.setting_rows import Section
-from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.cluster.waiting import Deadline
 from podling.launcher import machine_limits, outdated
 from podling.launcher.local_cluster import LocalCluster
 
@@ -156,7 +156,7 @@ def announcing_enforcement(layout: Layout) -> Iterator[None]:
     """Around the start of an upgraded cluster, say once which stored objects have begun to act."""
     try:
         yield
-    except WaitTimeout:
+    except ClusterError:
         _announce_enforcement(layout)  # One of them may be what keeps the nodes from starting.
         raise
     if _announce_enforcement(layout):

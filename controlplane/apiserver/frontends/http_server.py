@@ -165,7 +165,7 @@ class HttpServer:
             server,
             BodyBudget(config.head_bytes_max),
             loop=asyncio.get_running_loop(),
-            access_log=None,  # type: ignore[arg-type]  # as aiohttp documents it
+            access_log=None,
             keepalive_timeout=KEEP_ALIVE,
             max_line_size=REQUEST_LINE_MAX,
             max_field_size=HEADER_MAX,
