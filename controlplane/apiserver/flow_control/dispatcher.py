@@ -25,8 +25,10 @@ CROWDED_SECONDS = 0.1
 """How long a flow is paced after it was last crowded."""
 ACTIVE_SECONDS = 1.0
 """How long after a user's unpaced request the paced flows leave gaps for the next one."""
-GAP_MIN, GAP_MAX = 0.002, 0.005
-"""The seconds between two paced requests then, if the first has ended, and if it has not."""
+GAP_MIN, GAP_MAX = 0.002, 0.025
+"""The bounds of the seconds between the starts of two paced requests then. Within them, the gap is
+twice as long as the first request took, so it grows when the machine is busy.
+"""
 LIST_REST = 4
 """How many times as long as a paced list took its flow then rests, for at most SEAT_SECONDS. A list
 may cost a thousand times as much as another request.
@@ -47,6 +49,7 @@ class Dispatcher:
         """The flow and time of the latest request of a user that was not in a crowd."""
         self._paced: Ticket | None = None
         """The paced request that started last."""
+        self._gap_ends = -math.inf
         self._timer: asyncio.Handle | None = None
         self._due = math.inf
 
@@ -111,6 +114,9 @@ class Dispatcher:
         if ticket in seated:
             del seated[ticket]
             ticket.flow.seated -= 1
+            if ticket is self._paced:
+                took = asyncio.get_running_loop().time() - ticket.since
+                self._gap_ends = ticket.since + min(max(2 * took, GAP_MIN), GAP_MAX)
             if ticket.is_paced_list:
                 now = asyncio.get_running_loop().time()
                 ticket.flow.rests_until = now + min(LIST_REST * (now - ticket.since), SEAT_SECONDS)
@@ -184,7 +190,7 @@ class Dispatcher:
         self._dequeue(ticket)
         _seat(ticket, now)
         if not ticket.flow.is_component:
-            self._paced = ticket
+            self._paced, self._gap_ends = ticket, now + GAP_MAX
         if ticket.is_paced_list:
             ticket.flow.rests_until = now + SEAT_SECONDS
         wake()
@@ -195,11 +201,9 @@ class Dispatcher:
         return other is not flow and now < when + ACTIVE_SECONDS
 
     def _earliest_start(self, flow: Flow, now: float) -> float:
-        last = self._paced
-        if last is None or flow.is_component or not self._leaves_gaps(flow, now):
+        if flow.is_component or not self._leaves_gaps(flow, now):
             return now
-        gap = GAP_MAX if last in last.flow.level.seated else GAP_MIN
-        return max(last.since + gap, flow.rests_until)
+        return max(self._gap_ends, flow.rests_until)
 
 
 def _seat(ticket: Ticket, now: float) -> None:
