@@ -14,6 +14,7 @@ import itertools
 import multiprocessing
 import time
 from collections import defaultdict
+from collections.abc import Callable
 from multiprocessing.sharedctypes import Synchronized
 from multiprocessing.synchronize import Event
 
@@ -58,7 +59,12 @@ async def connect(
 
 
 def flood(
-    layout: Layout, address: tuple[str, int], name: str, on: Event, served: "Synchronized[int]"
+    layout: Layout,
+    address: tuple[str, int],
+    name: str,
+    on: Event,
+    idle: Event,
+    served: "Synchronized[int]",
 ) -> None:
     """Send requests as fast as they are answered, whenever `on` is set. Runs until terminated."""
     request, count = FLOODS[name]
@@ -70,9 +76,13 @@ def flood(
                 served.value += 1
 
     async def main() -> None:
-        connections = await connect(layout, address, "flooder", count)
+        connections = []
+        for _ in range(count):
+            connections += await connect(layout, address, "flooder", 1)
+            await connections[-1].send(GET)  # The server closes connections that stay silent.
         while on.wait():
             await asyncio.gather(*map(keep_sending, connections))
+            idle.set()
 
     allow_many_files()
     uvloop.run(main())
@@ -106,24 +116,33 @@ async def compare(
     layout: Layout, address: tuple[str, int], name: str, others: Others, options: argparse.Namespace
 ) -> None:
     context = multiprocessing.get_context("spawn")
-    on, served = context.Event(), context.Value("q", 0)
-    process = context.Process(target=flood, args=(layout, address, name, on, served), daemon=True)
+    on, idle, served = context.Event(), context.Event(), context.Value("q", 0)
+    process = context.Process(
+        target=flood, args=(layout, address, name, on, idle, served), daemon=True
+    )
     process.start()
     calm: dict[str, list[float]] = defaultdict(list)
     flooded: dict[str, list[float]] = defaultdict(list)
     count = 0
+
+    async def wait_until(holds: Callable[[], bool]) -> None:
+        while not holds():
+            if not process.is_alive():
+                raise SystemExit("the process of the flood has failed")
+            await others.measure(0.1, defaultdict(list))
+
     try:
         on.set()
-        while not served.value and process.is_alive():
-            await others.measure(0.1, defaultdict(list))
+        await wait_until(lambda: served.value > 0)
         for _ in range(options.rounds):
+            idle.clear()
             on.set()
             await others.measure(1.0, defaultdict(list))
             before = served.value
             await others.measure(options.seconds, flooded)
             count += served.value - before
             on.clear()
-            await others.measure(2.0, defaultdict(list))  # The flood's queue empties.
+            await wait_until(idle.is_set)
             await others.measure(options.seconds, calm)
     finally:
         process.terminate()
