@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.admission import built_in as admission
 from podling.controlplane.apiserver.admission.dynamic import configured
 from podling.controlplane.apiserver.admission.dynamic.parts import Parts
 from podling.controlplane.apiserver.aggregation.aggregator import Aggregator
+from podling.controlplane.apiserver.aggregation.availability import Unavailable
 from podling.controlplane.apiserver.aggregation.server_client import directly
 from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
@@ -88,6 +89,7 @@ from podling.kube.kinds import (
     Kind,
 )
 from podling.kube.objects import errors
+from podling.kube.objects.meta import Object
 
 RETRY_FIRST, RETRY_CAP = 0.01, 0.2
 """The first and longest delay, in seconds, between attempts to read or bootstrap the store."""
@@ -96,6 +98,8 @@ RENEW_FIRST, RENEW_CAP = 0.1, 2.0
 
 Each attempt may leave one more lease in the store.
 """
+TUNNELED_MAX = 3
+"""The most endpoints of a webhook that a server without the pod network tries."""
 
 
 class ApiCore:
@@ -130,7 +134,9 @@ class ApiCore:
             dependencies.clock,
             dependencies.ids,
         )
-        self._webhooks = WebhookClient(self._cluster_ip)
+        self._webhooks = WebhookClient(
+            self._cluster_ip, None if config.has_pod_network else self._tunnels_to
+        )
         self.registry = self._registry()
         self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)
@@ -424,3 +430,10 @@ class ApiCore:
             return ""
         address: str = encoded.load(SERVICE, found)["spec"].get("clusterIP", "")
         return "" if address == "None" else address
+
+    async def _tunnels_to(self, service: Object) -> list[tuple[str, int]]:
+        try:
+            endpoints = self._aggregator.locate(service)[:TUNNELED_MAX]
+        except Unavailable as error:
+            raise OSError(str(error)) from None
+        return [await self._tunnels.reach(service["namespace"], *each) for each in endpoints]

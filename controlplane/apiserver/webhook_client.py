@@ -6,9 +6,10 @@ Errors have the words of kube-apiserver, which people search for. Source: k8s.io
 
 import asyncio
 import base64
+import contextlib
 import re
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -46,6 +47,10 @@ _UNKNOWN_AUTHORITY = (2, 18, 19, 20, 21)
 #: Namespace and name of a Service -> its cluster IP; empty if it has none.
 ClusterIp = Callable[[str, str], str]
 
+#: A `clientConfig.service` with its port -> where to connect instead of its cluster IP. Raises
+#: OSError.
+Detours = Callable[[Object], Awaitable[Sequence[tuple[str, int]]]]
+
 
 class WebhookError(Exception):
     """A webhook gave no usable response. The message is shown to clients."""
@@ -61,7 +66,9 @@ class WebhookClient:
 
     name = "webhook-client"
 
-    def __init__(self, cluster_ip: ClusterIp) -> None:
+    def __init__(self, cluster_ip: ClusterIp, detours: Detours | None = None) -> None:
+        """`detours` is for a machine that has no service proxy."""
+        self._detours = detours
         self._cluster_ip = cluster_ip
         self._tasks = TaskSet(self.name)
         self._deadlines = Deadlines()
@@ -139,6 +146,8 @@ class WebhookClient:
         address = self._cluster_ip(service["namespace"], service["name"])
         if not address:
             raise ExchangeError(f'service "{service["name"]}" not found')
+        if self._detours is not None:
+            return await self._ask_by_detour(self._detours, service, named, request, limit)
         # A proxy without root listens on a shifted port.
         shifts = (self._shift, HIGH_PORT_OFFSET - self._shift)
         failures = []
@@ -152,6 +161,21 @@ class WebhookClient:
                 self._shift = shift if failures else self._shift
                 return response
         raise min(failures, key=lambda each: isinstance(each.cause, ConnectionRefusedError))
+
+    async def _ask_by_detour(
+        self, detours: Detours, service: Object, named: Peer, request: bytes, limit: int
+    ) -> tuple[int, bytes]:
+        try:
+            *others, last = [
+                Peer(host, port, named.server_name, named.context)
+                for host, port in await detours({**service, "port": named.port})
+            ]
+        except OSError as error:
+            raise ExchangeError(str(error)) from None
+        for peer in others:
+            with contextlib.suppress(ConnectError):
+                return await self._connections.exchange(peer, request, limit)
+        return await self._connections.exchange(last, request, limit)
 
 
 class _Target(NamedTuple):

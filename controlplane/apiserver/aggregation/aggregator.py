@@ -56,7 +56,7 @@ class Aggregator:
         self._services, self._slices = catalogue.of(SERVICE), catalogue.of(ENDPOINT_SLICE)
         self._report = partial(write_condition, registry, catalogue.of(API_SERVICE))
         self._parts = identity and BackendDependencies(
-            identity, reach, self.versions, heavy, self._locate, self._report
+            identity, reach, self.versions, heavy, self.locate, self._report
         )
         self._backends: dict[str, tuple[Backend, asyncio.Task[None]]] = {}
         self._follows_services = False
@@ -127,7 +127,8 @@ class Aggregator:
             if (reference["namespace"], reference["name"]) == (meta.namespace(obj), name):
                 backend.update(backend.api_service)
 
-    def _locate(self, reference: Object) -> list[Address]:
+    def locate(self, reference: Object) -> list[Address]:
+        """Return the ready endpoints of a Service's port. Raises Unavailable."""
         namespace, name = reference["namespace"], reference["name"]
         service = self._cache.of(self._services).get(self._services.storage_key(namespace, name))
         slices = [
