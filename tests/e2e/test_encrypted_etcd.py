@@ -1,7 +1,6 @@
 """A real kube-apiserver and `podling apiserver` read each other's Secrets in one etcd."""
 
 import json
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -9,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.waiting import wait_for
+from tests import referee
 from tests.controlplane.apiserver.encryption import files
 from tests.e2e.test_apiserver_process import ApiServerProcess
 from tests.e2e.test_secrets import STORED, VALUE, running
 from tests.etcd_process import etcd_process
 from tests.ports import HOST, free_ports
 
-KUBE_APISERVER = shutil.which("kube-apiserver")
 PLUGIN = """
 import asyncio, sys
 from tests.controlplane.apiserver.encryption.plugin import Plugin
@@ -40,7 +39,7 @@ CREATE = [
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.slow,
-    pytest.mark.skipif(KUBE_APISERVER is None, reason="no kube-apiserver in PATH"),
+    pytest.mark.skipif(not referee.PROGRAMS, reason=f"${referee.VARIABLE} is not set"),
 ]
 
 
@@ -48,7 +47,7 @@ def real_server(folder, port, *flags):
     """It serves and signs with the keys that Podling's server generated."""
     pki = folder / "pki"
     return running(
-        KUBE_APISERVER,
+        Path(referee.PROGRAMS, "kube-apiserver"),
         f"--secure-port={port}",
         f"--bind-address={HOST}",
         f"--advertise-address={HOST}",

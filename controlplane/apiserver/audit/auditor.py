@@ -105,7 +105,7 @@ class Record:
         self._route = route
         self._event = event
         self._body = request.body
-        self.annotations: dict[str, str] = {}
+        self.annotations = {} if verdict.level == "Metadata" else audit_annotations.WithBodies()
         self._token = audit_annotations.current.set(self.annotations)
 
     def received(self, body: Body | None) -> Body | None:

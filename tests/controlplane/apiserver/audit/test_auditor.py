@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.audit.log_file import LogFileConfig
 from podling.controlplane.apiserver.audit.webhook import WebhookConfig
+from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.objects import errors
@@ -172,3 +173,15 @@ async def test_a_webhook_gets_the_events_also_after_it_has_failed(log):
     assert batches[1] == batches[0]
     token, batch = batches[1]
     assert (token, batch["kind"], batch["items"]) == ("Bearer t", "EventList", log.events())
+
+
+@pytest.mark.parametrize(("level", "is_shown"), [("Metadata", False), ("Request", True)])
+async def test_an_annotation_that_quotes_the_object_needs_the_level_request(log, level, is_shown):
+    class Annotating:
+        async def read(self):
+            audit_annotations.annotate_body("patch", "hunter2")
+            return b"{}"
+
+    async with log.server({"level": level}) as api:
+        await api.core.handler.handle(api.request("POST", SECRETS), Annotating())
+    assert ("hunter2" in log.path.read_text()) is is_shown
