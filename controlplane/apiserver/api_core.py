@@ -134,9 +134,8 @@ class ApiCore:
             dependencies.clock,
             dependencies.ids,
         )
-        self._webhooks = WebhookClient(
-            self._cluster_ip, None if config.has_pod_network else self._tunnels_to
-        )
+        detours = None if config.has_pod_network else self._tunnels_to
+        self._webhooks = WebhookClient(self._cluster_ip, detours)
         self.registry = self._registry()
         self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)

@@ -196,7 +196,8 @@ class ControllerManager:
 
         period = self._config.clock_check_period
         controllers.insert(0, clock_jumps.ClockJumps(self._context.clock, jumped, period))
-        await self._context.informers.wait_synced()
+        # Secrets cannot be listed while their key or its KMS plugin is away.
+        await self._context.informers.wait_synced(skip=(kinds.SECRET,))
         started: list[Component] = []
         try:
             for controller in controllers:

@@ -24,7 +24,7 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube.client.client import Client, ObjectList
 from podling.kube.control.object_cache import Entry, IndexFunction, ObjectCache
 from podling.kube.control.reflector import Reflector, Source
-from podling.kube.kinds import SECRET, Kind, find_kind
+from podling.kube.kinds import Kind, find_kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -312,14 +312,14 @@ class InformerFactory:
             self._informers[source].mark_stale()
             self._follow(self._informers[source])
 
-    async def wait_synced(self) -> None:
-        """Wait until every informer of a built-in kind other than Secret is synced.
+    async def wait_synced(self, *, skip: tuple[Kind, ...] = ()) -> None:
+        """Wait until every informer of a built-in kind is synced, except those in `skip`.
 
-        A custom kind cannot be listed while its conversion webhook is down, nor Secrets while their
-        KMS plugin is, and the pod that would help may need the caller.
+        A custom kind cannot be listed while its conversion webhook is down, and that webhook's pod
+        may need the caller.
         """
         for informer in tuple(self._informers.values()):
-            if find_kind(informer.kind.api_version, informer.kind.kind) not in (None, SECRET):
+            if find_kind(informer.kind.api_version, informer.kind.kind) not in (None, *skip):
                 await informer.wait_synced()
 
     async def stop(self) -> None:

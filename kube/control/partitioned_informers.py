@@ -57,10 +57,11 @@ class PartitionedInformers(InformerFactory):
             reflector = Reflector(self._client, source, partitions, self._rng)
             self._tasks.spawn(reflector.run(), name=str(source))
 
-    async def wait_synced(self) -> None:
-        await super().wait_synced()
-        for partitions in self._partitions.values():
-            await partitions.of("").wait_synced()
+    async def wait_synced(self, *, skip: tuple[Kind, ...] = ()) -> None:
+        await super().wait_synced(skip=skip)
+        for kind, partitions in self._partitions.items():
+            if kind not in skip:
+                await partitions.of("").wait_synced()
 
 
 class _Partitions:

@@ -125,7 +125,7 @@ def up(
     with announcing_enforcement(layout):
         cluster = local_cluster(layout).up(spec, timeout)
     if new_keys and layout.encryption.exists():
-        context.invoke(load_command("podling.cli.encryption:rotate"))
+        context.invoke(load_command("podling.cli.encryption:replace_restored_key"))
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")

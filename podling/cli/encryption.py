@@ -7,6 +7,7 @@ from podling.aiokit import ids
 from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cluster import secret_keys
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.encryption import configuration
 from podling.controlplane.apiserver.encryption.configuration import PLAIN, TYPES, Key, Kms, Provider
@@ -37,8 +38,8 @@ def status(layout: Layout) -> None:
 @click.option(
     "--provider",
     type=click.Choice(TYPES),
-    help="How to encrypt; 'identity' turns encryption off (default: 'kms' with --kms-endpoint or "
-    "if a plugin is in use, and otherwise 'aesgcm').",
+    help="How to encrypt; 'identity' turns encryption off (default: 'kms' with --kms-endpoint, or "
+    "else the provider in use, or else 'aesgcm').",
 )
 @click.option(
     "--kms-endpoint",
@@ -63,17 +64,31 @@ def rotate(layout: Layout, provider: str | None, kms_endpoint: str | None, timeo
     if kms_endpoint and provider not in (None, "kms"):
         raise click.UsageError(f"--kms-endpoint does not go with --provider {provider}")
     keys = Keys(layout, timeout, say)
-    if not kms_endpoint and provider in (None, "kms"):
-        in_use = (own[0].kms for own in keys.current().values())
-        kms_endpoint = next((kms.endpoint for kms in in_use if kms), None)
+    writers = [own[0] for own in keys.current().values() if own[0] != PLAIN]
+    provider = provider or ("kms" if kms_endpoint else writers[0].type if writers else "aesgcm")
+    endpoint = kms_endpoint or next((each.kms.endpoint for each in writers if each.kms), "")
     try:
-        new = _provider(provider or ("kms" if kms_endpoint else "aesgcm"), kms_endpoint or "")
+        new = _provider(provider, endpoint)
     except ValueError as error:
         raise click.UsageError(f"--kms-endpoint: {error}") from None
     count = keys.rotate(new)
     click.echo(
         f"all {count} Secrets are " + ("unencrypted" if new == PLAIN else f"encrypted with {new}")
     )
+
+
+@click.command()
+@click.pass_context
+def replace_restored_key(context: click.Context) -> None:
+    """Rotate the key of a cluster that was restored with --new-keys, if it encrypts Secrets."""
+    try:
+        current = Keys(context.obj, STATUS_SECONDS, say).current()
+        if any(own[0] != PLAIN for own in current.values()):
+            context.invoke(rotate)
+    except LauncherError as error:
+        raise LauncherError(
+            f"the cluster is restored, but its Secrets still have the backup's key: {error}"
+        ) from None
 
 
 def _provider(name: str, endpoint: str) -> Provider:

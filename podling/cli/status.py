@@ -12,7 +12,7 @@ from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory, output_format
-from podling.cluster import cluster_file, roster
+from podling.cluster import cluster_file, roster, secret_keys
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
 from podling.launcher import blocking_webhooks, health, machine_limits, strays
@@ -32,6 +32,7 @@ def status(layout: Layout, output: str, check: bool) -> None:
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
     host = health.observe(layout, cluster)
     problems = list(health.host_problems(host, seen.directory))
+    problems += filter(None, [secret_keys.problem(layout)])
     content, lines = seen.to_json(), [_text(seen), ""]
     if cluster.machine is None:
         problems += health.cluster_problems(seen, host, has_stores=bool(cluster.stores))

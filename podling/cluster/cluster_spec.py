@@ -95,9 +95,9 @@ def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
             write_private(copy, source.read_bytes(), durable=True)
     if spec.encryption_provider_config:
         keys = security_files.read(spec.encryption_provider_config, security_files.ENCRYPTION)
-        write_private(layout.encryption, keys, durable=True)
+        secret_keys.save(layout, keys)
     elif spec.encrypt_secrets and not spec.etcd_servers:
-        write_private(layout.encryption, secret_keys.first_file(), durable=True)
+        secret_keys.save(layout, secret_keys.first_file())
     if spec.shared_volumes:
         Path(spec.shared_volumes, own_volumes.SHARED).mkdir(exist_ok=True)
     if cluster.machine is not None:

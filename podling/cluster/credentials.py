@@ -131,7 +131,8 @@ def machine_identities(machine: Machine) -> dict[str, Subject]:
 def replica_files(layout: Layout) -> dict[str, str]:
     """Return the files in `pki` that every replica needs to sign and to decrypt, by name."""
     files = layout.key("ca"), layout.key(SERVICE_ACCOUNTS), *(layout.pki / n for n in ETCD_FILES)
-    return {file.name: file.read_text() for file in (*files, layout.encryption) if file.exists()}
+    keys = layout.encryption, layout.encryption_marker
+    return {file.name: file.read_text() for file in (*files, *keys) if file.exists()}
 
 
 def _check_unexpired(certificate: Path, clock: WallClock) -> None:

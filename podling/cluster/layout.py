@@ -112,6 +112,11 @@ class Layout:
         """The EncryptionConfiguration, with the keys of stored Secrets. It may not exist."""
         return self.pki / "encryption.yaml"
 
+    @property
+    def encryption_marker(self) -> Path:
+        """An empty file that tells a cluster with lost keys from one that never had any."""
+        return self.pki / "encryption.required"
+
     def certificate(self, name: str) -> Path:
         return self.pki / f"{name}.crt"
 

@@ -48,8 +48,8 @@ class JoinRequest:
     version: str
     signing_requests: dict[str, str] = field(default_factory=dict)
     """A CSR in PEM for each identity of the joining machine."""
-    decrypts: bool = False
-    """Whether its version can read encrypted Secrets."""
+    knows_protections: bool = False
+    """Whether its version reads encrypted Secrets, and follows the security settings."""
 
 
 @dataclass(frozen=True, slots=True)

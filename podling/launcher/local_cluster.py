@@ -289,6 +289,11 @@ class LocalCluster:
         """Save the changed settings, and stop the processes that must read them again."""
         changed, readers = reconfiguration.plan(cluster, changes)
         if changed != cluster:
+            if old := outdated.find(self.layout, cluster):  # It could not read the new file.
+                raise ClusterError(
+                    f"this machine still runs Podling {old.version}: change its settings after "
+                    "`podling upgrade`"
+                )
             self.stop(readers)
             cluster_file.save(changed, self.layout.cluster_file)
         return changed

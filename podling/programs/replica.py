@@ -13,7 +13,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
-from podling.cluster import addresses, admission_flags, credentials, roster
+from podling.cluster import addresses, admission_flags, credentials, roster, security_files
 from podling.cluster.allowed_clients import AllowedClients
 from podling.cluster.cluster_file import Cluster, ReplicaEntry, store_of
 from podling.cluster.layout import Layout
@@ -176,7 +176,7 @@ def _api_config(
             not_ready_toleration_seconds=toleration,
             unreachable_toleration_seconds=toleration,
             audit=replica_audit.config(layout, cluster, entry.name),
-            encryption=EncryptionFile(layout.encryption),
+            encryption=_encryption(layout),
         ),
         http=HttpServerConfig(
             tls=_tls_files(layout, entry),
@@ -220,6 +220,13 @@ def _grpc_server(
         allows=_allowed_clients(cluster, machines),
     )
     return GrpcServer(config, server.core, report)
+
+
+def _encryption(layout: Layout) -> EncryptionFile:
+    """Raises LauncherError for an invalid file, which hides what must be encrypted."""
+    if layout.encryption.exists():
+        security_files.read(layout.encryption, security_files.ENCRYPTION)
+    return EncryptionFile(layout.encryption, required=layout.encryption_marker.exists())
 
 
 def _allowed_clients(cluster: Cluster, machines: RosterWatch) -> AllowedClients | None:

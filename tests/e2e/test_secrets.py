@@ -94,6 +94,34 @@ def test_a_rotation_that_is_killed_at_any_step_loses_nothing(podling):
 
 
 @pytest.mark.slow
+def test_a_rotation_stops_if_admission_denies_a_rewrite_as_not_found(podling, tmp_path):
+    head = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "any"}}
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"]}
+    webhook = {
+        "name": "any.example.com",
+        "admissionReviewVersions": ["v1"],
+        "sideEffects": "None",
+        "failurePolicy": "Ignore",
+        "clientConfig": {"service": {"namespace": "default", "name": "gone"}},
+        "namespaceSelector": {"matchLabels": {"a": "b"}},
+        "rules": [rule | {"resources": ["secrets"]}],
+    }
+    manifest = head | {"kind": "ValidatingWebhookConfiguration", "webhooks": [webhook]}
+    (tmp_path / "webhook").write_text(json.dumps(manifest))
+    (tmp_path / "bare").write_text(json.dumps({"metadata": {"name": "left"}}))
+    podling("up", *SMALL, "--controllers=")
+    podling("kubectl", "create", "namespace", "left")
+    podling("kubectl", "create", "secret", "generic", "s", "--namespace=left")
+    podling("kubectl", "delete", "namespace", "left", "--wait=false")
+    podling("kubectl", "replace", "--raw=/api/v1/namespaces/left/finalize", f"-f={tmp_path}/bare")
+    podling("kubectl", "create", f"-f={tmp_path}/webhook")
+
+    for _ in range(2):
+        assert 'namespaces "left" not found' in podling("encryption", "rotate", fails=True)
+    podling("kubectl", "get", "secret", "s", "--namespace=left")
+
+
+@pytest.mark.slow
 def test_a_cluster_without_its_key_runs_on_and_recovers(podling, tmp_path):
     keys = Layout(podling.root).encryption
     podling("up", "--replicas=1", "--nodes=1")
@@ -103,7 +131,13 @@ def test_a_cluster_without_its_key_runs_on_and_recovers(podling, tmp_path):
 
     podling("up")
     assert "failed to read 1 secrets" in podling("kubectl", "get", "secrets", fails=True)
-    assert "failed to read 1 secrets" in podling("encryption", "rotate", fails=True)
+    for words in (
+        "encryption rotate",
+        f"backup {tmp_path}",
+        "kubectl create secret generic t",
+        "status --check",
+    ):
+        assert "encryption.yaml is missing" in podling(*words.split(), fails=True)
     podling("kubectl", "create", "deployment", "a", "--image=none", "--", "sleep", "600")
     podling("kubectl", "rollout", "status", "deployment/a", "--timeout=90s")
 
@@ -146,7 +180,7 @@ def test_the_key_can_be_kept_in_vault(podling, tmp_path_factory):
 
     podling("up", *SMALL)
     create(podling, "before")
-    assert "no KMS plugin listens" in podling(*rotate, fails=True)
+    assert "does not work" in podling(*rotate, fails=True)
     server = "server", "-dev", "-dev-root-token-id=root", f"-dev-listen-address={HOST}:{port}"
     with running(shutil.which("vault"), *server, env=environment, stdout=subprocess.DEVNULL):
         eventually(lambda: '"sealed":false' in fetch(f"{address}/v1/sys/health"), 90, str)

@@ -55,6 +55,11 @@ class Kms(_Strict, frozen=True):
             raise ValueError("the timeout of a KMS provider must be positive")
 
     @property
+    def target(self) -> str:
+        """The endpoint as gRPC names it."""
+        return self.endpoint.replace("unix:///@", "unix-abstract:")
+
+    @property
     def seconds(self) -> float:
         return durations.parse(self.timeout)
 

@@ -32,7 +32,9 @@ _SECRETS_END = len(SECRETS)
 class EncryptionFile:
     path: Path
     reload: bool = True
-    """Whether changes of the file take effect. Until it exists, nothing is encrypted."""
+    """Whether changes of the file take effect."""
+    required: bool = False
+    """Whether Secrets are refused while the file is missing, instead of stored unencrypted."""
 
 
 class Keyring:
@@ -50,7 +52,7 @@ class Keyring:
             if each.is_stored
         }
         self._configuration: Configuration | None = None
-        self._problem = ""
+        self._problem = f"{file.path} is missing" if file.required else ""
         self._seen: tuple[int, ...] = ()
         self._built: dict[Provider, list[Transformer | None]] = {}
         self._by_resource: dict[str, list[Transformer | None]] = {}

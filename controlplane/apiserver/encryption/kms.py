@@ -137,7 +137,7 @@ class KmsEnvelope:
                 # Calls are rare, and a kept channel would wait ever longer before it reconnects.
                 options = [("grpc.use_local_subchannel_pool", 1)]
                 async with (
-                    grpc.aio.insecure_channel(self._target(), options) as channel,
+                    grpc.aio.insecure_channel(self._config.target, options) as channel,
                     asyncio.timeout(self._config.seconds),
                 ):
                     return await method(KeyManagementServiceStub(channel))
@@ -149,9 +149,6 @@ class KmsEnvelope:
                 text = f"no response within {self._config.timeout}"
             self._failure = now(), text
         raise self._error(text)
-
-    def _target(self) -> str:
-        return self._config.endpoint.replace("unix:///@", "unix-abstract:")
 
     def _uid(self) -> str:
         return self._entropy(16).hex()

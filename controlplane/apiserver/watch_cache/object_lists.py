@@ -27,6 +27,7 @@ from podling.controlplane.apiserver.request.options import ListOptions, check_li
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.storage.interface import (
+    ENCRYPTED,
     Compacted,
     FutureRevision,
     KeyValue,
@@ -149,6 +150,7 @@ class ObjectLists:
         await self.catch_up(revision)
         entry = self._cache.of(resource).get(resource.storage_key(namespace, name))
         if entry is None:
+            await self._cache.encoded(resource)  # It may exist, and not be decryptable.
             raise errors.NotFound(kind=resource.kind, name=name)
         return entry
 
@@ -203,6 +205,8 @@ class ObjectLists:
             read = await self._storage.list(start, end, limit=STORE_PAGE, revision=revision)
             for index, kv in enumerate(read.kvs):
                 await turn.step()
+                if kv.value.startswith(ENCRYPTED):
+                    raise Compacted(self._cache.revision)  # Its key was rotated away since then.
                 entry = encode(resource, kv)
                 if not selection.matches(entry):
                     continue

@@ -19,7 +19,7 @@ from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.custom import definition
 from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, Kind
 from podling.kube.objects import conditions, meta, timestamps
-from podling.kube.objects.errors import ApiError, Conflict, NotFound
+from podling.kube.objects.errors import ApiError, Conflict, Forbidden, NotFound
 from podling.kube.objects.meta import Object
 
 RUNNING, SUCCEEDED, FAILED = "Running", "Succeeded", "Failed"
@@ -97,11 +97,18 @@ class StorageMigrationController(Controller):
 
     async def _rewrite(self, kind: Kind, obj: Object) -> None:
         same = {"uid": meta.uid(obj), "resourceVersion": meta.resource_version(obj)}
-        # An object that was changed or deleted since it was listed needs nothing more.
-        with suppress(Conflict, NotFound):
-            await self.context.client.patch(
-                kind, meta.name(obj), {"metadata": same}, meta.namespace(obj)
-            )
+        client, name, namespace = self.context.client, meta.name(obj), meta.namespace(obj)
+        try:
+            await client.patch(kind, name, {"metadata": same}, namespace)
+        except (Conflict, NotFound) as error:
+            # An object that was changed or deleted since it was listed needs nothing more, but
+            # admission may deny an update with these codes too.
+            try:
+                current = await client.get(kind, name, namespace)
+            except NotFound:
+                return
+            if meta.resource_version(current) == meta.resource_version(obj):
+                raise Forbidden(kind=kind, name=name, message=str(error)) from None
 
     async def _trim_stored_versions(self, before: Object) -> None:
         """Record that a CRD's objects have one version. Raises Conflict if its spec has changed."""

@@ -200,11 +200,9 @@ class Registrar:
         await self._used_token(request)
         membership.validate(machine)
         upgrades.check_joining(machine, request.version, __version__, of_replica=True)
-        if machine.has_replica and not request.decrypts and self._layout.encryption.exists():
-            raise MachineError(
-                f"Podling {request.version} cannot read this cluster's encrypted Secrets: install "
-                f"{__version__} here"
-            )
+        if not request.knows_protections:
+            encrypts = machine.has_replica and self._layout.encryption.exists()
+            upgrades.check_unprotected(self._cluster, request.version, encrypts=encrypts)
         # This also keeps a machine from getting a certificate for the address of another.
         if caller != machine.address:
             raise MachineError(

@@ -31,7 +31,7 @@ from podling.admin.backups import inheritance, passphrases, schedule, snapshot_d
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
-from podling.cluster import cluster_file, cluster_spec
+from podling.cluster import cluster_file, cluster_spec, secret_keys
 from podling.cluster.cluster_file import Cluster, store_of
 from podling.cluster.cluster_network import ClusterNetwork
 from podling.cluster.cluster_spec import ClusterSpec
@@ -88,6 +88,8 @@ def save(
     check_administers(layout, cluster)
     if cluster.etcd_servers:
         raise BackupError(f"the cluster uses an external etcd: back up that etcd, and {layout.pki}")
+    if problem := secret_keys.problem(layout):  # This backup might replace the last useful one.
+        raise BackupError(problem)
     old = outdated.find(layout, cluster).restart
     if any(each.name in old and store_of(each.name) not in old for each in cluster.replicas):
         raise BackupError(
@@ -222,7 +224,9 @@ def restore(
             former = dataclasses.replace(former, static_tokens="")
         cluster = inheritance.settings(cluster, former, given)
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
-        for name in (*(() if new_keys else KEYS), ENCRYPTION, *OPTIONAL):
+        if (scratch / ENCRYPTION).exists():
+            secret_keys.save(layout, (scratch / ENCRYPTION).read_bytes())
+        for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
             if (scratch / name).exists():
                 write_private(layout.root / name, (scratch / name).read_bytes(), durable=True)
         planned = None

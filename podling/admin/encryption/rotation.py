@@ -122,10 +122,16 @@ class Keys:
 
     def _rewrite(self, session: ProbeSession, path: str) -> None:
         """Update a Secret without a change, which stores it again if its key is an old one."""
-        # One that was deleted or changed meanwhile needs nothing more.
-        done = HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT
-        if secret := self._api(session, "GET", path, expected=done):
-            self._api(session, "PUT", path, json.dumps(secret).encode(), expected=done)
+        gone = (HTTPStatus.NOT_FOUND,)
+        if (secret := self._api(session, "GET", path, expected=gone)) is None:
+            return
+        try:
+            self._api(session, "PUT", path, json.dumps(secret).encode())
+        except LauncherError:
+            # One that was deleted or changed meanwhile needs nothing more. The status code cannot
+            # tell that, because admission may deny an update with any code.
+            if self._api(session, "GET", path, expected=gone) == secret:
+                raise
 
     def _api(
         self,

@@ -9,8 +9,21 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from podling.admin.machines.diagnosis import MachineState
+from podling.cluster import settings
 from podling.cluster.machine_messages import version_skew
 from podling.cluster.roster import Machine, MachineError
+from podling.cluster.settings import Settings
+
+PROTECTIONS = (
+    "admission_control_config_file",
+    "allow_from",
+    "anonymous_auth",
+    "audit_policy_file",
+    "audit_webhook_config_file",
+    "enable_admission_plugins",
+    "image_policy",
+    "pod_encryption",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +58,17 @@ def check_joining(machine: Machine, version: str, member: str, *, of_replica: bo
         raise MachineError(
             f"the cluster has a machine with Podling {member}, and this one has {version}: "
             "install that version here, or upgrade the cluster first"
+        )
+
+
+def check_unprotected(cluster: Settings, version: str, *, encrypts: bool) -> None:
+    """Raise MachineError if the cluster has a protection that a joining `version` would ignore."""
+    rows = (settings.ALL[name] for name in PROTECTIONS)
+    used = [f"--{row.flags[0].key}" for row in rows if getattr(cluster, row.name) != row.default]
+    if used := ["encrypted Secrets"] * encrypts + used:
+        raise MachineError(
+            f"the cluster uses {', '.join(used)}, which Podling {version} lacks: install the "
+            "cluster's version here"
         )
 
 

@@ -111,7 +111,8 @@ async def test_without_its_key_a_secret_is_an_error_and_not_missing(server, keys
         for reply in (await api.get(f"{SECRETS}/s"), await api.delete(f"{SECRETS}/s")):
             assert (reply.status, error in reply.json["message"]) == (500, True)
         assert "failed to read 1 secrets" in (await api.get(SECRETS)).json["message"]
-        assert (await api.get(f"{SECRETS}?watch=true")).status == 500
+        for query in ("?watch=true", "/s?resourceVersion=0"):
+            assert (await api.get(SECRETS + query)).status == 500
         assert (await api.post(CONFIG_MAPS, config_map("a"))).status == 201
 
         write(keys, wrong, OLD)
@@ -181,3 +182,24 @@ async def test_a_kms_plugin_that_hangs_is_given_up(server, keys, tmp_path_factor
     write(keys, kms(plugin.endpoint, timeout="50ms"))
     async with server() as api, plugin.running():
         assert "no response within 50ms" in (await api.post(SECRETS, secret())).json["message"]
+
+
+async def test_while_a_required_file_is_missing_no_secret_is_stored(store, keys):
+    config = dataclasses.replace(CONFIG, encryption=EncryptionFile(keys, required=True))
+    async with running_api(store, config) as api:
+        assert "is missing" in (await api.post(SECRETS, secret())).json["message"]
+        write(keys, OLD)
+        assert (await api.post(SECRETS, secret())).status == 201
+
+
+async def test_a_revision_whose_key_is_gone_has_expired(server, keys):
+    write(keys, OLD)
+    async with server() as api:
+        old = (await api.post(SECRETS, secret())).json
+        write(keys, NEW, OLD)
+        await api.put(f"{SECRETS}/s", old)
+        write(keys, NEW)
+        await api.post(SECRETS, secret("t"))
+        await api.reached()
+        query = f"resourceVersion={old['metadata']['resourceVersion']}&resourceVersionMatch=Exact"
+        assert (await api.get(f"{SECRETS}?{query}")).status == 410

@@ -31,3 +31,7 @@ def test_a_backup_is_overdue_after_some_retries(
 
 def test_a_schedule_knows_its_command() -> None:
     assert HOURLY.command() == "podling backup '/my backups' --every 1h --keep 3"
+
+
+def test_a_schedule_without_a_passphrase_has_only_the_keys_of_earlier_releases():
+    assert "passphrase" not in Schedule(60, 2, "/backups", "a").encode()

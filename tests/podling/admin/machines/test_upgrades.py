@@ -10,6 +10,7 @@ from podling.admin.machines.diagnosis import MachineState
 from podling.admin.machines.upgrades import Release
 from podling.cluster.machine_messages import Report
 from podling.cluster.roster import Machine, MachineError
+from podling.cluster.settings import Settings
 
 REPLICAS = A, B, C = tuple(Machine(name, "", name) for name in "abc")
 NODE = Machine("n", "", "n", "node")
@@ -63,3 +64,9 @@ def test_pods_restart_only_for_a_new_protocol_of_the_shim() -> None:
 )
 def test_replicas_take_turns_to_rotate(age: float, serving: set[Machine], due: str) -> None:
     assert "".join(m.name for m in (*REPLICAS, NODE) if is_due(age, m, REPLICAS, serving)) == due
+
+
+def test_a_release_that_would_ignore_a_protection_cannot_join():
+    upgrades.check_unprotected(Settings(max_pods=5), "0.1.0", encrypts=False)
+    with pytest.raises(MachineError, match="uses encrypted Secrets, --allow-from, which Podling"):
+        upgrades.check_unprotected(Settings(allow_from="192.0.2.0/24"), "0.1.0", encrypts=True)
