@@ -1,5 +1,6 @@
 """An object of each kind with every field that its schema has goes through every kind of write."""
 
+import itertools
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -10,7 +11,12 @@ from podling.controlplane.apiserver.request.negotiation import PROTOBUF
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.kube import protobuf
 from podling.kube.encoding import protobuf_encoder
-from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, Kind
+from podling.kube.kinds import (
+    CUSTOM_RESOURCE_DEFINITION,
+    FLOW_SCHEMA,
+    VALIDATING_ADMISSION_POLICY,
+    Kind,
+)
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import Api
@@ -86,7 +92,14 @@ async def test_a_patch_changes_what_it_names(api: Api, resource: Resource) -> No
 
 
 async def settled(api: Api, kind: Kind, created: Object) -> Object:
-    """As it is when the server itself has done with it, which goes on to establish definitions."""
+    """Return an object once the server has written its status, if it does that for the kind."""
+    if kind in (FLOW_SCHEMA, VALIDATING_ADMISSION_POLICY):
+        query = f"watch=true&fieldSelector=metadata.name={meta.name(created)}"
+        watching = await api.watch(f"{kind.path('')}?{query}")
+        for count in itertools.count(1):
+            _, latest = (await watching.events(count))[-1]
+            if latest.get("status"):
+                return latest
     if kind != CUSTOM_RESOURCE_DEFINITION:
         return created
     return await until(api, meta.name(created), "Established")

@@ -85,7 +85,7 @@ async def test_a_deleted_definition_is_freed_without_the_cycle_collector():
     """A replica freezes its old objects, so a cycle among them would never be freed."""
 
     def alive():
-        names = (type(each).__name__ for each in gc.get_objects())
+        names = (type(each).__name__ for each in gc.get_objects() if type(each) is not Counter)
         return Counter(name for name in names if name in KEPT_FOR_A_KIND)
 
     async def come_and_go(world, kind):
