@@ -192,7 +192,10 @@ def prune(merged: Object, last: FieldSet, owned: FieldSet, schema: Schema) -> Ob
 
 
 def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find) -> Any:
-    """Return the value without its pruned parts, or the value itself if nothing was pruned."""
+    """Return `value` without the parts that are in `last` but no longer in `owned` (see `prune`).
+
+    If nothing is removed, the same object is returned, not a copy.
+    """
     inner = parts(value, field, find)
     if inner is None:
         return value

@@ -14,8 +14,16 @@ _HEADERS = (
         "Headers from which aggregated API servers read the user",
         front_proxy.USER,
     ),
-    ("uid-headers", "Headers from which they read the user's UID", front_proxy.UID),
-    ("group-headers", "Headers from which they read the user's groups", front_proxy.GROUP),
+    (
+        "uid-headers",
+        "Headers from which aggregated API servers read the user's UID",
+        front_proxy.UID,
+    ),
+    (
+        "group-headers",
+        "Headers from which aggregated API servers read the user's groups",
+        front_proxy.GROUP,
+    ),
     ("extra-headers-prefix", "Prefixes of the headers with extra fields", front_proxy.EXTRA),
 )
 _OPTIONS = (
@@ -44,14 +52,15 @@ _OPTIONS = (
         "--requestheader-allowed-names",
         multiple=True,
         metavar="LIST",
-        help="Comma-separated common names that this certificate may have (default: any).",
+        help="Comma-separated common names that aggregated API servers accept in "
+        "--proxy-client-cert-file (default: any).",
     ),
     *(
         click.option(
             f"--requestheader-{name}",
             multiple=True,
             metavar="LIST",
-            help=f"{text} (default: {sent}, which is always the one that is sent).",
+            help=f"{text} (default: {sent}). This server always sends {sent}, so include it.",
         )
         for name, text, sent in _HEADERS
     ),

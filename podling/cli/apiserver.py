@@ -73,7 +73,7 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
     "--tls-cert-file",
     default="",
     metavar="FILE",
-    help="Serving certificate (default: generated in --cert-dir).",
+    help="Serving certificate; needs --client-ca-file (default: generated in --cert-dir).",
 )
 @click.option(
     "--tls-private-key-file", default="", metavar="FILE", help="Private key of --tls-cert-file."

@@ -54,7 +54,9 @@ _OPTIONS = (
         default="0s",
         show_default=True,
         metavar="DURATION",
-        help="Maximum lifetime of a ServiceAccount token; 0s grants what is requested.",
+        help="Longest lifetime that a request for a ServiceAccount token is granted: at least 1h, "
+        "or 0s for no limit. Tokens mounted into pods can last longer; see "
+        "--service-account-extend-token-expiration.",
     ),
     click.option(
         "--service-account-extend-token-expiration",

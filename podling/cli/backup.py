@@ -57,7 +57,8 @@ def backup(
     """Back up the cluster's objects and keys to the file or directory PATH.
 
     The contents of volumes are not included. Without PATH, the backup goes to `backups` in the
-    cluster's directory. Restore it with `podling up --restore FILE`.
+    cluster's directory. Restore it with `podling up --restore FILE`. A cluster on an external etcd
+    is backed up with etcd's tools instead.
     """
     context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
     layout.check_owner()

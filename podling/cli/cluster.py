@@ -53,7 +53,8 @@ def local_cluster(layout: Layout) -> LocalCluster:
     expose_value=False,
     callback=use_config_file,
     help="YAML file of settings. Its keys are the names of the flags, such as `max-pods: 50`; "
-    "flags on the command line take precedence.",
+    "flags on the command line take precedence. It cannot set --dir, --timeout or the options "
+    "for restoring.",
 )
 @click.option(
     "--timeout",
@@ -76,7 +77,8 @@ def local_cluster(layout: Layout) -> LocalCluster:
     cls=SectionOption,
     section=Section.RESTORE.value,
     is_flag=True,
-    help="With --restore, generate new keys, which invalidates all earlier credentials.",
+    help="With --restore, generate new keys. Earlier certificates, ServiceAccount tokens and "
+    "static tokens stop working; OIDC logins still work.",
 )
 @click.option(
     "--passphrase-file",

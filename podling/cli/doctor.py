@@ -33,7 +33,7 @@ def _checked_image(_context: click.Context, _option: click.Parameter, name: str)
 )
 @click.pass_obj
 def doctor(layout: Layout, output: str, image: str) -> None:
-    """Show what this machine allows, and how to get more.
+    """Show which features work on this machine, and how to enable the others.
 
     This checks the isolation level, cgroups, low ports, the pod network, disk space, registry
     access and kubectl. It needs no cluster, and a cluster starts even if features are limited.

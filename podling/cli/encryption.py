@@ -24,7 +24,7 @@ def encryption() -> None:
 @directory
 @click.pass_obj
 def status(layout: Layout) -> None:
-    """Show the key with which each machine writes Secrets, and those that it only reads."""
+    """Show which key each machine encrypts Secrets with, and which others it can decrypt with."""
     for name, (writer, *readers) in Keys(layout, STATUS_SECONDS, say).current().items():
         writes = (
             "does not encrypt Secrets" if writer == PLAIN else f"encrypts Secrets with {writer}"

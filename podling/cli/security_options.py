@@ -20,7 +20,8 @@ _OPTIONS = (
     _option(
         "audit-policy-file",
         "FILE",
-        "Audit Policy file (default: the metadata of writes and of reads of Secrets).",
+        "Audit Policy file (default: the metadata of writes, of reads of Secrets and of access to "
+        "containers).",
     ),
     _option("audit-log-path", "FILE", "Audit log, or - for standard output (default: none)."),
     _option("audit-log-maxsize", "MIB", "Size at which the audit log is rotated; 0 for never."),

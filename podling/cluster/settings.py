@@ -177,7 +177,8 @@ class Settings:
         "",
         Section.CONTROL_PLANE,
         "Comma-separated admission plugins to turn off, such as PodSecurity (default: none). "
-        "ServiceAccount and TaintNodesByCondition hold up pods unless their controllers run.",
+        "ServiceAccount and TaintNodesByCondition block pods unless their controllers run, so "
+        "`podling up` turns them off when --controllers leaves those out.",
         metavar="LIST",
         repeatable=True,
         check=admission.disabled,
@@ -287,7 +288,8 @@ class Settings:
     audit_policy_file: str = setting(
         "",
         Section.SECURITY,
-        "Audit Policy file (default: the metadata of writes and of reads of Secrets).",
+        "Audit Policy file (default: the metadata of writes, of reads of Secrets and of access to "
+        "containers).",
         path="file",
         store=security_files.audit_policy,
         restarts=Restart.REPLICAS,

@@ -74,7 +74,10 @@ def bind(descriptor: int, target: Path) -> None:
 
 
 def unmount(target: Path) -> None:
-    """Detach the mount at `target`, without propagating that. Raises OSError."""
+    """Unmount `target` and all mounts below it, even if they are in use. Raises OSError.
+
+    They are made private first, so that the mounts from which they were bound stay in place.
+    """
     # Unmounting what lies below it must not propagate to where that came from.
     _mount("", target, MS_PRIVATE | MS_REC)
     _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), target)

@@ -11,9 +11,10 @@ from podling.aiokit.addresses import BACKLOG, listen
 
 
 class ApiListener:
-    """The listener that all API servers inherit. It keeps its address even while it is closed.
+    """The listening socket that all API servers inherit. It can refuse connections for a while.
 
-    That holds for a port that was requested by number, not for one that the kernel chose.
+    Meanwhile it stays bound, so no other program can take its address. This works only if it was
+    bound to a specific port, not to port 0.
     """
 
     def __init__(self, listener: socket.socket) -> None:
