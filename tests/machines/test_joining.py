@@ -198,7 +198,9 @@ def wait_until_locked_out(removed: Machine, member: Machine) -> None:
     """With every certificate that it has."""
 
     def statuses() -> Iterator[int]:
-        for identity in {file.stem for file in removed.layout.pki.glob("*.crt")} - {"ca"}:
+        names = {file.stem for file in removed.layout.pki.glob("*.crt")}
+        # The front proxy has a CA of its own, which none of these servers trusts.
+        for identity in names - {"ca", "front-proxy-ca", "front-proxy-client"}:
             probe = ApiProbe(tls.client_context(removed.layout, identity))
             for door in (API_PORT, "/api"), (KUBELET_PORT, "/healthz"), (AGENT_PORT, "/v1/report"):
                 try:
