@@ -9,7 +9,7 @@ state carries over from an earlier term.
 
 import asyncio
 import logging
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -157,11 +157,14 @@ class ControllerManager:
         context: ControllerContext,
         provider: CloudProvider | None = None,
         folders: VolumeFolders | None = None,
+        others: Callable[[], Iterable[Component]] = tuple,
     ) -> None:
         """`provider` is the cloud provider; without one, nodes are not managed as instances.
 
         `folders` manages volume directories if they are not all below `config.volume_directory`.
+        `others` builds further controllers for each term, which run unless all are disabled.
         """
+        self._others = others
         self._folders = folders
         self._config = config
         self._provider = provider
@@ -231,7 +234,7 @@ class ControllerManager:
         for area in areas:
             built = area(self._context, self._config.concurrent_syncs)
             found += [one for name, one in built if f"{name}-controller" in self._enabled]
-        return found
+        return [*found, *(self._others() if self._enabled else ())]
 
     def _identity(self, context: ControllerContext, workers: int) -> Named:
         config, root_ca = self._config, self._config.root_ca

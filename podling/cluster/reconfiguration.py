@@ -31,6 +31,8 @@ def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str
     """Return the cluster with `values` applied, and the processes that must restart for that."""
     changed = {name: value for name, value in values.items() if value != getattr(cluster, name)}
     restarts = {settings.ALL[name].restarts for name in changed}
+    if Restart.REPLICAS_AND_NODES in restarts:
+        restarts |= {Restart.REPLICAS, Restart.NODES}
     processes = {
         Restart.HOLLOW_NODES: [HOLLOW_NODES],
         Restart.REPLICAS: [replica.name for replica in cluster.replicas],

@@ -26,6 +26,7 @@ class Restart(Enum):
 
     REPLICAS = "replicas"
     NODES = "node processes"
+    REPLICAS_AND_NODES = "replicas and node processes"
     HOLLOW_NODES = "hollow nodes"
 
 

@@ -13,6 +13,7 @@ from podling.cluster import (
     admission_flags,
     allowed_clients,
     image_policy_file,
+    optional_parts,
     security_files,
     user_flags,
 )
@@ -200,6 +201,15 @@ class Settings:
         "Unused addresses of this machine's network to assign to LoadBalancer Services (default: "
         "addresses that only the cluster's machines can reach).",
         metavar="CIDR",
+    )
+    disable: str = setting(
+        "",
+        Section.NETWORK,
+        "Built-in part to turn off: ingress, gateway, network-policy or mesh (default: none).",
+        metavar="PART",
+        repeatable=True,
+        check=optional_parts.parse,
+        restarts=Restart.REPLICAS_AND_NODES,
     )
     registry_mirror: str = setting(
         "",

@@ -60,14 +60,16 @@ from podling.kube.control.leader_election import LeaderElectionConfig, LeaderEle
 from podling.kube.control.standby_informers import StandbyInformers
 from podling.kube.encoding.protobuf_encoder import has_message
 from podling.launcher.forking import process_lock
-from podling.programs import replica_audit
+from podling.programs import replica_audit, replica_traffic
 from podling.programs.adapters import cluster_report
 from podling.programs.adapters.external_etcd import ExternalEtcd
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.storage_socket.storage_client import StorageClient
+from podling.proxy.routes.context import USER, RoutesContext
 
 SCHEDULER = User("system:kube-scheduler", (AUTHENTICATED,))
 CONTROLLERS = User("system:kube-controller-manager", (AUTHENTICATED,))
+TRAFFIC = User(USER, (AUTHENTICATED,))
 STANDBY_SECONDS = 2.0
 """Seconds after its start at which a standby replica fills the caches it needs to take over."""
 
@@ -313,10 +315,15 @@ class Managers:
             system_wall_clock,
             self._rng,
         )
+        routes = RoutesContext(
+            self._client(TRAFFIC), self._informers, context.recorder, context.clock, context.rng
+        )
+        others = partial(replica_traffic.controllers, cluster, routes)
         if cluster.machine is not None:
             folders = RemoteVolumes(layout, shared=bool(cluster.shared_volumes))
-            return ControllerManager(config, context, folders=folders)
-        return ControllerManager(config, context, ThisMachine(layout, system_wall_clock))
+            return ControllerManager(config, context, folders=folders, others=others)
+        provider = ThisMachine(layout, system_wall_clock)
+        return ControllerManager(config, context, provider, others=others)
 
     def _node_autoscaler(self, cluster: Cluster) -> NodeAutoscalerConfig | None:
         if not cluster.max_nodes:

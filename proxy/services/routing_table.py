@@ -211,9 +211,9 @@ def read_service(service: Object) -> Service:
     )
 
 
-def read_slice(endpoint_slice: Object) -> list[PortEndpoints]:
-    """Parse an EndpointSlice into one entry per port."""
-    if HEADLESS_LABEL in meta.labels(endpoint_slice):
+def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEndpoints]:
+    """Parse an EndpointSlice into one entry per port; that of a headless Service only if asked."""
+    if not headless and HEADLESS_LABEL in meta.labels(endpoint_slice):
         return []
     name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
     service = meta.join_key(meta.namespace(endpoint_slice), name) if name else ""

@@ -24,7 +24,7 @@ def without_unsafe(table: Table, node: ProxyNode) -> Table:
     def objection(endpoint: Endpoint) -> str:
         if endpoint in allocated:
             return "is the address of a Service, so connections could loop"
-        if node.own_machine and _is_machine_local(endpoint.address):
+        if node.own_machine and is_machine_local(endpoint.address):
             return "is a loopback or link-local address"
         return ""
 
@@ -55,7 +55,8 @@ def _filtered(route: Route, objection: Callable[[Endpoint], str]) -> Route:
     )
 
 
-def _is_machine_local(address: str) -> bool:
+def is_machine_local(address: str) -> bool:
+    """Whether only the machine itself is meant to reach an address."""
     if ":" not in address:
         return address.startswith(MACHINE_LOCAL)
     parsed = ip_address(address)

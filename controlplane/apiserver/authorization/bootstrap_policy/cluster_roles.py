@@ -177,6 +177,20 @@ _FOR_NODES: Mapping[str, Sequence[Object]] = {
         allow("patch", CORE, "nodes/status"),
         RECORD_EVENTS,
     ],
+    # What a node needs to serve routes. It gets their Secrets through a Role in their namespace.
+    "podling:traffic-proxy": [
+        allow("list watch", CORE, "namespaces"),
+        allow("list watch", "networking.k8s.io", "ingressclasses ingresses"),
+        allow("list watch", "gateway.networking.k8s.io", "*"),
+    ],
+    "podling:traffic-controller": [
+        allow(f"{READ} create delete patch update", CORE, "services"),
+        allow(READ, CORE, "configmaps secrets"),
+        allow("create delete update", "rbac.authorization.k8s.io", "rolebindings roles"),
+        allow("create delete patch update", "networking.k8s.io", "ingressclasses"),
+        allow("patch update", "networking.k8s.io", "ingresses/status"),
+        allow(f"{READ} patch update", "gateway.networking.k8s.io", "*"),
+    ],
     "system:node-proxier": [
         allow("list watch", CORE, "endpoints services"),
         allow(READ, CORE, "nodes"),

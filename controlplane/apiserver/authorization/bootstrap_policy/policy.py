@@ -33,6 +33,7 @@ NODE_RULES = tuple(map(PolicyRule.from_object, CLUSTER_ROLES["system:node"]))
 """The rules that the Node authorizer applies where it does not check individual objects."""
 
 _ALL_CONTROLLERS = "podling:controllers"
+_TRAFFIC_CONTROLLER = "podling:traffic-controller"
 _AGGREGATE = f"{GROUP}/aggregate-to-"
 
 
@@ -68,6 +69,8 @@ def _bindings() -> Iterator[Object]:
         yield _binding(PREFIX + name, PREFIX + name, [f"ServiceAccount kube-system/{name}"])
     yield _binding(_ALL_CONTROLLERS, _ALL_CONTROLLERS, ["User system:kube-controller-manager"])
     yield _binding("podling:node-proxier", "system:node-proxier", ["Group system:nodes"])
+    yield _binding("podling:traffic-proxy", "podling:traffic-proxy", ["Group system:nodes"])
+    yield _binding(_TRAFFIC_CONTROLLER, _TRAFFIC_CONTROLLER, [f"User {_TRAFFIC_CONTROLLER}"])
     yield _binding("podling:hollow-nodes", "system:node", ["User podling:hollow-nodes"])
     for (namespace, name), (role, subjects) in ROLE_BINDINGS.items():
         yield _binding(name, role, subjects, namespace)

@@ -1,0 +1,14 @@
+"""The controllers of Ingresses, Gateways and the mesh, which run in the leading replica."""
+
+from collections.abc import Iterator
+
+from podling.aiokit.components import Component
+from podling.cluster import optional_parts
+from podling.cluster.cluster_file import Cluster
+from podling.proxy.routes.context import RoutesContext
+
+
+def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
+    """Build the controllers for one term. They are also built, but not started, in a standby."""
+    optional_parts.parse(cluster.disable)
+    yield from ()

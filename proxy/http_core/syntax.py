@@ -1,0 +1,48 @@
+"""Checks the text that users give for headers, URLs and regular expressions. Pure."""
+
+import functools
+import re
+from typing import Any
+
+import re2
+
+PATTERN_BYTES_MAX = 256 << 10
+"""The memory that one compiled regular expression may take."""
+FRAMING = frozenset(
+    {"connection", "content-length", "keep-alive", "proxy-connection", "te", "transfer-encoding"}
+    | {"upgrade"}
+)
+"""The headers that describe one connection or delimit a message. Only the proxy writes them."""
+
+_TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+_CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
+_NOT_IN_URL = re.compile(r"[^\x21-\x7e]")
+
+
+def check_header(name: str, value: str) -> None:
+    """Raise ValueError unless a route may write this header."""
+    if not _TOKEN.fullmatch(name):
+        raise ValueError(f"{name!r} is not a valid name for a header or cookie")
+    if name.lower() in FRAMING:
+        raise ValueError(f"the header {name} cannot be changed")
+    if _CONTROL.search(value):
+        raise ValueError(f"{value!r} contains a control character")
+
+
+def check_url_text(text: str) -> None:
+    """Raise ValueError unless `text` can be part of a URL."""
+    if _NOT_IN_URL.search(text):
+        raise ValueError(f"{text!r} contains a space or a character that must be percent-encoded")
+
+
+@functools.lru_cache(maxsize=4096)
+def pattern(text: str) -> Any:
+    """Compile an RE2 expression for bytes, which matches in linear time. Raises ValueError."""
+    options = re2.Options()
+    options.log_errors = False
+    options.max_mem = PATTERN_BYTES_MAX
+    try:
+        return re2.compile(text.encode(), options)
+    except re2.error as error:
+        reason = error.args[0].decode(errors="replace")
+        raise ValueError(f"{text!r} is not a valid RE2 expression: {reason}") from None
