@@ -1,30 +1,69 @@
 """Owns relayed connections, which outlive the listener that accepted them."""
 
 import asyncio
+import errno
 import logging
 import resource
 import socket
-from typing import cast
+from collections.abc import Callable
 
-from podling.aiokit.addresses import BACKLOG
+from podling.aiokit.relay.connection import Connection, Shared
 from podling.aiokit.relay.destinations import Destinations, Outbound
-from podling.aiokit.relay.tcp import ClientSide, reset
+from podling.aiokit.relay.pipe import Pipe
+from podling.aiokit.relay.poller import Poller
+from podling.aiokit.relay.tcp import reset_on_close
 from podling.aiokit.relay.udp import UdpRelay
-from podling.aiokit.tasks import TaskSet
 
 log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 65536
 KEEPALIVE_SECONDS = 300
 """Seconds of silence after which the kernel probes whether a client is still there."""
+ACCEPTS_MAX = 16
+"""Most connections accepted from one listener in one iteration of the event loop."""
+EXHAUSTED_SECONDS = 1.0
+"""Seconds for which a listener rests when the process has no descriptors or memory left."""
+
+
+class Acceptor:
+    """Accepts from a non-blocking TCP listener until `close`, which closes the socket."""
+
+    def __init__(
+        self, listener: socket.socket, on_client: Callable[[socket.socket, str], None]
+    ) -> None:
+        """`on_client` is called with each new socket and the client's address."""
+        self._listener = listener
+        self._on_client = on_client
+        self._loop = asyncio.get_running_loop()
+        self._rest: asyncio.TimerHandle | None = None
+        self._watch()
+
+    def close(self) -> None:
+        if self._rest is not None:
+            self._rest.cancel()
+        if self._listener.fileno() >= 0:
+            self._loop.remove_reader(self._listener)
+            self._listener.close()
+
+    def _watch(self) -> None:
+        self._loop.add_reader(self._listener, self._accept)
+
+    def _accept(self) -> None:
+        for _ in range(ACCEPTS_MAX):
+            try:
+                client, address = self._listener.accept()
+            except OSError as error:
+                if error.errno not in (errno.EAGAIN, errno.ECONNABORTED):
+                    # The listener stays readable, so trying again at once would use a whole CPU.
+                    log.warning("%s cannot accept: %s", self._listener.getsockname(), error)
+                    self._loop.remove_reader(self._listener)
+                    self._rest = self._loop.call_later(EXHAUSTED_SECONDS, self._watch)
+                return
+            self._on_client(client, address[0])
+
 
 #: `close()` stops listening.
-Serving = asyncio.Server | UdpRelay
-
-
-class _Refusal(asyncio.Protocol):
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        reset(cast(asyncio.Transport, transport))
+Serving = Acceptor | UdpRelay
 
 
 class Relays:
@@ -37,10 +76,11 @@ class Relays:
 
     def __init__(self, owner: str, connections_max: int = CONNECTIONS_MAX) -> None:
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self._owner = owner
         self._connections_max = min(connections_max, descriptors // 5)  # Each takes two.
-        self._clients: set[ClientSide] = set()
-        self._idle = asyncio.Event()
-        self._dials = TaskSet(owner)
+        self._connections: set[Connection] = set()
+        self._means: tuple[Poller, Pipe] | None = None
+        """Opened for the first TCP listener."""
 
     async def serve(
         self, listener: socket.socket, destinations: Destinations, outbound: Outbound
@@ -48,40 +88,38 @@ class Relays:
         """Relay the traffic of a non-blocking TCP or UDP listener. The result owns the listener."""
         if listener.type == socket.SOCK_DGRAM:
             return UdpRelay(listener, destinations, outbound)
-        own: set[ClientSide] = set()
+        own: set[Connection] = set()
         address, warned = listener.getsockname(), False
 
-        def ended(client: ClientSide) -> None:
-            own.discard(client)
-            self._ended(client)
+        def ended(connection: Connection) -> None:
+            own.discard(connection)
+            self._connections.discard(connection)
 
-        def accept() -> asyncio.Protocol:
+        def accepted(client: socket.socket, source: str) -> None:
             nonlocal warned
-            if len(own) >= 3 * (self._connections_max - len(self._clients)):
+            if len(own) >= 3 * (self._connections_max - len(self._connections)):
                 if not warned:
-                    log.warning("%s has %d connections; resetting new ones", address, len(own))
+                    text = "%s: %s has %d connections; resetting new ones"
+                    log.warning(text, self._owner, address, len(own))
                 warned = True
-                return _Refusal()
-            client = ClientSide(destinations, outbound, self._dials, ended)
-            own.add(client)
-            self._clients.add(client)
-            return client
+                reset_on_close(client)
+                client.close()
+                return
+            connection = Connection(shared, client, source, client.getsockname()[0])
+            own.add(connection)
+            self._connections.add(connection)
+            connection.start()
 
+        self._means = self._means or (Poller(), Pipe())
+        shared = Shared(asyncio.get_running_loop(), *self._means, destinations, outbound, ended)
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
-        loop = asyncio.get_running_loop()
-        return await loop.create_server(accept, sock=listener, backlog=BACKLOG)
+        return Acceptor(listener, accepted)
 
     async def close(self) -> None:
         """Reset all open connections. Close the listeners before calling this."""
-        for client in list(self._clients):
-            client.abort()
-        await self._dials.close()
-        if self._clients:  # their transports close on the loop's next turns
-            self._idle.clear()
-            await self._idle.wait()
-
-    def _ended(self, client: ClientSide) -> None:
-        self._clients.discard(client)
-        if not self._clients:
-            self._idle.set()
+        for connection in list(self._connections):
+            connection.end(False)
+        for each in self._means or ():
+            each.close()
+        self._means = None

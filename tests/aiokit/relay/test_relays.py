@@ -1,17 +1,206 @@
-"""Limits on relayed connections."""
+"""Limits, backpressure, resets and slow endpoints of relayed connections."""
 
 import asyncio
+import os
+import resource
+import select
 import socket
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, closing
+from dataclasses import dataclass, field
+from random import Random
 
 import pytest
 
 from podling.aiokit.addresses import listen
-from podling.aiokit.relay.destinations import OneDestination, Outbound
+from podling.aiokit.relay.destinations import Address, OneDestination, Outbound
+from podling.aiokit.relay.pipe import PIPE_BYTES
 from podling.aiokit.relay.relays import Relays
-from podling.aiokit.relay.tcp import DIAL_SECONDS
+from podling.aiokit.relay.tcp import DIAL_SECONDS, reset_on_close
 
 HOST = "127.1.0.6"
+
+
+@dataclass
+class InOrder:
+    """`Destinations` that are tried in a fixed order."""
+
+    endpoints: list[Address]
+    slow: list[Address] = field(default_factory=list)
+
+    def order(self, client: str, now: float) -> list[Address]:
+        return self.endpoints
+
+    def connected(self, client: str, endpoint: Address, now: float) -> None:
+        """There is no affinity."""
+
+    def timed_out(self, endpoint: Address, now: float) -> None:
+        self.slow.append(endpoint)
+
+    def __contains__(self, endpoint: Address) -> bool:
+        return endpoint in self.endpoints
+
+
+class Relayed:
+    """A relay in front of one server."""
+
+    def __init__(self, stack: AsyncExitStack) -> None:
+        self.stack, self.relays = stack, Relays("test")
+        self.server, self.listener = (
+            stack.enter_context(listen(HOST, 0, "TCP")),
+            listen(HOST, 0, "TCP"),
+        )
+        self.destinations = InOrder([self.server.getsockname()])
+
+    def connect(self) -> socket.socket:
+        client = self.stack.enter_context(socket.create_connection(self.listener.getsockname()))
+        client.setblocking(False)
+        return client
+
+    async def accept(self) -> socket.socket:
+        accepted, _ = await asyncio.get_running_loop().sock_accept(self.server)
+        return self.stack.enter_context(accepted)
+
+
+@pytest.fixture
+async def relayed() -> AsyncIterator[Relayed]:
+    async with AsyncExitStack() as stack:
+        made = Relayed(stack)
+        stack.push_async_callback(made.relays.close)
+        outbound = Outbound(lambda *_: None)
+        stack.enter_context(
+            closing(await made.relays.serve(made.listener, made.destinations, outbound))
+        )
+        yield made
+
+
+async def read_all(source: socket.socket) -> bytes:
+    received = bytearray()
+    async with asyncio.timeout(60):
+        while data := await asyncio.get_running_loop().sock_recv(source, 1 << 20):
+            received += data
+    return bytes(received)
+
+
+async def fill(sender: socket.socket) -> bytes:
+    """Send until the relay takes no more, and return what was sent."""
+    block, sent, refusals = Random(sender.fileno()).randbytes(PIPE_BYTES), bytearray(), 0
+    while refusals < 20:
+        assert len(sent) < 1000 * PIPE_BYTES, "the relay reads without a limit"
+        try:
+            sent += block[: sender.send(block)]
+            refusals = 0
+        except BlockingIOError:
+            refusals += 1
+        await asyncio.sleep(0)
+    return bytes(sent)
+
+
+async def until_reset(connection: socket.socket) -> None:
+    """Wait for a reset, without reading."""
+    loop, seen = asyncio.get_running_loop(), asyncio.Event()
+    with select.epoll() as errors:
+        errors.register(connection, select.EPOLLERR)
+        loop.add_reader(errors.fileno(), seen.set)
+        try:
+            await asyncio.wait_for(seen.wait(), 60)
+        finally:
+            loop.remove_reader(errors.fileno())
+        assert errors.poll(0)[0][1] & select.EPOLLERR
+
+
+async def test_receivers_that_do_not_read_hold_up_only_their_senders(relayed: Relayed) -> None:
+    pairs = [(relayed.connect(), await relayed.accept()) for _ in range(2)]
+    directions = [*pairs, pairs[0][::-1]]
+    sent = [await fill(sender) for sender, _ in directions]
+    for (sender, receiver), expected in zip(directions[::-1], sent[::-1], strict=True):
+        sender.shutdown(socket.SHUT_WR)
+        assert await read_all(receiver) == expected
+
+
+async def test_a_reset_in_a_transfer_reaches_the_sender_and_no_other_connection(
+    relayed: Relayed,
+) -> None:
+    client, server = relayed.connect(), await relayed.accept()
+    await fill(client)
+    server.close()
+    await until_reset(client)
+    client, server = relayed.connect(), await relayed.accept()
+    sent = await fill(client)
+    client.close()
+    assert await read_all(server) == sent
+
+
+async def test_a_reset_after_an_end_of_file_is_forwarded(relayed: Relayed) -> None:
+    client, server = relayed.connect(), await relayed.accept()
+    client.shutdown(socket.SHUT_WR)
+    assert await read_all(server) == b""
+    reset_on_close(client)
+    client.close()
+    await until_reset(server)
+
+
+async def test_the_bytes_before_a_reset_are_forwarded(relayed: Relayed) -> None:
+    client, server = relayed.connect(), await relayed.accept()
+    server.send(b"too large")
+    reset_on_close(server)
+    server.close()
+    await until_reset(client)
+    assert client.recv(100) == b"too large"
+
+
+async def test_urgent_data_does_not_end_a_transfer(relayed: Relayed) -> None:
+    client, server = relayed.connect(), await relayed.accept()
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, PIPE_BYTES)
+    client.sendall(bytes(40_000))
+    client.send(b"!", socket.MSG_OOB)
+    client.send(b"end")
+    client.close()
+    assert await read_all(server) == bytes(40_000) + b"end"
+
+
+async def test_closing_resets_the_open_connections(relayed: Relayed) -> None:
+    client, server = relayed.connect(), await relayed.accept()
+    await relayed.relays.close()
+    await until_reset(client)
+    await until_reset(server)
+
+
+async def test_connections_that_have_ended_leave_no_descriptors(relayed: Relayed) -> None:
+    before = set(os.listdir("/proc/self/fd"))
+    with relayed.connect() as client, await relayed.accept() as server:
+        for sender, receiver in ((client, server), (server, client)):
+            sender.shutdown(socket.SHUT_WR)
+            assert await read_all(receiver) == b""
+    assert set(os.listdir("/proc/self/fd")) <= before
+
+
+@pytest.mark.slow
+async def test_a_listener_rests_while_there_are_no_descriptors(
+    relayed: Relayed, caplog: pytest.LogCaptureFixture
+) -> None:
+    client, limits = relayed.connect(), resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
+    try:
+        for _ in range(20):
+            await asyncio.sleep(0)
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+    assert 0 < caplog.text.count("cannot accept") < 5
+    client.close()
+    assert await read_all(await relayed.accept()) == b""
+
+
+@pytest.mark.slow
+async def test_an_endpoint_that_does_not_answer_is_reported_and_skipped(relayed: Relayed) -> None:
+    with listen(HOST, 0, "TCP") as full:
+        full.listen(0)
+        relayed.stack.enter_context(socket.create_connection(full.getsockname()))
+        relayed.destinations.endpoints.insert(0, full.getsockname())
+        with relayed.connect() as client:
+            client.send(b"hello")
+        assert await read_all(await relayed.accept()) == b"hello"
+        assert relayed.destinations.slow == [full.getsockname()]
 
 
 async def test_a_flood_of_one_listener_leaves_room_for_another() -> None:

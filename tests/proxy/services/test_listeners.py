@@ -157,10 +157,9 @@ async def test_a_connection_is_refused_without_endpoints_and_reset_if_none_accep
         await asyncio.open_connection(*frontend[:2])
     await listeners.apply(table(frontend, refused()))
     async with asyncio.timeout(TIMEOUT):
-        reader, writer = await asyncio.open_connection(*frontend[:2])
-        with pytest.raises(ConnectionResetError):
-            await reader.readexactly(1)
-        await close(writer)
+        with socket.create_connection(frontend[:2]) as client, pytest.raises(ConnectionResetError):
+            client.setblocking(False)
+            await asyncio.get_running_loop().sock_recv(client, 1)
 
 
 async def test_a_reset_by_the_client_reaches_the_endpoint(

@@ -59,5 +59,7 @@ async def listens(port: int) -> bool:
         _, writer = await asyncio.open_connection(ADDRESS, port)
     except ConnectionRefusedError:
         return False
+    except ConnectionResetError:  # The endpoint refused before `connect` was seen to succeed.
+        return True
     writer.close()
     return True

@@ -1,0 +1,140 @@
+"""Connects one accepted TCP client to an endpoint, and closes both sockets in the end.
+
+Nothing is read from the client until an endpoint has accepted, so that a failed dial can be retried
+on the next endpoint without losing data.
+"""
+
+import asyncio
+import errno
+import socket
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from select import EPOLLOUT
+
+from podling.aiokit.addresses import family_of
+from podling.aiokit.relay import tcp
+from podling.aiokit.relay.destinations import Address, Destinations, Outbound
+from podling.aiokit.relay.pipe import Pipe
+from podling.aiokit.relay.poller import Poller
+from podling.aiokit.relay.sides import Side
+
+
+@dataclass(frozen=True, slots=True)
+class Shared:
+    """What the connections of one listener have in common."""
+
+    loop: asyncio.AbstractEventLoop
+    poller: Poller
+    pipe: Pipe
+    destinations: Destinations
+    outbound: Outbound
+    on_end: "Callable[[Connection], None]"
+
+
+class Connection:
+    """A client's connection, from `start` until it reports its end."""
+
+    def __init__(self, shared: Shared, client: socket.socket, source: str, called: str) -> None:
+        """`source` is the client's address, and `called` is the address that it connected to."""
+        self._shared = shared
+        self._client = client
+        self._source = source
+        self._called = called
+        self._endpoints: Sequence[Address] = ()
+        """The endpoint that is being dialed, and those to try after it."""
+        self._server: socket.socket | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._sides: tuple[Side, ...] = ()
+
+    def start(self) -> None:
+        self._endpoints = self._shared.destinations.order(self._source, self._shared.loop.time())
+        self._dial()
+
+    def end(self, complete: bool) -> None:
+        """Close both sockets, with a reset unless the connection is `complete`."""
+        if not complete:
+            tcp.reset_on_close(self._client)
+            if self._server is not None:
+                tcp.reset_on_close(self._server)
+        for side in self._sides:
+            side.close()
+        self._sides = ()
+        self._hang_up()
+        self._client.close()
+        self._shared.on_end(self)
+
+    def _dial(self) -> None:
+        """Try the endpoints in turn, until one accepts or has to be waited for."""
+        while self._endpoints:
+            try:
+                if self._connect(self._endpoints[0]):
+                    self._relay()
+                return
+            except OSError as error:
+                self._give_up(error.errno)
+        self.end(False)
+
+    def _connect(self, endpoint: Address) -> bool:
+        """Return True if the endpoint has accepted, or else start waiting. Raises OSError."""
+        shared = self._shared
+        address = shared.outbound.address(endpoint, "TCP")
+        server = shared.outbound.source(socket.SOCK_STREAM, self._source, self._called, endpoint[0])
+        self._server = server = server or socket.socket(family_of(endpoint[0]))
+        server.setblocking(False)
+        code = server.connect_ex(address)
+        if code == errno.EINPROGRESS:
+            # On this machine the handshake is usually over by now, which saves the timer.
+            code = server.connect_ex(address)
+        if code in (0, errno.EISCONN):
+            return True
+        if code not in (errno.EALREADY, errno.EINPROGRESS):
+            raise OSError(code, "cannot connect")
+        seconds = tcp.DIAL_SECONDS if len(self._endpoints) > 1 else tcp.LAST_DIAL_SECONDS
+        shared.poller.watch(server.fileno(), EPOLLOUT, self._answered)
+        self._timer = shared.loop.call_later(seconds, self._redial, errno.ETIMEDOUT)
+        return False
+
+    def _answered(self, events: int) -> None:
+        assert self._server is not None and self._timer is not None
+        self._timer.cancel()
+        if code := self._server.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+            self._redial(code)
+        else:
+            self._relay()
+
+    def _redial(self, code: int) -> None:
+        self._give_up(code)
+        self._dial()
+
+    def _give_up(self, code: int | None) -> None:
+        """Drop the endpoint that was being dialed. `code` is the errno of the failure."""
+        if code in (errno.ETIMEDOUT, errno.EHOSTUNREACH):
+            self._shared.destinations.timed_out(self._endpoints[0], self._shared.loop.time())
+        self._endpoints = self._endpoints[1:]
+        self._hang_up()
+
+    def _hang_up(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._server is not None:
+            self._shared.poller.forget(self._server.fileno())
+            self._server.close()
+        self._server = self._timer = None
+
+    def _relay(self) -> None:
+        shared, client, server = self._shared, self._client, self._server
+        assert server is not None
+        endpoint = self._endpoints[0]
+        shared.destinations.connected(self._source, endpoint, shared.loop.time())
+        near = Side(client, shared.poller, shared.pipe, self.end)
+        far = Side(server, shared.poller, shared.pipe, self.end)
+        self._sides = (near, far)
+        try:
+            client.setblocking(False)
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if not endpoint[0].startswith("127."):
+                tcp.probe_when_idle(server)
+            near.join(far)
+        except OSError:
+            self.end(False)

@@ -1,0 +1,105 @@
+"""Carries the bytes between two connected, non-blocking TCP sockets.
+
+Each side's bytes are written to the other as they arrive. While one side has not accepted them all,
+the other is not read (backpressure). An end of file is forwarded and leaves the other direction
+open. A reset on one side resets the other, or half-closed sockets would pile up.
+"""
+
+import socket
+from collections.abc import Callable
+from select import EPOLLERR, EPOLLET, EPOLLIN, EPOLLOUT
+
+from podling.aiokit.relay.pipe import Pipe
+from podling.aiokit.relay.poller import Poller
+
+COPY_BYTES = 32 << 10
+"""Most bytes copied at once. A side that has this many waiting is spliced, which costs less."""
+
+#: Called when both directions have ended (True) or one has failed (False). It closes the sockets.
+OnEnd = Callable[[bool], None]
+
+
+class Side:
+    """One of the two sockets of a relayed connection."""
+
+    __slots__ = ("_bulk", "_ended", "_on_end", "_peer", "_pipe", "_poller", "_socket", "_unsent")
+
+    def __init__(self, own: socket.socket, poller: Poller, pipe: Pipe, on_end: OnEnd) -> None:
+        self._socket = own
+        self._poller = poller
+        self._pipe = pipe
+        self._on_end = on_end
+        self._peer: Side | None = None
+        self._unsent: bytes | memoryview = b""
+        """Bytes from the other side that this socket has not accepted yet."""
+        self._ended = False
+        """Whether this side has sent an end of file."""
+        self._bulk = False
+        """Whether the last read was large."""
+
+    def join(self, peer: "Side") -> None:
+        """Start relaying in both directions. Raises OSError."""
+        self._peer, peer._peer = peer, self
+        self._watch(peer)
+        peer._watch(self)
+
+    def close(self) -> None:
+        self._peer = None
+        self._poller.forget(self._socket.fileno())
+        self._socket.close()
+
+    def _watch(self, peer: "Side") -> None:
+        events = EPOLLOUT if self._unsent else 0
+        if not self._ended and not peer._unsent:
+            events |= EPOLLIN
+        # A hangup is always reported. While there is nothing to do about it, once is enough.
+        self._poller.watch(self._socket.fileno(), events or EPOLLET, self._ready)
+
+    def _ready(self, events: int) -> None:
+        peer = self._peer
+        if peer is None:
+            return
+        try:
+            if self._ended or peer._unsent:
+                if events & EPOLLERR:
+                    raise ConnectionResetError
+            elif events != EPOLLOUT:  # After a reset, this still gets the bytes that preceded it.
+                self._read(peer)
+            if self._unsent and events & EPOLLOUT:
+                self._flush(peer)
+        except BlockingIOError:
+            pass
+        except OSError:
+            self._on_end(False)
+
+    def _read(self, peer: "Side") -> None:
+        if self._bulk:
+            taken, peer._unsent = self._pipe.move(self._socket, peer._socket)
+        elif data := self._socket.recv(COPY_BYTES):
+            taken = len(data)
+            try:
+                peer._unsent = data[peer._socket.send(data) :]
+            except BlockingIOError:
+                peer._unsent = data
+        else:
+            self._end(peer)
+            return
+        self._bulk = taken >= COPY_BYTES
+        if peer._unsent:
+            self._watch(peer)
+            peer._watch(self)
+
+    def _flush(self, peer: "Side") -> None:
+        self._unsent = memoryview(self._unsent)[self._socket.send(self._unsent) :] or b""
+        if not self._unsent:
+            self._watch(peer)
+            peer._watch(self)
+
+    def _end(self, peer: "Side") -> None:
+        """Forward an end of file. It is read only when all bytes before it have been accepted."""
+        self._ended = True
+        if peer._ended:
+            self._on_end(True)
+        else:
+            peer._socket.shutdown(socket.SHUT_WR)
+            self._watch(peer)
