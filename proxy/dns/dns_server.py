@@ -6,12 +6,15 @@ connect to the first one.
 """
 
 import asyncio
+import contextlib
 import logging
+import socket
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import cast
 
 import dns.exception
 
+from podling.aiokit import addresses
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
@@ -24,6 +27,8 @@ from podling.proxy.readings import Readings
 log = logging.getLogger(__name__)
 
 CACHE_BYTES = 4 << 20
+BATCH = 64
+"""Most datagrams answered in one iteration of the event loop."""
 STREAMS_MAX = 256
 """Most open TCP connections. The oldest is closed to make room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
@@ -57,10 +62,10 @@ class DnsServer:
         self._read_slices = Readings(self._slices, records.read_slice)
         self._upstream = upstream
         self._zone: records.Zone | None = None
-        self._cache: dict[tuple[bytes, bool], bytes] = {}
+        self._cache: dict[tuple[bytes, bool], Iterator[bytes]] = {}
         self._cache_bytes = 0
         self._tasks = TaskSet(self.name, on_death)
-        self._udp: asyncio.BaseTransport | None = None
+        self._udp: socket.socket | None = None
         self._tcp: asyncio.Server | None = None
         self._streams: dict[asyncio.StreamWriter, None] = {}
 
@@ -68,18 +73,18 @@ class DnsServer:
         """Bind the sockets, or raise OSError. Queries in the zone are refused until the Services
         are known.
         """
-        loop = asyncio.get_running_loop()
         address = (self._config.address, self._config.port)
-        self._udp, _ = await loop.create_datagram_endpoint(
-            lambda: _Datagrams(self), local_addr=address
-        )
+        self._udp = addresses.listen(*address, "UDP")
+        asyncio.get_running_loop().add_reader(self._udp, self._serve_datagrams, self._udp)
         self._tcp = await asyncio.start_server(self._serve_stream, *address)
         for informer in (self._services, self._slices):
             informer.subscribe(self._forget)
 
     async def stop(self) -> None:
         if self._udp is not None:
+            asyncio.get_running_loop().remove_reader(self._udp)
             self._udp.close()
+            self._udp = None
         if self._tcp is not None:
             self._tcp.close()
         for writer in list(self._streams):
@@ -95,8 +100,7 @@ class DnsServer:
         key = (data[2:], stream)
         known = self._cache.get(key)
         if known is not None:
-            self._cache[key] = wire.rotated(known)
-            return data[:2] + known
+            return data[:2] + next(known)
         query = wire.decode(data)
         if isinstance(query, bytes):
             return query
@@ -108,18 +112,30 @@ class DnsServer:
             if self._cache_bytes >= CACHE_BYTES:
                 self._cache, self._cache_bytes = {}, 0
             self._cache_bytes += len(data) + len(encoded)
-            self._cache[key] = wire.rotated(encoded[2:])
+            self._cache[key] = known = wire.rotations(encoded[2:])
+            return data[:2] + next(known)
         return encoded
 
-    def forward(self, data: bytes, transport: asyncio.DatagramTransport, client: object) -> None:
-        """Forward a query upstream in the background, and send the answer to `client`."""
+    def _serve_datagrams(self, udp: socket.socket) -> None:
+        """Answer the waiting queries. A plain socket costs much less per query than a transport."""
+        for _ in range(BATCH):
+            try:
+                # One byte more than the limit is enough to tell that a query is too long.
+                data, client = udp.recvfrom(wire.QUERY_MAX + 1)
+                answered = self.respond(data, stream=False)
+                if answered is None:
+                    self._tasks.spawn(self._forward(data, udp, client), name="forward")
+                else:
+                    udp.sendto(answered, client)
+            except BlockingIOError:
+                return
+            except (NotAQuery, OSError):
+                pass  # A client whose answer cannot be sent asks again.
 
-        async def ask() -> None:
-            answered = await self._ask_upstream(data, stream=False)
-            if not transport.is_closing():
-                transport.sendto(answered, cast(tuple[str, int], client))
-
-        self._tasks.spawn(ask(), name="forward")
+    async def _forward(self, data: bytes, udp: socket.socket, client: tuple[str, int]) -> None:
+        answered = await self._ask_upstream(data, stream=False)
+        with contextlib.suppress(OSError):
+            udp.sendto(answered, client)
 
     def _encode(self, query: Query, *, stream: bool) -> bytes | None:
         found = self._answer(query)
@@ -195,23 +211,3 @@ class DnsServer:
             if writer.transport.get_write_buffer_size():  # It does not read.
                 writer.transport.abort()
             writer.close()
-
-
-class _Datagrams(asyncio.DatagramProtocol):
-    def __init__(self, server: DnsServer) -> None:
-        self._server = server
-        self._transport: asyncio.DatagramTransport | None = None
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.DatagramTransport, transport)
-
-    def datagram_received(self, data: bytes, addr: object) -> None:
-        assert self._transport is not None
-        try:
-            answered = self._server.respond(data, stream=False)
-        except NotAQuery:
-            return
-        if answered is None:
-            self._server.forward(data, self._transport, addr)
-        else:
-            self._transport.sendto(answered, cast(tuple[str, int], addr))

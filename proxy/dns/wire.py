@@ -1,7 +1,9 @@
 """Encodes and decodes DNS messages (RFC 1035), using dnspython. Pure."""
 
+import itertools
 import re
 import struct
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 import dns.exception
@@ -100,14 +102,16 @@ def encode(query: Query, answer: Answer, domain: str, size_max: int) -> bytes:
     return response.to_wire(max_size=size_max, prefer_truncation=True)
 
 
-def rotated(encoded: bytes) -> bytes:
-    """Return an encoded answer with its first address moved behind the others."""
+def rotations(encoded: bytes) -> Iterator[bytes]:
+    """Repeat an encoded answer forever, each time with the next of its addresses first."""
     found = _ADDRESSES.search(encoded)
-    if found is None:
-        return encoded
-    first, end = found.span()
-    second = first + _ADDRESS_BYTES
-    return encoded[:first] + encoded[second:end] + encoded[first:second] + encoded[end:]
+    return itertools.repeat(encoded) if found is None else _rotations(encoded, *found.span())
+
+
+def _rotations(encoded: bytes, start: int, end: int) -> Iterator[bytes]:
+    while True:
+        for first in range(start, end, _ADDRESS_BYTES):
+            yield encoded[:start] + encoded[first:end] + encoded[start:first] + encoded[end:]
 
 
 def question(query: Query, name: str) -> bytes:
