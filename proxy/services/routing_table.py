@@ -11,9 +11,10 @@ This module is pure. Each object is parsed on its own (`read_service`, `read_sli
 one is left out of the table without affecting the others.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
+from itertools import compress
 from typing import Literal, NamedTuple
 
 from podling.kube.objects import meta
@@ -24,6 +25,7 @@ PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
 """The label of an EndpointSlice that is used only for DNS."""
+ZONE_LABEL = "topology.kubernetes.io/zone"
 DNS_SERVICE = "kube-system/kube-dns"
 DNS_PORT = 53
 AFFINITY_SECONDS = 10800
@@ -87,7 +89,9 @@ class Route:
     source_ranges: tuple[Network, ...] = ()
     """The client networks that `loadBalancerSourceRanges` allows; empty allows all."""
     by_client: "tuple[tuple[Network, Route], ...]" = ()
-    """Narrower routes for certain client networks, under a traffic policy. The first match wins."""
+    """Narrower routes for certain client networks, under a traffic policy or topology hints. The
+    first match wins.
+    """
     chosen_by: Literal["", "spec", "status"] = ""
     """The source of the address: `spec` for an external IP, `status` for a load balancer, else
     allocated.
@@ -157,6 +161,13 @@ class Service(NamedTuple):
     source_ranges: tuple[Network, ...]
 
 
+class Hints(NamedTuple):
+    """The names of the nodes and zones whose clients should prefer an endpoint."""
+
+    nodes: tuple[str, ...] = ()
+    zones: tuple[str, ...] = ()
+
+
 class PortEndpoints(NamedTuple):
     """The endpoints of one port in one EndpointSlice, each with the name of its node."""
 
@@ -166,22 +177,33 @@ class PortEndpoints(NamedTuple):
     """The name of the port."""
     ready: Mapping[Endpoint, str]
     draining: Mapping[Endpoint, str]
+    hints: Mapping[Endpoint, Hints]
+    """The topology hints of the endpoints that have any."""
 
 
 #: The endpoints of each Service, by its key.
 Slices = Mapping[str, list[PortEndpoints]]
 
 
-#: Name of a node -> where its connections come from.
-NodeNetworks = Mapping[str, tuple[Network, ...]]
+class Location(NamedTuple):
+    """Where the connections of a node and its pods come from."""
+
+    networks: tuple[Network, ...] = ()
+    """The node's pod CIDRs and internal addresses."""
+    zone: str = ""
 
 
-def read_node(node: Object) -> tuple[str, tuple[Network, ...]]:
-    """Return a Node's name, with its pod CIDRs and its internal addresses as networks."""
+#: The location of each node, by its name.
+NodeNetworks = Mapping[str, Location]
+
+
+def read_node(node: Object) -> tuple[str, Location]:
+    """Return a Node's name and location."""
     reported = (node.get("status") or {}).get("addresses") or ()
     own = [one["address"] for one in reported if one["type"] == "InternalIP"]
     ranges = (node.get("spec") or {}).get("podCIDRs") or ()
-    return meta.name(node), tuple(map(ip_network, (*ranges, *own)))
+    networks = tuple(map(ip_network, (*ranges, *own)))
+    return meta.name(node), Location(networks, meta.labels(node).get(ZONE_LABEL, ""))
 
 
 def read_service(service: Object) -> Service:
@@ -225,6 +247,7 @@ def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEn
             port.get("name") or "",
             _with_nodes(filter(_is_ready, endpoints), port["port"]),
             _with_nodes(filter(_is_draining, endpoints), port["port"]),
+            _with_hints(endpoints, port["port"]),
         )
         for port in endpoint_slice.get("ports") or ()
         if port.get("port")
@@ -239,22 +262,29 @@ def by_service(slices: Iterable[list[PortEndpoints]]) -> Slices:
     return grouped
 
 
+def needs_nodes(services: Iterable[Service], slices: Slices, node: ProxyNode) -> bool:
+    """Whether `build` needs the locations of the nodes."""
+    if not node.own_machine and any(service.internally_local for service in services):
+        return True
+    return any(port.hints for ports in slices.values() for port in ports)
+
+
 def build(
     services: Iterable[Service], slices: Slices, node: ProxyNode, nodes: NodeNetworks
 ) -> Table:
     """Build the routing table of one node's proxy. Addresses allocated by the API server win
     conflicts.
 
-    `nodes` is needed only for internalTrafficPolicy Local on a shared machine.
+    `nodes` may be empty unless `needs_nodes` says otherwise.
     """
     balanced: dict[Frontend, Route] = {}
     allocated: dict[Frontend, Route] = {}
     chosen: dict[Frontend, Route] = {}
     for service in services:
         for port in service.ports:
-            routes = _Routes(service, port, slices, node)
+            routes = _Routes(service, port, slices, node, nodes)
             for frontend in _frontends(service.cluster_ips, port):
-                allocated[frontend] = routes.internal(nodes)
+                allocated[frontend] = routes.internal()
             if port.node_port:
                 frontend = Frontend(node.address, port.node_port, port.protocol)
                 allocated[frontend] = routes.external(frontend, shared=False)
@@ -285,16 +315,25 @@ def ready_nodes(service: Service, slices: Slices) -> list[str]:
 
 
 class _Routes:
-    """Builds the routes for one port of a Service, according to its traffic policies."""
+    """Builds the routes for one port of a Service, according to its traffic policies and the
+    topology hints of its endpoints. A policy of Local overrides the hints.
+    """
 
     def __init__(
-        self, service: Service, port: ServicePort, slices: Slices, node: ProxyNode
+        self,
+        service: Service,
+        port: ServicePort,
+        slices: Slices,
+        node: ProxyNode,
+        nodes: NodeNetworks,
     ) -> None:
         self._service = service
         self._node = node
+        self._nodes = nodes
         behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
         self._ready = {one: where for found in behind for one, where in found.ready.items()}
         self._draining = {one: where for found in behind for one, where in found.draining.items()}
+        self._hints = {one: hints for found in behind for one, hints in found.hints.items()}
         if node.dns and (service.key, port.port) == (DNS_SERVICE, DNS_PORT):
             self._ready = self._ready or {Endpoint(*node.dns): node.name}
         self._all = Route(
@@ -305,14 +344,11 @@ class _Routes:
             affinity_seconds=service.affinity_seconds,
         )
 
-    def internal(self, nodes: NodeNetworks) -> Route:
+    def internal(self) -> Route:
         """Return the route for a cluster IP."""
-        if not self._service.internally_local:
-            return self._all
-        if self._node.own_machine:
-            return self._on(self._node.name)
-        by_client = tuple((own, self._on(name)) for name in nodes for own in nodes[name])
-        return replace(self._all, by_client=by_client)
+        if self._service.internally_local:
+            return self._by_node(self._on)
+        return self._by_node(self._near) if self._hints else self._all
 
     def external(self, frontend: Frontend, *, shared: bool = True) -> Route:
         """Return the route for a node port, external IP or load balancer address.
@@ -322,7 +358,7 @@ class _Routes:
         """
         node = self._node
         if not self._service.local:
-            return self._all
+            return self._by_node(self._near) if shared and self._hints else self._near(node.name)
         local = replace(self._on(node.name), local=True)
         if shared and not node.own_machine:
             # The nodes with endpoints accept from one socket, so every client reaches them all.
@@ -330,11 +366,43 @@ class _Routes:
         # The machine connects to one of its own addresses from that same address, or from
         # localhost.
         itself = map(ip_network, dict.fromkeys((node.address, frontend.address, "127.0.0.1")))
+        near = self._near(node.name)
         by_client = (
-            *((inside, self._all) for inside in (*node.reserved_networks, *itself)),
+            *((inside, near) for inside in (*node.reserved_networks, *itself)),
             *((outside, local) for outside in ANYWHERE),
         )
         return replace(self._all, local=True, by_client=by_client)
+
+    def _by_node(self, route_of: Callable[[str], Route]) -> Route:
+        """Return a route that gives each client the route of its node.
+
+        Nodes that share a machine accept from one socket, so only the client's address tells its
+        node. A client of no node reaches all endpoints.
+        """
+        if self._node.own_machine:
+            return route_of(self._node.name)
+        routes = {name: route_of(name) for name in self._nodes}
+        by_client = ((own, routes[name]) for name in routes for own in self._nodes[name].networks)
+        return replace(self._all, by_client=tuple(by_client))
+
+    def _near(self, node_name: str) -> Route:
+        """Return the route to the endpoints hinted for a node, or else its zone, or else to all.
+
+        As in kube-proxy, a kind of hint counts only if every ready endpoint has one. Otherwise the
+        first endpoints to get hints would get all the traffic.
+        """
+        if not self._hints:
+            return self._all
+        hints = [self._hints.get(one, Hints()) for one in self._all.ready]
+        zone = self._nodes.get(node_name, Location()).zone
+        for own, hinted in (
+            (node_name, [each.nodes for each in hints]),
+            (zone, [each.zones for each in hints]),
+        ):
+            near = tuple(compress(self._all.ready, (own in names for names in hinted)))
+            if near and all(hinted):
+                return replace(self._all, ready=near)
+        return self._all
 
     def _on(self, node_name: str) -> Route:
         return replace(
@@ -364,6 +432,18 @@ def _with_nodes(endpoints: Iterable[Object], port: int) -> dict[Endpoint, str]:
         Endpoint(address, port): one.get("nodeName") or ""
         for one in endpoints
         for address in one["addresses"][:1]  # The API gives the others no meaning.
+    }
+
+
+def _with_hints(endpoints: Iterable[Object], port: int) -> dict[Endpoint, Hints]:
+    return {
+        Endpoint(address, port): Hints(
+            tuple(node["name"] for node in hints.get("forNodes") or ()),
+            tuple(zone["name"] for zone in hints.get("forZones") or ()),
+        )
+        for one in endpoints
+        if (hints := one.get("hints"))
+        for address in one["addresses"][:1]
     }
 
 

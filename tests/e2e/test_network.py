@@ -38,6 +38,7 @@ OBJECTS = [
     service("a", PORT, type="NodePort"),
     service("b", PORT, type="LoadBalancer", externalTrafficPolicy="Local"),
     service("near", PORT, selector={"port": str(PORT)}, internalTrafficPolicy="Local"),
+    service("close", PORT, selector={"port": str(PORT)}, trafficDistribution="PreferSameNode"),
     service("sticky", PORT, selector={"app": "echo"}, sessionAffinity="ClientIP"),
 ]
 
@@ -118,8 +119,11 @@ def test_a_local_load_balancer_keeps_the_caller_and_is_for_those_outside(network
     raised.value.close()
 
 
-def test_an_internally_local_service_stays_on_the_callers_node(network: Network) -> None:
-    address = network.services["near"]["spec"]["clusterIP"]
+@pytest.mark.parametrize("name", ["near", "close"])
+def test_a_local_policy_or_preference_keeps_to_the_callers_node(
+    network: Network, name: str
+) -> None:
+    address = network.services[name]["spec"]["clusterIP"]
 
     def answering() -> set[str]:
         with contextlib.suppress(Exception):  # A proxy may not know the endpoint yet.

@@ -82,6 +82,8 @@ def endpoint(service: Object, pod: Object, address: str, zones: Mapping[str, str
         found["nodeName"] = node
         if zone := zones.get(node):
             found["zone"] = zone
+        if ready and (hints := _hints(spec.get("trafficDistribution"), node, zone)):
+            found["hints"] = hints
     return found
 
 
@@ -122,6 +124,16 @@ def slice_labels(service: Object) -> dict[str, str]:
     if (service.get("spec") or {}).get("clusterIP") == "None":
         labels[HEADLESS] = ""
     return labels
+
+
+def _hints(distribution: str | None, node: str, zone: str | None) -> Object:
+    """Return the hints that tell proxies whose clients should prefer an endpoint."""
+    hints: Object = {}
+    if zone and distribution in ("PreferClose", "PreferSameZone", "PreferSameNode"):
+        hints["forZones"] = [{"name": zone}]
+    if distribution == "PreferSameNode":
+        hints["forNodes"] = [{"name": node}]
+    return hints
 
 
 def _target(port: Object, protocol: str, pod: Object) -> int | None:

@@ -177,15 +177,19 @@ class EndpointSliceController:
         self._nodes = context.informers.informer(kinds.NODE)
         self._services.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
         self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
+        self._pods.add_index(indexes.NODE_INDEX, indexes.by_node)
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._writes = ExpectedWrites(context, kinds.ENDPOINT_SLICE)
         self._reconciler = Reconciler(
             self.name, self._reconcile, context.backoff(), workers=workers
         )
         self._subscriptions = Subscriptions()
+        self._zones: dict[str, str] = {}
+        """The zone of each node that has one."""
 
     async def start(self) -> None:
         enqueue = self._reconciler.enqueue
+        await self._subscriptions.add(self._nodes, self._note_zone)
         await self._subscriptions.add(self._slices, self._writes.observe)
         await self._subscriptions.relate(self._slices, by_service, enqueue)
         await self._subscriptions.relate(self._pods, self._selecting, enqueue)
@@ -222,9 +226,7 @@ class EndpointSliceController:
         slices = [
             one for one in self._slices.by_index(SERVICE_INDEX, key) if not meta.is_deleting(one)
         ]
-        plan = plan_slices(
-            service, pods, slices, self._zones(pods), self._capacity, self._context.rng
-        )
+        plan = plan_slices(service, pods, slices, self._zones, self._capacity, self._context.rng)
         try:
             await self._carry_out(key, plan)
         except Invalid as error:
@@ -233,13 +235,16 @@ class EndpointSliceController:
             raise
         return DONE
 
-    def _zones(self, pods: Iterable[Object]) -> dict[str, str]:
-        zones = {}
-        for node in {(pod.get("spec") or {}).get("nodeName") or "" for pod in pods}:
-            zone = (self._nodes.labels(node) or {}).get(endpoints.TOPOLOGY_ZONE)
-            if zone:
-                zones[node] = zone
-        return zones
+    def _note_zone(self, node: str) -> None:
+        """Record a node's zone. If it has changed, so have the endpoints of the node's pods."""
+        zone = (self._nodes.labels(node) or {}).get(endpoints.TOPOLOGY_ZONE, "")
+        before = self._zones.pop(node, "")
+        if zone:
+            self._zones[node] = zone
+        if zone != before:
+            for key in self._pods.keys_by_index(indexes.NODE_INDEX, node):
+                for service in self._selecting(self._pods.view(key) or {}):
+                    self._reconciler.enqueue(service)
 
     async def _carry_out(self, key: str, plan: SlicePlan) -> None:
         for made in plan.create:

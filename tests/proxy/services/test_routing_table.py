@@ -8,7 +8,7 @@ import pytest
 from podling.kube.objects.meta import Object
 from podling.proxy.services import routing_table
 from podling.proxy.services.announcer import announced
-from podling.proxy.services.routing_table import Endpoint, Frontend, ProxyNode, Table
+from podling.proxy.services.routing_table import Endpoint, Frontend, Location, ProxyNode, Table
 from podling.proxy.services.unsafe_addresses import without_unsafe
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
@@ -191,3 +191,63 @@ def test_an_external_ip_takes_nothing_from_the_cluster(
     table = without_unsafe(build([made], [endpoint_slice([endpoint("10.0.0.7")])]), NODE)
     assert bool(table[Frontend(address, port)].endpoints) == served
     assert table[Frontend(WEB.address, port)].endpoints
+
+
+NODES = {
+    name: Location((ip_network(f"127.23.{number}.0/24"),), zone)
+    for number, (name, zone) in enumerate({"a": "east", "b": "east", "c": "west", "d": ""}.items())
+}
+ON_A, ON_B = Endpoint("127.23.0.2", 8080), Endpoint("127.23.1.2", 8080)
+ON_C = Endpoint("127.23.2.2", 8080)
+EVERYWHERE = (ON_A, ON_B, ON_C)
+
+
+def hinted(at: Endpoint, node: str = "", zone: str = "", **conditions: bool) -> Object:
+    named = {"forNodes": node, "forZones": zone}
+    hints = {kind: [{"name": name}] for kind, name in named.items() if name}
+    return endpoint(at.address, **conditions) | {"hints": hints}
+
+
+def build_near(endpoints: list[Object], node: ProxyNode = NODE, **spec: object) -> Table:
+    services = [routing_table.read_service(service(**spec))]
+    slices = routing_table.by_service([routing_table.read_slice(endpoint_slice(endpoints))])
+    assert routing_table.needs_nodes(services, slices, node)
+    return routing_table.build(services, slices, node, NODES)
+
+
+@pytest.mark.parametrize(
+    ("on_a", "on_b", "expected"),
+    [
+        (hinted(ON_A, "a", "east"), hinted(ON_B, "b", "east"), (ON_A,)),
+        (hinted(ON_A, "a", "east", ready=False), hinted(ON_B, "b", "east"), (ON_B,)),
+        (hinted(ON_A, "a", "east"), hinted(ON_B, zone="east"), (ON_A, ON_B)),
+        (hinted(ON_A, "a", "east"), hinted(ON_B), EVERYWHERE),
+        (hinted(ON_A, "a", "east"), hinted(ON_B, ready=False), (ON_A,)),
+        (hinted(ON_A, "x", "north"), hinted(ON_B, "b", "north"), EVERYWHERE),
+    ],
+)
+def test_hints_prefer_the_node_and_then_the_zone_if_all_ready_endpoints_have_them(
+    on_a: Object, on_b: Object, expected: tuple[Endpoint, ...]
+) -> None:
+    assert build_near([on_a, on_b, hinted(ON_C, "c", "west")])[WEB].ready == expected
+
+
+def test_on_a_shared_machine_hints_follow_the_client_except_at_a_node_port() -> None:
+    endpoints = [hinted(ON_A, zone="east"), hinted(ON_B, zone="east"), hinted(ON_C, zone="west")]
+    ports = [{"name": "http", "port": 80, "nodePort": 30080}]
+    table = build_near(endpoints, NODE._replace(own_machine=False), ports=ports)
+    clients = ("127.23.1.7", "127.23.2.7", "127.23.3.7", "127.0.0.1")
+    reached = [table[WEB].for_client(client).ready for client in clients]
+    assert reached == [(ON_A, ON_B), (ON_C,), EVERYWHERE, EVERYWHERE]
+    assert table[Frontend(NODE.address, 30080)].for_client("127.23.2.7").ready == (ON_A, ON_B)
+
+
+def test_a_local_traffic_policy_overrides_hints() -> None:
+    endpoints = [hinted(ON_A, zone="west") | {"nodeName": "a"}, hinted(ON_B, zone="east")]
+    assert build_near(endpoints, internalTrafficPolicy="Local")[WEB].ready == (ON_A,)
+
+
+def test_nodes_are_not_needed_without_hints() -> None:
+    found = routing_table.read_slice(endpoint_slice([endpoint("127.23.65.2")]))
+    services, slices = [routing_table.read_service(service())], routing_table.by_service([found])
+    assert not routing_table.needs_nodes(services, slices, NODE._replace(own_machine=False))

@@ -7,9 +7,13 @@ from hypothesis import strategies as st
 
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpointslice import SlicePlan, plan_slices
+from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.simulate.cluster.scenarios import specs
+from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.objects import metadata, pod, service, uid
+from tests.controlplane.controllers.simulated import simulated
 
 
 def plan(obj: Object, pods: list[Object], slices: list[Object], capacity: int = 100) -> SlicePlan:
@@ -43,6 +47,45 @@ def test_an_endpoint_says_in_what_state_it_is(
     assert (state["ready"], state["serving"], state["terminating"]) == expected
     assert (endpoint["nodeName"], endpoint["zone"]) == ("node-1", "zone-a")
     assert endpoint["targetRef"]["kind"] == "Pod"
+
+
+FOR_ZONE, FOR_NODE = {"forZones": [{"name": "zone-a"}]}, {"forNodes": [{"name": "node-1"}]}
+
+
+@pytest.mark.parametrize(
+    ("distribution", "ready", "hints"),
+    [
+        (None, True, None),
+        ("PreferClose", True, FOR_ZONE),
+        ("PreferSameZone", True, FOR_ZONE),
+        ("PreferSameNode", True, FOR_ZONE | FOR_NODE),
+        ("PreferSameNode", False, None),
+    ],
+)
+def test_ready_endpoints_get_the_hints_of_the_traffic_distribution(
+    distribution: str | None, ready: bool, hints: Object | None
+) -> None:
+    [made] = plan(service(trafficDistribution=distribution), [pod(ready=ready)], []).create
+    assert made["endpoints"][0].get("hints") == hints
+
+
+@simulated()
+async def test_hints_follow_the_zone_of_a_node_and_the_service(user: User) -> None:
+    def hints() -> list[Object | None]:
+        slices = user.state.of(kinds.ENDPOINT_SLICE, "web")
+        found = [each for one in slices for each in one.get("endpoints") or ()]
+        return [each.get("hints") for each in found if each["conditions"]["ready"]]
+
+    await user.create(kinds.DEPLOYMENT, "web", specs.workload("web", replicas=1))
+    spec = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
+    await user.create(kinds.SERVICE, "web", spec | {"trafficDistribution": "PreferSameZone"})
+    await user.until("a node without a zone gives no hint", lambda: hints() == [None])
+    [node] = user.state.of(kinds.NODE, "")
+    labels = {"metadata": {"labels": {endpoints.TOPOLOGY_ZONE: "zone-a"}}}
+    await user.client.patch(kinds.NODE, meta.name(node), labels)
+    await user.until("the zone is hinted", lambda: hints() == [FOR_ZONE])
+    await user.change(kinds.SERVICE, "web", trafficDistribution=None)
+    await user.until("the hint is removed", lambda: hints() == [None])
 
 
 def test_a_slice_is_found_by_its_labels_and_owner() -> None:

@@ -140,7 +140,7 @@ def test_endpoints_are_addresses_of_the_slices_family() -> None:
     [
         ({"ports": [{"port": 80, "protocol": "SCTP"}]}, ["spec.ports[0]"]),
         ({"ports": [{"port": 80, "protocol": "SCTP"}], "clusterIP": "None"}, []),
-        ({"trafficDistribution": "PreferSameNode"}, ["spec.trafficDistribution"]),
+        ({"trafficDistribution": "PreferSameNode"}, []),
         ({"internalTrafficPolicy": "Local"}, []),
     ],
 )
