@@ -82,16 +82,16 @@ class ServiceProxy:
 
     async def _apply(self) -> bool:
         services = self._read_services.current()
-        by_client = not self._node.own_machine and any(one.internally_local for one in services)
-        nodes = await self._node_networks() if by_client else {}
         slices = routing_table.by_service(self._read_slices.current())
+        located = routing_table.needs_nodes(services, slices, self._node)
+        nodes = await self._node_networks() if located else {}
         table = routing_table.build(services, slices, self._node, nodes)
         listening = await self._listeners.apply(without_unsafe(table, self._node))
         checks = routing_table.health_checks(services, slices, self._node.name)
         return await self._health_checks.apply(checks) and listening
 
     async def _node_networks(self) -> NodeNetworks:
-        """Return each node's networks. Nodes are watched only once a Service needs them."""
+        """Return each node's location. Nodes are watched only once a Service needs them."""
         if self._nodes is None:
             self._nodes = self._informers.informer(kinds.NODE, label_selector="!podling.io/hollow")
             self._nodes.subscribe(lambda _: self._changed.set())
