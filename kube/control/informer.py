@@ -297,6 +297,12 @@ class InformerFactory:
                 self._following.pop(source).cancel()
             informer.clear()
 
+    def release(self, informer: Informer) -> None:
+        """Stop one informer, which no other component may be using."""
+        self._informers.pop(informer.source, None)
+        if informer.source in self._following:
+            self._following.pop(informer.source).cancel()
+
     async def start(self) -> None:
         """Start the reflectors without waiting for them, because the API server may start later."""
         self._started = True
