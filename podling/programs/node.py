@@ -75,7 +75,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     informers = InformerFactory(client, rng, on_death=stop.fail)
     events = EventRecorder(client, "service-proxy", system_wall_clock, host=node.name)
     machines = RosterWatch(layout, stop.fail)
-    network = NodeNetwork(layout, cluster, node, machines)
+    network = NodeNetwork(layout, cluster, node, machines, informers)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, cluster, node, network.pods)

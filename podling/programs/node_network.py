@@ -30,6 +30,8 @@ from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream
+from podling.proxy.guard import AllowAll, Guard
+from podling.proxy.pods import PodDirectory
 from podling.proxy.services.announcer import Announcer
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
@@ -49,8 +51,15 @@ class NodeNetwork:
     """Builds the networking components of a node. Its `pods` is the pod network for the runtime."""
 
     def __init__(
-        self, layout: Layout, cluster: Cluster, node: NodeEntry, machines: RosterWatch
+        self,
+        layout: Layout,
+        cluster: Cluster,
+        node: NodeEntry,
+        machines: RosterWatch,
+        informers: InformerFactory,
     ) -> None:
+        self.directory = PodDirectory(informers)
+        self.guard: Guard = AllowAll()
         self._machines = machines
         self._layout = layout
         self._cluster = cluster

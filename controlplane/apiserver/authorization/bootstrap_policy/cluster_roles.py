@@ -180,10 +180,14 @@ _FOR_NODES: Mapping[str, Sequence[Object]] = {
     # What a node needs to serve routes. It gets their Secrets through a Role in their namespace.
     "podling:traffic-proxy": [
         allow("list watch", CORE, "namespaces"),
-        allow("list watch", "networking.k8s.io", "ingressclasses ingresses"),
+        allow("list watch", "networking.k8s.io", "ingressclasses ingresses networkpolicies"),
         allow("list watch", "gateway.networking.k8s.io", "*"),
     ],
+    # Nodes are bound to it only while NetworkPolicies or the mesh are in use.
+    "podling:pod-directory": [allow("list watch", CORE, "pods")],
     "podling:traffic-controller": [
+        allow("create delete", "rbac.authorization.k8s.io", "clusterrolebindings"),
+        allow("bind", "rbac.authorization.k8s.io", "clusterroles", "podling:pod-directory"),
         allow(f"{READ} create delete patch update", CORE, "services"),
         allow(READ, CORE, "configmaps secrets"),
         allow("create delete update", "rbac.authorization.k8s.io", "rolebindings roles"),
