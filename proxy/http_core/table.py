@@ -196,8 +196,10 @@ class Timeouts(NamedTuple):
     attempt: float = 0.0
     """For one request to an endpoint and its whole response."""
     connect: float = 5.0
-    idle: float = 0.0
-    """For which neither the client nor the endpoint sends anything during a request."""
+    idle: float = 300.0
+    """For which nothing is sent in either direction. It applies only without the first two, and not
+    to gRPC calls or upgraded connections.
+    """
 
 
 class Retry(NamedTuple):
@@ -266,6 +268,8 @@ class Rule:
     allowed_sources: tuple[Network, ...] = ()
     """The networks that clients must be in, or they get status 403; empty allows all."""
     denied_sources: tuple[Network, ...] = ()
+    requires_tls: bool = False
+    """Whether a request without TLS is redirected to `Site.https_port`."""
     cors: Cors | None = None
     redirect: Redirect | None = None
     basic_auth: BasicAuth | None = None
@@ -313,6 +317,8 @@ class Site:
     listeners: tuple[Listener, ...]
     port: int = 0
     """The port that clients call, for redirects (default: the port in their `Host` header)."""
+    https_port: int = 443
+    """The port at which the same rules are served with TLS."""
     tls: bool = False
     certificates: Mapping[str, Certificate] = field(default_factory=dict)
     """The certificate for each host name pattern. Without a match, the handshake fails."""

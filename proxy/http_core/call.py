@@ -1,0 +1,254 @@
+"""Sends one request to a backend: chooses an endpoint, connects, and retries where it may."""
+
+import asyncio
+from collections.abc import Sequence
+from typing import Protocol
+
+from podling.proxy.http_core import limits, replies, table
+from podling.proxy.http_core.balancing import Address, Balancer
+from podling.proxy.http_core.forwarding import Forwarding
+from podling.proxy.http_core.messages import Header, Headers, Peer, Request, Stream
+from podling.proxy.http_core.pools import Connection, Destination
+from podling.proxy.http_core.replies import Reply
+from podling.proxy.http_core.table import Backend, Rule
+
+UNSENT_ATTEMPTS = 8
+"""The attempts for a request that no endpoint has received."""
+BROKEN_ATTEMPTS = 3
+"""The attempts for an idempotent request whose connections break before a response."""
+
+
+class Caller(Protocol):
+    """Receives the outcome of a call: `responded`, data and `response_end`, or else `failed`."""
+
+    peer: Peer
+    rule: Rule
+
+    def responded(self, status: int, headers: Headers, length: int) -> None: ...
+
+    def response_data(self, data: bytes) -> None: ...
+
+    def response_end(self, trailers: Sequence[Header]) -> None: ...
+
+    def failed(self, reply: Reply) -> None: ...
+
+    def backlog(self, full: bool) -> None:
+        """Learn that the call cannot take more of the request's body, or can again."""
+
+
+class Call:
+    """The `Stream` to a backend, over as many attempts as it takes."""
+
+    endpoint: Address | None = None
+    attempts = 0
+    _stream: Stream | None = None
+    _waiting: asyncio.Task[None] | asyncio.TimerHandle | None = None
+    """The dial or the back-off that is in progress, or the timeout of the attempt."""
+    _tried: tuple[Address, ...] = ()
+    _trailers: Sequence[Header] | None = None
+    _body_size = _retries = 0
+    _repeatable = True
+    """Whether the whole body is kept, and no response has been passed on."""
+    _held = _grpc_failed = False
+
+    def __init__(
+        self, forwarding: Forwarding, caller: Caller, backend: Backend, request: Request
+    ) -> None:
+        assert backend.target is not None
+        self._forwarding = forwarding
+        self._caller = caller
+        self._rule = caller.rule
+        self._target = backend.target
+        self._backend = backend
+        self._request = request
+        self._body: list[bytes] = []
+        self._balancer: Balancer = forwarding.balancers.get(backend.target)
+
+    def start(self) -> None:
+        if self._rule.retry is not None:
+            self._balancer.earn_retry(self._rule.retry)
+        self._attempt(Reply(503, "the backend has no ready endpoint"))
+
+    def write(self, data: bytes) -> None:
+        self._body_size += len(data)
+        if self._stream is None or self._repeatable:
+            self._body.append(data)
+        if self._stream is not None:
+            self._limit_kept_body()
+            self._stream.write(data)
+        elif self._body_size > limits.BUFFER_BYTES:
+            self._caller.backlog(True)
+
+    def end(self, trailers: Sequence[Header] = ()) -> None:
+        self._trailers = trailers
+        if self._stream is not None:
+            self._stream.end(trailers)
+
+    def abort(self) -> None:
+        stream = self._detach()
+        if stream is not None:
+            stream.abort()
+
+    def hold(self, held: bool) -> None:
+        self._held = held
+        if self._stream is not None:
+            self._stream.hold(held)
+
+    def timed_out(self) -> None:
+        """Give up on the endpoint, which counts as its failure."""
+        self.abort()
+        self._record(failed=True)
+
+    def response(self, status: int, headers: Headers, length: int) -> None:
+        if self._request.grpc:
+            self._grpc_failed = status >= 500 or replies.is_grpc_failure(headers)
+        else:
+            self._record(failed=status >= 500)
+        retry = self._rule.retry
+        if retry is not None and status in retry.statuses and self._may_retry():
+            self.abort()
+            self._retry(Reply(status, "the endpoints are failing"))
+            return
+        self._repeatable = False
+        self._body.clear()
+        self._caller.responded(status, headers, length)
+
+    def response_data(self, data: bytes) -> None:
+        self._caller.response_data(data)
+
+    def response_end(self, trailers: Sequence[Header]) -> None:
+        self._detach()
+        if self._request.grpc:
+            self._record(failed=self._grpc_failed or replies.is_grpc_failure(trailers))
+        self._caller.response_end(trailers)
+
+    def endpoint_full(self, full: bool) -> None:
+        self._caller.backlog(full)
+
+    def endpoint_failed(self, reason: str, *, processed: bool = True) -> None:
+        self._detach()
+        self._record(failed=processed)
+        reply = Reply(502, reason)
+        most = BROKEN_ATTEMPTS if processed else UNSENT_ATTEMPTS
+        if (
+            self._repeatable
+            and self.attempts < most
+            and (self._request.idempotent or not processed)
+        ):
+            self._attempt(reply, same_endpoint=True)
+        else:
+            self._caller.failed(reply)
+
+    def _attempt(self, otherwise: Reply, *, same_endpoint: bool = False) -> None:
+        """Try an endpoint that has not been tried, or else one that has, if `same_endpoint`."""
+        forwarding, backend, request = self._forwarding, self._backend, self._request
+        if self.attempts:
+            self._balancer = forwarding.balancers.get(self._target)
+        endpoint = self._choose(self._tried) or (self._choose(()) if same_endpoint else None)
+        if endpoint is None:
+            self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
+            return
+        self.endpoint, self._tried = endpoint, (*self._tried, endpoint)
+        self.attempts += 1
+        protocol = backend.protocol or self._balancer.endpoints.protocol
+        http2 = request.grpc if protocol is None else protocol is table.Protocol.HTTP2
+        destination = Destination(endpoint, http2 and not request.upgrade, backend.tls)
+        if (connection := forwarding.pools.take(destination)) is not None:
+            self._send(connection)
+        else:
+            self._waiting = forwarding.tasks.spawn(self._dial(destination), name="dial")
+
+    def _choose(self, without: tuple[Address, ...]) -> Address | None:
+        forwarding, peer, affinity = self._forwarding, self._caller.peer, self._rule.affinity
+        token = self._request.cookie(affinity.cookie.encode()) if affinity else None
+        endpoint = self._balancer.pick(forwarding.loop.time(), without, token)
+        if endpoint is None or forwarding.allows(peer, endpoint):
+            return endpoint
+        addresses = self._balancer.endpoints.addresses
+        denied = {one for one in addresses if not forwarding.allows(peer, one)}
+        return self._balancer.pick(forwarding.loop.time(), denied.union(without), token)
+
+    def _why_no_endpoint(self, none_ready: Reply) -> Reply:
+        addresses, peer = self._balancer.endpoints.addresses, self._caller.peer
+        if not addresses:
+            return none_ready
+        if any(self._forwarding.allows(peer, one) for one in addresses):
+            return Reply(503, "all endpoints are ejected because they are failing")
+        return Reply(503, "a NetworkPolicy denies connections to the endpoints")
+
+    async def _dial(self, destination: Destination) -> None:
+        try:
+            connection = await self._forwarding.pools.connect(
+                destination, self._rule.timeouts.connect
+            )
+        except OSError as error:
+            self._waiting = None
+            self._balancer.unreachable(destination.address, self._forwarding.loop.time())
+            self._record(failed=True)
+            reply = Reply(502, f"cannot connect to the endpoint: {error.strerror or error}")
+            if isinstance(error, TimeoutError):
+                reply = Reply(504, "the endpoint did not accept a connection in time")
+            if self.attempts < UNSENT_ATTEMPTS:
+                self._attempt(reply)
+            else:
+                self._caller.failed(reply)
+        else:
+            self._waiting = None
+            self._send(connection)
+
+    def _send(self, connection: Connection) -> None:
+        if seconds := self._rule.timeouts.attempt:
+            self._waiting = self._forwarding.loop.call_later(seconds, self._attempt_timed_out)
+        stream = self._stream = connection.begin(self._request, self)
+        if self._held:
+            stream.hold(True)
+        if self._request.length:
+            self._caller.backlog(False)
+            for data in self._body:
+                stream.write(data)
+            self._limit_kept_body()
+            if self._trailers is not None:
+                stream.end(self._trailers)
+
+    def _limit_kept_body(self) -> None:
+        if self._body_size > limits.BUFFER_BYTES:
+            self._repeatable = False
+            self._body.clear()
+
+    def _attempt_timed_out(self) -> None:
+        self.timed_out()
+        reply = Reply(504, "the endpoint did not respond in time")
+        if self._may_retry():
+            self._retry(reply)
+        else:
+            self._caller.failed(reply)
+
+    def _may_retry(self) -> bool:
+        retry = self._rule.retry
+        if retry is None or self._retries >= retry.attempts:
+            return False
+        safe = self._repeatable and self._request.idempotent
+        return safe and self._balancer.take_retry(self._forwarding.loop.time())
+
+    def _retry(self, otherwise: Reply) -> None:
+        assert self._rule.retry is not None
+        self._retries += 1
+        self._waiting = self._forwarding.loop.call_later(
+            self._rule.retry.backoff, lambda: self._attempt(otherwise, same_endpoint=True)
+        )
+
+    def _record(self, *, failed: bool) -> None:
+        endpoint, forwarding = self.endpoint, self._forwarding
+        if endpoint is None:
+            return
+        if not failed:
+            self._balancer.succeeded(endpoint)
+        elif self._balancer.failed(endpoint, forwarding.loop.time(), self._rule.ejection):
+            for observer in forwarding.ejected:
+                observer(self._target, endpoint)
+
+    def _detach(self) -> Stream | None:
+        if self._waiting is not None:
+            self._waiting.cancel()
+        stream, self._stream, self._waiting = self._stream, None, None
+        return stream

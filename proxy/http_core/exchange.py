@@ -1,0 +1,248 @@
+"""Takes one request from its arrival to the end of its response, whatever the two protocols."""
+
+import asyncio
+from collections.abc import Sequence
+
+from podling.proxy.http_core import balancing, limits, replies, rewriting
+from podling.proxy.http_core.call import Call
+from podling.proxy.http_core.forwarding import CLIENT_LEFT, Finished, Forwarding
+from podling.proxy.http_core.messages import Downstream, Header, Headers, Peer, Request
+from podling.proxy.http_core.mirroring import MirrorCall
+from podling.proxy.http_core.replies import Reply
+from podling.proxy.http_core.routing import Refused, Router
+from podling.proxy.http_core.table import Backend, Rule
+
+_NO_RULE = Rule(name="")
+
+
+class Exchange:
+    """The `Handler` of a request, and the `Caller` of its call. It keeps the rule it began with."""
+
+    rule = _NO_RULE
+    _backend: Backend | None = None
+    _call: Call | None = None
+    _mirrors: Sequence[MirrorCall] = ()
+    _timer: asyncio.TimerHandle | None = None
+    _checks: asyncio.Task[None] | None = None
+    _trailers: Sequence[Header] | None = None
+    _status = _received = _sent = 0
+    _client_full = _over = False
+
+    def __init__(
+        self,
+        forwarding: Forwarding,
+        router: Router,
+        request: Request,
+        peer: Peer,
+        downstream: Downstream,
+    ) -> None:
+        self.peer = peer
+        self._forwarding = forwarding
+        self._router = router
+        self._request = request
+        self._downstream = downstream
+        self._early: list[bytes] = []
+        """The body that arrives while a password is checked or a delay is injected."""
+        self._began = self._active = forwarding.loop.time()
+
+    def start(self) -> None:
+        forwarding, request = self._forwarding, self._request
+        forwarding.in_progress += 1
+        try:
+            if forwarding.in_progress > forwarding.limits.requests:
+                raise Refused(503, "the proxy has too many requests in progress")
+            rule = self.rule = self._router.route(request, self.peer)
+            reply = replies.before_authentication(rule, request, self.peer, self._router.site)
+        except Refused as refusal:
+            reply = Reply(refusal.status, str(refusal))
+        if reply is not None:
+            self.failed(reply)
+            return
+        if seconds := rule.timeouts.request or self._idle_timeout():
+            self._timer = forwarding.loop.call_later(seconds, self._check_timeout)
+        if rule.basic_auth is None and rule.fault is None:
+            self._forward()
+        else:
+            self._checks = forwarding.tasks.spawn(self._check_and_forward(), name="checks")
+
+    def request_data(self, data: bytes) -> None:
+        self._received += len(data)
+        self._active = self._forwarding.loop.time()
+        if 0 < self.rule.body_limit < self._received and not self._request.upgrade:
+            self.failed(replies.TOO_LARGE)
+        elif self._call is not None:
+            self._pass_on(self._call, data)
+        elif not self._over:
+            self._early.append(data)
+            self.backlog(self._received > limits.BUFFER_BYTES)
+
+    def request_end(self, trailers: Sequence[Header]) -> None:
+        self._trailers = trailers
+        if self._call is not None:
+            self._call.end(trailers)
+        for mirror in self._mirrors:
+            mirror.end(trailers)
+
+    def client_full(self, full: bool) -> None:
+        self._client_full = full
+        if self._call is not None:
+            self._call.hold(full)
+
+    def client_failed(self, status: int) -> None:
+        if status:
+            self.failed(Reply(status, "the request body is malformed or took too long to arrive"))
+        else:
+            self._status = self._status or CLIENT_LEFT
+            self._finish("the client closed the connection")
+
+    def backlog(self, full: bool) -> None:
+        self._downstream.hold(full)
+
+    def responded(self, status: int, headers: Headers, length: int) -> None:
+        backend, call, affinity = self._backend, self._call, self.rule.affinity
+        if backend is not None and backend.response_headers is not None:
+            headers = rewriting.edited(headers, backend.response_headers)
+        if affinity is not None and call is not None and call.endpoint is not None:
+            name, token = affinity.cookie.encode(), balancing.affinity_token(call.endpoint)
+            if self._request.cookie(name) != token:
+                cookie = b"%b=%b; %b" % (name, token, affinity.attributes.encode())
+                headers.append((b"set-cookie", cookie))
+        self._respond(status, headers, length)
+
+    def response_data(self, data: bytes) -> None:
+        self._sent += len(data)
+        self._active = self._forwarding.loop.time()
+        self._downstream.write(data)
+
+    def response_end(self, trailers: Sequence[Header]) -> None:
+        self._finish("")
+        self._downstream.end(trailers)
+
+    def failed(self, reply: Reply) -> None:
+        """Give the proxy's own reply, or break off if the response has begun."""
+        if self._over:
+            return
+        if self._status:
+            self._finish(reply.reason)
+            self._downstream.abort()
+            return
+        status, headers, body = reply.message(grpc=self._request.grpc)
+        self._respond(status, headers, len(body))
+        self._status, self._sent = reply.status, len(body)
+        self._finish(reply.reason)
+        self._downstream.write(body)
+        self._downstream.end()
+
+    def _respond(self, status: int, headers: Headers, length: int) -> None:
+        forwarding = self._forwarding
+        self._status, self._active = status, forwarding.loop.time()
+        headers = replies.completed(headers, self.rule, self._request, forwarding.date())
+        self._downstream.respond(status, headers, length)
+
+    async def _check_and_forward(self) -> None:
+        auth, fault, rng = self.rule.basic_auth, self.rule.fault, self._forwarding.rng
+        reply = None
+        if auth is not None:
+            given = self._request.header(b"authorization")
+            if status := await self._forwarding.passwords.status(auth, given):
+                reply = replies.unauthenticated(status, auth)
+        if fault is not None and reply is None:
+            if rng.random() < fault.delay_fraction:
+                await asyncio.sleep(fault.delay)
+            if rng.random() < fault.status_fraction:
+                reply = Reply(fault.status, "this error was injected")
+        self._checks = None
+        if reply is None:
+            self._forward()
+        else:
+            self.failed(reply)
+
+    def _forward(self) -> None:
+        forwarding, rule, backends = self._forwarding, self.rule, self.rule.backends
+        only = len(backends) == 1 and backends[0].weight
+        backend = backends[0] if only else balancing.weighted(backends, forwarding.rng.random())
+        if rule.status or backend is None or backend.target is None:
+            self.failed(Reply(rule.status or 500, "the route or its backend is invalid"))
+            return
+        try:
+            request = rewriting.forwarded(self._request, self.peer, rule, self._router.site.port)
+        except Refused as refusal:
+            self.failed(Reply(refusal.status, str(refusal)))
+            return
+        if rule.mirrors and not request.upgrade:
+            self._mirrors = [
+                MirrorCall(forwarding, self.peer, mirror.backend, request)
+                for mirror in rule.mirrors
+                if mirror.backend.target and forwarding.rng.random() < mirror.fraction
+            ]
+        if backend.request_headers is not None:
+            request = rewriting.edited_request(request, backend.request_headers)
+        self._backend, self._call = backend, Call(forwarding, self, backend, request)
+        self._start_call(self._call)
+
+    def _start_call(self, call: Call) -> None:
+        if self._client_full:
+            call.hold(True)
+        if self._request.length:
+            self._downstream.proceed()
+            early, self._early = self._early, []
+            for data in early:
+                self._pass_on(call, data)
+            if self._trailers is not None:
+                self.request_end(self._trailers)
+        call.start()
+
+    def _pass_on(self, call: Call, data: bytes) -> None:
+        call.write(data)
+        for mirror in self._mirrors:
+            mirror.write(data)
+
+    def _idle_timeout(self) -> float:
+        """Return the idle timeout, which gives way to others and spares gRPC's quiet streams."""
+        timeouts = self.rule.timeouts
+        return 0.0 if timeouts.attempt or self._request.grpc else timeouts.idle
+
+    def _check_timeout(self) -> None:
+        loop = self._forwarding.loop
+        if self._status == 101:
+            return
+        left = (
+            0.0 if self.rule.timeouts.request else self._active + self._idle_timeout() - loop.time()
+        )
+        if left > 0:
+            self._timer = loop.call_later(max(left, 0.001), self._check_timeout)
+            return
+        if self._call is not None and not self._status:
+            self._call.timed_out()
+        self.failed(Reply(504, "the endpoint did not respond in time"))
+
+    def _finish(self, problem: str) -> None:
+        if self._over:
+            return
+        forwarding, call, request = self._forwarding, self._call, self._request
+        self._over, self._call = True, None
+        forwarding.in_progress -= 1
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._checks is not None:
+            self._checks.cancel()
+        if call is not None:
+            call.abort()
+        if request.length and self._trailers is None:
+            for mirror in self._mirrors:
+                mirror.abort()
+        record = Finished(
+            request,
+            self.peer,
+            self.rule.name,
+            self._status,
+            forwarding.loop.time() - self._began,
+            self._received,
+            self._sent,
+            self._backend.target if self._backend else None,
+            call.endpoint if call else None,
+            call.attempts if call else 0,
+            problem,
+        )
+        for observer in forwarding.observers:
+            observer(record)

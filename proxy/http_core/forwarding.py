@@ -1,0 +1,75 @@
+"""The collaborators that all requests of a node share, and the record of a finished one."""
+
+import asyncio
+import email.utils
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from random import Random
+from typing import NamedTuple
+
+from podling.aiokit.clock import WallClock
+from podling.aiokit.tasks import TaskSet
+from podling.proxy.http_core.balancing import Address, Balancers
+from podling.proxy.http_core.limits import Limits
+from podling.proxy.http_core.messages import Peer, Request
+from podling.proxy.http_core.passwords import Passwords
+from podling.proxy.http_core.pools import Pools
+from podling.proxy.http_core.table import ServicePort
+
+CLIENT_LEFT = 499
+"""The status that is recorded if the client leaves before the response, as in nginx."""
+
+
+class Finished(NamedTuple):
+    """The record of one request, for metrics and logs."""
+
+    request: Request
+    peer: Peer
+    route: str
+    """The name of the rule; empty if none matched."""
+    status: int
+    seconds: float
+    received: int
+    """The bytes in the request's body."""
+    sent: int
+    target: ServicePort | None
+    endpoint: Address | None
+    attempts: int
+    problem: str
+    """Why the proxy responded itself or broke off; empty otherwise."""
+
+
+def _allow_all(_peer: Peer, _endpoint: Address) -> bool:
+    return True
+
+
+@dataclass(slots=True)
+class Forwarding:
+    """Everything that an exchange needs besides its request and its rule."""
+
+    balancers: Balancers
+    pools: Pools
+    clock: WallClock
+    rng: Random
+    allows: Callable[[Peer, Address], bool] = _allow_all
+    """Says whether network policies let this client's request go to an endpoint."""
+    observers: list[Callable[[Finished], None]] = field(default_factory=list)
+    ejected: list[Callable[[ServicePort, Address], None]] = field(default_factory=list)
+    """Observers of the circuit breaker."""
+    limits: Limits = field(default_factory=Limits)
+    passwords: Passwords = field(default_factory=Passwords)
+    tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests"))
+    loop: asyncio.AbstractEventLoop = field(default_factory=asyncio.get_running_loop)
+    in_progress: int = 0
+    _date: tuple[int, bytes] = (-1, b"")
+
+    def date(self) -> bytes:
+        """Return the value of the `Date` header."""
+        second = int(self.clock())
+        if second != self._date[0]:
+            self._date = second, email.utils.formatdate(second, usegmt=True).encode()
+        return self._date[1]
+
+    async def close(self) -> None:
+        await self.tasks.close()
+        await self.pools.close()

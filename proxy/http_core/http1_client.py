@@ -1,0 +1,202 @@
+"""A kept HTTP/1.1 connection to an endpoint, which carries one request at a time."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import cast
+
+import httptools
+
+from podling.proxy.http_core import http1, limits
+from podling.proxy.http_core.http1 import Fields
+from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Stream
+from podling.proxy.http_core.routing import Refused
+
+_USUALLY_WITH_BODY = frozenset({b"POST", b"PUT", b"PATCH"})
+
+
+class Http1Client(asyncio.Protocol):
+    """The connection, and the `Stream` of its current request.
+
+    The methods that begin with `on_` are the parser's callbacks. `changed` is called when the
+    connection becomes `available` or `closed`.
+    """
+
+    transport: asyncio.Transport
+    _request: Request
+
+    def __init__(self, changed: Callable[["Http1Client"], None]) -> None:
+        self.available = True
+        self.closed = False
+        self.used = 0.0
+        self._changed = changed
+        self._parser = httptools.HttpResponseParser(self)
+        self._fields = Fields()
+        self._receiver: ResponseReceiver | None = None
+        self._undelivered = 0
+        self._sent = self._responded = self._until_eof = self._raw = False
+        self._reusable = self._held = False
+
+    @property
+    def idle(self) -> bool:
+        return self.available
+
+    def begin(self, request: Request, receiver: ResponseReceiver) -> Stream:
+        self._request, self._receiver = request, receiver
+        self.available = self._responded = self._until_eof = self._reusable = False
+        self._sent = not (request.length or request.upgrade)
+        framing = b"host: %b\r\n" % request.authority
+        if request.length or request.method in _USUALLY_WITH_BODY:
+            framing += http1.framing(request.length)
+        if request.upgrade:
+            framing += b"connection: upgrade\r\nupgrade: %b\r\n" % request.upgrade
+        line = b"%b %b HTTP/1.1" % (request.method, request.target)
+        self._send(http1.head(line, request.headers, framing))
+        return self
+
+    def write(self, data: bytes) -> None:
+        if data:
+            self._send(http1.chunk(data) if self._request.length == UNKNOWN else data)
+
+    def end(self, trailers: Sequence[Header] = ()) -> None:
+        self._sent = True
+        if self._raw:
+            self._receiver = None
+            self.close()
+        elif self._request.length == UNKNOWN:
+            self._send(http1.last_chunk(trailers))
+
+    def abort(self) -> None:
+        if self._receiver is not None:
+            self._receiver = None
+            self.transport.abort()
+
+    def hold(self, held: bool) -> None:
+        if held != self._held and not self.transport.is_closing():
+            self._held = held
+            if held:
+                self.transport.pause_reading()
+            else:
+                self.transport.resume_reading()
+
+    def close(self) -> None:
+        self.available = False
+        self.transport.close()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast(asyncio.Transport, transport)
+        self.transport.set_write_buffer_limits(limits.BUFFER_BYTES)
+
+    def data_received(self, data: bytes) -> None:
+        if self._raw or self._receiver is None:
+            self.on_body(data)
+            return
+        self._undelivered += len(data)
+        try:
+            self._parser.feed_data(data)
+        except httptools.HttpParserUpgrade as upgrade:
+            self._switch(data[upgrade.args[0] :])
+        except httptools.HttpParserCallbackError as error:
+            if not isinstance(error.__context__, Refused):
+                raise
+            self._fail(str(error.__context__))
+        except httptools.HttpParserError as error:
+            self._fail(f"the response is malformed: {error}")
+        else:
+            if self._undelivered > limits.HEAD_BYTES:
+                self._fail("the headers are too large")
+            else:
+                self._release_if_done()
+
+    def on_message_begin(self) -> None:
+        self._reusable = False
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        self._fields.add(name, value)
+
+    def on_headers_complete(self) -> None:
+        status, fields = self._parser.get_status_code(), self._fields
+        if status == 101 or self._receiver is None:
+            return
+        self._fields, self._undelivered = Fields(), 0
+        length = fields.finish()
+        if not 100 <= status <= 599:
+            raise Refused(502, f"the status {status} is not valid")
+        if status < 200:
+            return
+        self._responded, self._until_eof = True, length is None
+        self._receiver.response(status, fields.headers, UNKNOWN if length is None else length)
+        if self._request.method == b"HEAD":  # The parser cannot know that no body follows.
+            self.on_message_complete()
+            self._parser = httptools.HttpResponseParser(self)
+
+    def on_body(self, data: bytes) -> None:
+        self._undelivered = 0
+        if self._receiver is None:
+            self._fail("")
+        else:
+            self._receiver.response_data(data)
+
+    def on_message_complete(self) -> None:
+        receiver, trailers = self._receiver, self._fields
+        if receiver is not None and self._responded:
+            if trailers.size:
+                self._fields = Fields()
+                trailers.finish()
+            self._receiver, self._undelivered = None, 0
+            self._reusable = self._sent and self._parser.should_keep_alive()
+            receiver.response_end(trailers.headers)
+
+    def pause_writing(self) -> None:
+        if self._receiver is not None:
+            self._receiver.endpoint_full(True)
+
+    def resume_writing(self) -> None:
+        if self._receiver is not None:
+            self._receiver.endpoint_full(False)
+
+    def eof_received(self) -> None:
+        self.available = False
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        receiver, self._receiver = self._receiver, None
+        self.available, self.closed = False, True
+        self._changed(self)
+        if receiver is not None and exc is None and (self._until_eof or self._raw):
+            receiver.response_end(())
+        elif receiver is not None:
+            receiver.endpoint_failed("the endpoint closed the connection")
+
+    def _send(self, data: bytes) -> None:
+        if self._receiver is not None and not self.transport.is_closing():
+            self.transport.write(data)
+
+    def _switch(self, rest: bytes) -> None:
+        fields, receiver = self._fields, self._receiver
+        wanted = self._request.upgrade and self._parser.get_status_code() == 101
+        if receiver is None or not wanted or fields.size > limits.HEAD_BYTES:
+            self._fail("the endpoint switched protocols without being asked to")
+            return
+        self._raw = True
+        upgrade = (b"upgrade", fields.noted.get(b"upgrade", b""))
+        receiver.response(101, [*fields.headers, upgrade], UNKNOWN)
+        if rest:
+            self.on_body(rest)
+
+    def _release_if_done(self) -> None:
+        """Offer the connection again, now that it is clear that nothing follows the response."""
+        if self._receiver is not None:
+            return
+        if self._reusable and not self.transport.is_closing():
+            self.available = True
+            if self._held:
+                self.hold(False)
+            self._changed(self)
+        else:
+            self.transport.abort()
+
+    def _fail(self, reason: str) -> None:
+        receiver, self._receiver = self._receiver, None
+        self.available = self._reusable = False
+        self.transport.abort()
+        if receiver is not None:
+            receiver.endpoint_failed(reason)

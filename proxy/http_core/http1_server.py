@@ -1,0 +1,235 @@
+"""Serves HTTP/1.1 to a client: one request at a time, while pipelined ones wait."""
+
+import asyncio
+from collections import deque
+from collections.abc import Sequence
+
+import httptools
+
+from podling.proxy.http_core import http1, limits
+from podling.proxy.http_core.client_connection import NEVER, ClientConnection
+from podling.proxy.http_core.http1 import Fields
+from podling.proxy.http_core.http1_downstream import Http1Downstream
+from podling.proxy.http_core.messages import UNKNOWN, Header, Request
+from podling.proxy.http_core.routing import Refused
+
+
+def _request(parser: httptools.HttpRequestParser, target: bytes, fields: Fields) -> Request:
+    """Return the request that the parser has just read the headers of. Raises Refused."""
+    length, noted = fields.finish() or 0, fields.noted
+    method, version, authority = parser.get_method(), parser.get_http_version(), noted.get(b"host")
+    if version != "1.1" and (version != "1.0" or length == UNKNOWN):
+        raise Refused(400, "the version of HTTP is not supported, or has no chunks")
+    if method == b"CONNECT":
+        raise Refused(405, "CONNECT is not supported")
+    if version == "1.1" and authority is None:
+        raise Refused(400, "the Host header is missing")
+    if target[:1] != b"/" and target.lower().startswith((b"http://", b"https://")):
+        authority, _, path = target.partition(b"//")[2].partition(b"/")
+        target = b"/" + path
+    return Request(method, target, authority or b"", fields.headers, length, b"", version)
+
+
+class Http1Server:
+    """The `Codec` of HTTP/1.1. The methods that begin with `on_` are the parser's callbacks."""
+
+    def __init__(self, connection: ClientConnection) -> None:
+        self.connection = connection
+        self.closing = False
+        """Whether no request after those in the queue will be served."""
+        self.full = False
+        self._parser = httptools.HttpRequestParser(self)
+        self._target = b""
+        self._fields = Fields()
+        self._in_head = False
+        self._undelivered = 0
+        """An upper bound of the bytes that the parser holds, which it does not limit itself."""
+        self._queue: deque[Http1Downstream] = deque()
+        self._reading: Http1Downstream | None = None
+        """The request whose body comes next."""
+        self._upgrade: Request | None = None
+        self._raw = False
+        self._lingering = False
+        self._paused = False
+
+    @property
+    def busy(self) -> bool:
+        return bool(self._queue)
+
+    def data_received(self, data: bytes) -> None:
+        if self._raw or (self.closing and self._reading is None):
+            self.on_body(data)
+            return
+        self._undelivered += len(data)
+        try:
+            self._parser.feed_data(data)
+        except httptools.HttpParserUpgrade as upgrade:
+            self._upgraded(data[upgrade.args[0] :])
+        except httptools.HttpParserCallbackError as error:
+            if not isinstance(error.__context__, Refused):
+                raise
+            self._refuse(error.__context__)
+        except httptools.HttpParserError as error:
+            self._refuse(Refused(400, f"the request is malformed: {error}"))
+        else:
+            if self._undelivered > limits.HEAD_BYTES:
+                self._refuse(Refused(431, "the headers are too large"))
+
+    def on_message_begin(self) -> None:
+        self._in_head = True
+        if not self._queue:
+            self.connection.deadline = self.connection.now() + self.connection.service.limits.head
+
+    def on_url(self, part: bytes) -> None:
+        self._target += part
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        self._fields.add(name, value)
+
+    def on_headers_complete(self) -> None:
+        fields, target, parser = self._fields, self._target, self._parser
+        self._fields, self._target, self._in_head, self._undelivered = Fields(), b"", False, 0
+        if self.closing or len(self._queue) >= limits.PIPELINED:
+            raise Refused(429, "too many requests are waiting on this connection")
+        fields.size += len(target)
+        request = _request(parser, target, fields)
+        if parser.should_upgrade():
+            request.upgrade = fields.noted.get(b"upgrade", b"")
+            self._upgrade = request
+            return
+        self.closing = request.version != "1.1" or not parser.should_keep_alive()
+        expects = request.version == "1.1" and b"expect" in fields.noted
+        self._enqueue(Http1Downstream(self, request, expects_continue=expects))
+
+    def on_body(self, data: bytes) -> None:
+        self._undelivered = 0
+        if self._reading is not None:
+            self._reading.receive(data)
+            self.update()
+
+    def on_message_complete(self) -> None:
+        if self._reading is not None:
+            fields, self._fields = self._fields, Fields()
+            fields.finish()
+            reading, self._reading, self._undelivered = self._reading, None, 0
+            reading.receive_end(fields.headers)
+            self.update()
+
+    def writable(self, writable: bool) -> None:
+        self.full = not writable
+        if self._queue and (handler := self._queue[0].handler) is not None:
+            handler.client_full(self.full)
+        self.update()
+
+    def drain(self) -> None:
+        self.closing = True
+        if not self._queue:
+            self.connection.close()
+
+    def timed_out(self) -> None:
+        if self._reading is not None or (self._in_head and not self.closing):
+            self._refuse(Refused(408, "the request took too long to arrive"))
+        else:
+            self.connection.close()
+
+    def lost(self) -> None:
+        queue, self._queue, self._reading = self._queue, deque(), None
+        if queue:
+            queue[0].client_left()
+
+    def update(self) -> None:
+        """Pause or resume reading, and set the deadline, according to the current request."""
+        connection, queue = self.connection, self._queue
+        if queue:
+            paused = queue[0].held or len(queue) > 1
+            awaited = queue[0] is self._reading and not (paused or self._raw)
+            connection.deadline = (
+                connection.now() + connection.service.limits.stall if awaited else NEVER
+            )
+        else:
+            paused = self.full and not self.closing
+        if paused != self._paused and not connection.transport.is_closing():
+            self._paused = paused
+            if paused:
+                connection.transport.pause_reading()
+            else:
+                connection.transport.resume_reading()
+
+    def is_last(self, response: Http1Downstream) -> bool:
+        """Whether the connection ends with this response."""
+        return response is self._reading or (self.closing and len(self._queue) == 1)
+
+    def finished(self, response: Http1Downstream, *, close: bool) -> None:
+        """Go on to the next request, after the response to the current one has been written."""
+        connection, close = self.connection, close or self.is_last(response)
+        self._queue.popleft()
+        if close:
+            self._linger()
+        elif self._queue:
+            asyncio.get_running_loop().call_soon(self._start_next)
+        else:
+            waits = connection.service.limits
+            connection.deadline = connection.now() + (
+                waits.head if self._in_head else waits.keep_alive
+            )
+        if self._paused or self.full:
+            self.update()
+
+    def _enqueue(self, response: Http1Downstream) -> None:
+        self._queue.append(response)
+        if response.request.length or response.request.upgrade:
+            self._reading = response
+        if len(self._queue) == 1:
+            response.start()
+        self.update()
+
+    def _start_next(self) -> None:
+        if self._queue and self._queue[0].handler is None:
+            self._queue[0].start()
+            self.update()
+
+    def _upgraded(self, rest: bytes) -> None:
+        request, self._upgrade = self._upgrade, None
+        assert request is not None
+        # A tunnel to HTTP/2 would carry requests that no rule has seen.
+        if request.length or not request.upgrade or b"h2" in request.upgrade.lower():
+            # The parser has skipped the body, so a new one reads the request without its upgrade.
+            line = b"%b %b HTTP/%b" % (request.method, request.target, request.version.encode())
+            headers: Sequence[Header] = [(b"host", request.authority), *request.headers]
+            self._parser = httptools.HttpRequestParser(self)
+            self.data_received(http1.head(line, headers, http1.framing(request.length)) + rest)
+            return
+        self._raw = self.closing = True
+        self._enqueue(Http1Downstream(self, request))
+        if rest:
+            self.on_body(rest)
+
+    def _refuse(self, refusal: Refused) -> None:
+        """End the connection because of bad input, after the responses that are due before it."""
+        reading, self._reading, self.closing = self._reading, None, True
+        if reading is not None and reading.handler is not None:
+            reading.handler.client_failed(refusal.status)
+        elif reading is not None:
+            self._queue.pop()
+        elif not self._queue and not self.connection.transport.is_closing():
+            self._say(refusal)
+
+    def _say(self, refusal: Refused) -> None:
+        text = f"{refusal}\n".encode()
+        framing = b"content-type: text/plain\r\nconnection: close\r\n" + http1.framing(len(text))
+        if not self._lingering:
+            self.connection.transport.write(
+                http1.head(http1.status_line(refusal.status), (), framing) + text
+            )
+            self._linger()
+
+    def _linger(self) -> None:
+        """Stop writing but go on reading, since closing with unread data would send a reset."""
+        connection = self.connection
+        self._queue.clear()
+        self._reading, self.closing, self._lingering = None, True, True
+        if connection.transport.can_write_eof() and not connection.transport.is_closing():
+            connection.transport.write_eof()
+            connection.deadline = connection.now() + connection.service.limits.linger
+        else:
+            connection.close()

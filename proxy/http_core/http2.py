@@ -1,0 +1,242 @@
+"""One end of an HTTP/2 connection, with flow control for each stream. It alone uses ngh2.
+
+A stream's window is opened only as fast as the other side of the proxy takes its data, and the
+connection's window covers all streams, so one slow stream does not hold up the others.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from typing import Any, Protocol
+
+import ngh2
+
+from podling.proxy.http_core import limits
+from podling.proxy.http_core.messages import Header
+
+CANCEL, INTERNAL_ERROR = int(ngh2.ErrorCode.CANCEL), int(ngh2.ErrorCode.INTERNAL_ERROR)
+REFUSED_STREAM = int(ngh2.ErrorCode.REFUSED_STREAM)
+_CONFIGURATION = ngh2.Configuration(
+    auto_window_update=False,
+    max_inbound_header_list_size=limits.HEAD_BYTES,
+    max_inbound_header_count=limits.HEADERS,
+    max_send_header_block_length=2 * limits.HEAD_BYTES,
+)
+_SETTINGS = {
+    ngh2.Setting.MAX_CONCURRENT_STREAMS: limits.STREAMS,
+    ngh2.Setting.INITIAL_WINDOW_SIZE: limits.STREAM_WINDOW,
+    ngh2.Setting.MAX_HEADER_LIST_SIZE: limits.HEAD_BYTES,
+}
+
+
+class Http2Stream:
+    """The sending half of a stream. Subclasses override the methods that begin with `on_`."""
+
+    number = 0
+    unacknowledged = 0
+    held = False
+    ended = False
+    """Whether nothing more can be sent."""
+
+    def __init__(self, session: "Http2Session") -> None:
+        self.session = session
+
+    def write(self, data: bytes) -> None:
+        if not self.ended:
+            self.session.send_data(self, data)
+
+    def end(self, trailers: Sequence[Header] = ()) -> None:
+        if not self.ended:
+            self.ended = True
+            self.session.send_end(self, trailers)
+
+    def hold(self, held: bool) -> None:
+        self.held = held
+        if not held and self.unacknowledged:
+            self.session.acknowledge(self)
+
+    def on_response(self, headers: Sequence[Header], *, last: bool) -> None:
+        """Receive the head of a response; `last` says that it ends the stream."""
+
+    def on_data(self, data: bytes) -> None:
+        """Receive a part of the body."""
+
+    def on_end(self, trailers: Sequence[Header]) -> None:
+        """Receive the end of the body."""
+
+    def on_full(self, full: bool) -> None:
+        """Learn that the stream's unsent data has passed the limit, or has been sent."""
+
+    def on_closed(self, error_code: int) -> None:
+        """Learn that the stream is over, whether it was complete or not."""
+
+
+class Owner(Protocol):
+    """The server or client that a session works for."""
+
+    def on_request(self, number: int, headers: Sequence[Header], *, last: bool) -> None: ...
+
+    def on_ended(self) -> None:
+        """Close the transport, after what has been written to it."""
+
+
+class Http2Session:
+    """Turns the bytes of a connection into calls of its streams, and the other way around."""
+
+    def __init__(self, transport: asyncio.Transport, owner: Owner, *, server: bool) -> None:
+        self.streams: dict[int, Http2Stream] = {}
+        self._transport = transport
+        self._owner = owner
+        self._loop = asyncio.get_running_loop()
+        self._full: dict[int, Http2Stream] = {}
+        self._writable = True
+        self._flush_due = self._over = False
+        self._engine = ngh2.Connection(
+            ngh2.Role.SERVER if server else ngh2.Role.CLIENT, _CONFIGURATION
+        )
+        self._engine.initiate_connection(
+            _SETTINGS if server else _SETTINGS | {ngh2.Setting.ENABLE_PUSH: 0}
+        )
+        self._engine.set_local_window_size(limits.STREAMS * limits.STREAM_WINDOW)
+        self.capacity = limits.STREAMS
+        """The streams that may be open at once; 0 once no new one may be opened."""
+        self._flush_soon()
+
+    def data_received(self, data: bytes) -> None:
+        try:
+            self._engine.receive_data(data)
+        except ngh2.NGH2Error:
+            self._end()
+            return
+        self._dispatch()
+        self._flush_soon()
+
+    def writable(self, writable: bool) -> None:
+        self._writable = writable
+        self._flush_soon()
+
+    def lost(self) -> None:
+        self._over, self.capacity = True, 0
+        for number in list(self.streams):
+            self._close(number, CANCEL)
+
+    def send_request(self, stream: Http2Stream, headers: Sequence[Header], *, last: bool) -> None:
+        stream.ended = last
+        try:
+            stream.number = self._engine.send_request(headers, end_stream=last)
+        except ngh2.NGH2Error:
+            stream.ended, self.capacity = True, 0
+            self._loop.call_soon(stream.on_closed, REFUSED_STREAM)
+        else:
+            self.streams[stream.number] = stream
+            self._flush_soon()
+
+    def send_head(self, stream: Http2Stream, headers: Sequence[Header], *, last: bool) -> None:
+        stream.ended = last
+        self._send(self._engine.send_response, stream.number, headers, end_stream=last)
+
+    def send_continue(self, stream: Http2Stream) -> None:
+        self._send(self._engine.send_informational_response, stream.number, [(b":status", b"100")])
+
+    def send_data(self, stream: Http2Stream, data: bytes) -> None:
+        number = stream.number
+        self._send(self._engine.send_data, number, data)
+        if number not in self._full and self._engine.queued_body_size(number) > limits.BUFFER_BYTES:
+            self._full[number] = stream
+            stream.on_full(True)
+
+    def send_end(self, stream: Http2Stream, trailers: Sequence[Header]) -> None:
+        if trailers:
+            self._send(self._engine.send_trailers, stream.number, trailers)
+        else:
+            self._send(self._engine.end_stream, stream.number)
+
+    def reset(self, stream: Http2Stream, error_code: int) -> None:
+        stream.ended = True
+        if stream.number in self.streams:
+            self._send(self._engine.reset_stream, stream.number, error_code)
+
+    def acknowledge(self, stream: Http2Stream) -> None:
+        amount, stream.unacknowledged = stream.unacknowledged, 0
+        self._send(self._engine.acknowledge_received_data, amount, stream.number)
+
+    def go_away(self) -> None:
+        """Accept no further streams, and end the connection after the open ones."""
+        self.capacity = 0
+        self._send(self._engine.send_goaway)
+
+    def _send(self, operation: Callable[..., object], *arguments: Any, **options: Any) -> None:
+        # The peer may have reset the stream in bytes whose events have not been dispatched yet.
+        with contextlib.suppress(ngh2.NGH2Error):
+            operation(*arguments, **options)
+        self._flush_soon()
+
+    def _flush_soon(self) -> None:
+        if not self._flush_due:
+            self._flush_due = True
+            self._loop.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        self._flush_due = False
+        if self._over or not self._writable or self._transport.is_closing():
+            return
+        try:
+            if data := self._engine.data_to_send():
+                self._transport.write(data)
+        except ngh2.NGH2Error:
+            self._end()
+            return
+        self._dispatch()
+        for number in list(self._full):
+            if number in self._full and not self._engine.queued_body_size(number):
+                self._full.pop(number).on_full(False)
+
+    def _dispatch(self) -> None:
+        for event in self._engine.events():
+            if isinstance(event, ngh2.StreamClosed):
+                self._close(event.stream_id, event.error_code)
+            elif isinstance(event, ngh2.RequestReceived):
+                self._owner.on_request(event.stream_id, event.headers, last=event.end_stream)
+            elif isinstance(event, ngh2.DataReceived):
+                self._receive(event)
+            elif isinstance(event, ngh2.ResponseReceived):
+                if stream := self.streams.get(event.stream_id):
+                    stream.on_response(event.headers, last=event.end_stream)
+            elif isinstance(event, ngh2.TrailersReceived):
+                if stream := self.streams.get(event.stream_id):
+                    stream.on_end(event.headers)
+            else:
+                self._on_connection_event(event)
+
+    def _on_connection_event(self, event: ngh2.Event) -> None:
+        if isinstance(event, ngh2.SettingsReceived) and self.capacity:
+            offered = event.settings.get(ngh2.Setting.MAX_CONCURRENT_STREAMS, self.capacity)
+            self.capacity = min(offered, limits.STREAMS)
+        elif isinstance(event, ngh2.GoAwayReceived):
+            self.capacity = 0
+        elif isinstance(event, ngh2.ConnectionClosed):
+            self._end()
+
+    def _receive(self, event: ngh2.DataReceived) -> None:
+        stream, data = self.streams.get(event.stream_id), event.data
+        if stream is None:
+            self._send(self._engine.acknowledge_received_data, len(data), event.stream_id)
+            return
+        if data:
+            stream.unacknowledged += len(data)
+            stream.on_data(data)
+            stream.hold(stream.held)
+        if event.end_stream:
+            stream.on_end(())
+
+    def _close(self, number: int, error_code: int) -> None:
+        stream = self.streams.pop(number, None)
+        if stream is not None:
+            self._full.pop(number, None)
+            stream.ended = True
+            stream.hold(False)
+            stream.on_closed(error_code)
+
+    def _end(self) -> None:
+        self.lost()
+        self._owner.on_ended()

@@ -1,0 +1,40 @@
+"""The limits of the HTTP proxy on one node. `docs/reference/ingress.md` has the same values."""
+
+from dataclasses import dataclass
+
+HEAD_BYTES = 64 << 10
+"""The size of a request's or a response's first line and headers, and of its trailers."""
+HEADERS = 256
+BUFFER_BYTES = 64 << 10
+"""The unsent bytes of a body beyond which its sender is paused. A body up to this size can be sent
+again.
+"""
+PIPELINED = 32
+"""The HTTP/1.1 requests that may wait on one connection."""
+STREAMS = 100
+"""The concurrent requests on one HTTP/2 connection."""
+STREAM_WINDOW = 128 << 10
+HOPS = 8
+"""The times that a request may pass this proxy before it counts as looping."""
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """The limits that concern whole connections. Times are in seconds."""
+
+    connections: int = 10_000
+    """Open client connections. At the limit, a new one replaces one that has no request."""
+    requests: int = 10_000
+    """Requests in progress, beyond which the status is 503."""
+    head: float = 30.0
+    """For the TLS handshake, and for the headers of a request."""
+    stall: float = 60.0
+    """For which a client may pause in an HTTP/1.1 request body, or not read its response."""
+    keep_alive: float = 75.0
+    """For which a client's connection is kept without a request."""
+    linger: float = 2.0
+    """For which a closing connection is still read, so that no reset destroys its response."""
+    pooled: float = 30.0
+    """For which an unused connection to an endpoint is kept."""
+    sweep: float = 1.0
+    """Between the checks of all these times."""

@@ -1,0 +1,132 @@
+"""Keeps connections to endpoints open between requests."""
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import NamedTuple
+
+from podling.aiokit.relay.tcp import keep_alive
+from podling.aiokit.tasks import TaskSet
+from podling.proxy.http_core import tls_contexts
+from podling.proxy.http_core.balancing import Address
+from podling.proxy.http_core.http1_client import Http1Client
+from podling.proxy.http_core.http2_client import Http2Client
+from podling.proxy.http_core.table import BackendTls
+
+IDLE_MAX = 256
+"""The unused HTTP/1.1 connections that are kept to one endpoint."""
+
+Connection = Http1Client | Http2Client
+Dial = Callable[[Address], Awaitable[socket.socket]]
+"""Returns a non-blocking socket that is connected to an endpoint. Raises OSError."""
+
+
+class Destination(NamedTuple):
+    """An endpoint, and how it is called. Requests to the same one share connections."""
+
+    address: Address
+    http2: bool
+    tls: BackendTls | None
+
+
+class Pools:
+    """The connections to all endpoints. One of HTTP/1.1 is listed only while it is unused."""
+
+    def __init__(self, dial: Dial) -> None:
+        self._dial = dial
+        self._now = asyncio.get_running_loop().time
+        self._listed: dict[Destination, list[Connection]] = {}
+        self._open: set[Connection] = set()
+        self._shared_dials: dict[Destination, asyncio.Task[Connection | OSError]] = {}
+        self._tasks = TaskSet("http-pools")
+
+    def __len__(self) -> int:
+        return len(self._open)
+
+    def take(self, destination: Destination) -> Connection | None:
+        """Return a connection on which a request can begin now, if there is one."""
+        listed = self._listed.get(destination, ())
+        if destination.http2:
+            return next((one for one in listed if one.available), None)
+        while listed:
+            if (connection := self._listed[destination].pop()).available:
+                return connection
+        return None
+
+    async def connect(self, destination: Destination, seconds: float) -> Connection:
+        """Return a new connection, which HTTP/2 requests may share. Raises OSError."""
+        if not destination.http2:
+            return await self._open_one(destination, seconds)
+        async with asyncio.timeout(seconds or None):
+            while (connection := self.take(destination)) is None:
+                if destination not in self._shared_dials:
+                    dial = self._tasks.spawn(self._share(destination, seconds), name="dial")
+                    self._shared_dials[destination] = dial
+                result = await asyncio.shield(self._shared_dials[destination])
+                if isinstance(result, OSError):
+                    raise result
+                if result.idle and not result.available:
+                    raise ConnectionResetError("the endpoint accepts no HTTP/2 streams")
+        return connection
+
+    def sweep(self, unused_since: float) -> None:
+        """Close the connections that have had no request since this time."""
+        for listed in list(self._listed.values()):
+            for connection in [one for one in listed if one.idle and one.used < unused_since]:
+                connection.close()
+
+    async def close(self) -> None:
+        await self._tasks.close()
+        for connection in list(self._open):
+            connection.transport.abort()
+
+    async def _share(self, destination: Destination, seconds: float) -> Connection | OSError:
+        try:
+            connection = await self._open_one(destination, seconds)
+        except OSError as error:
+            return error
+        finally:
+            del self._shared_dials[destination]
+        if not connection.closed:
+            self._listed.setdefault(destination, []).append(connection)
+        return connection
+
+    async def _open_one(self, destination: Destination, seconds: float) -> Connection:
+        address, http2, tls = destination
+        changed = partial(self._changed, destination)
+        new = Http2Client(changed, tls=tls is not None) if http2 else Http1Client(changed)
+        context = tls and tls_contexts.calling(tls, http2=http2)
+        async with asyncio.timeout(seconds or None):
+            transport, _ = await asyncio.get_running_loop().create_connection(
+                lambda: new,
+                sock=await self._dial(address),
+                ssl=context,
+                server_hostname=tls and (tls.server_name or address[0]),
+            )
+        if tls is not None and tls.verify and tls.names:
+            offered = (transport.get_extra_info("peercert") or {}).get("subjectAltName", ())
+            if not any(kind in ("DNS", "URI") and name in tls.names for kind, name in offered):
+                transport.abort()
+                raise ConnectionRefusedError("the certificate has none of the expected names")
+        if new.closed:
+            raise ConnectionResetError("the endpoint closed the connection")
+        keep_alive(transport)
+        new.used = self._now()
+        self._open.add(new)
+        return new
+
+    def _changed(self, destination: Destination, connection: Connection) -> None:
+        listed = self._listed.setdefault(destination, [])
+        connection.used = self._now()
+        if connection.closed:
+            self._open.discard(connection)
+            with contextlib.suppress(ValueError):
+                listed.remove(connection)
+            if not listed:
+                del self._listed[destination]
+        elif not connection.available or len(listed) >= IDLE_MAX:
+            connection.close()
+        elif not destination.http2:
+            listed.append(connection)

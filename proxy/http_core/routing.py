@@ -1,0 +1,174 @@
+"""Finds the rule of a site that a request meets. Pure.
+
+Indexes are built when a host is first asked for, so a new table costs little however large it is.
+"""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TypeVar
+from urllib.parse import unquote_to_bytes
+
+from podling.proxy.http_core import paths, syntax
+from podling.proxy.http_core.messages import Peer, Request
+from podling.proxy.http_core.table import Listener, Match, PathType, Rule, Site, ValueMatch
+
+T = TypeVar("T")
+
+HOSTS_CACHED = 4096
+_AUTHORITY = re.compile(rb"([A-Za-z0-9._~-]{0,255}|\[[0-9A-Fa-f:.]{2,45}\])(?::([0-9]{0,5}))?")
+_QUERY = re.compile(rb"[\x00-\x20\x7f#]")
+
+
+class Refused(Exception):
+    """The request has no rule. The message says why."""
+
+    def __init__(self, status: int, reason: str) -> None:
+        super().__init__(reason)
+        self.status = status
+
+
+def split_authority(authority: bytes) -> tuple[str, int]:
+    """Return the lowercase host and the port, which is 0 if absent. Raises Refused."""
+    found = _AUTHORITY.fullmatch(authority)
+    if found is None:
+        raise Refused(400, "the host is malformed")
+    return found[1].decode().lower().removesuffix("."), int(found[2] or 0)
+
+
+def by_host(values: Mapping[str, T], host: str, one_label: bool) -> Iterator[T]:
+    """Yield the values whose pattern matches `host`, the most specific first."""
+    labels = host.split(".")
+    starts = range(1, min(2, len(labels)) if one_label else len(labels))
+    patterns = (host, *(".".join(("*", *labels[start:])) for start in starts), "")
+    return (values[pattern] for pattern in dict.fromkeys(patterns) if pattern in values)
+
+
+class Router:
+    """Routes the requests of one site."""
+
+    def __init__(self, site: Site) -> None:
+        self.site = site
+        self._listeners = {listener.hostname: listener for listener in reversed(site.listeners)}
+        self._hosts: dict[tuple[bytes, str], tuple[_Paths, ...]] = {}
+        self._indexes: dict[int, _Paths] = {}
+
+    def route(self, request: Request, peer: Peer) -> Rule:
+        """Return the request's rule, and normalize its target in place. Raises Refused."""
+        indexes = self._hosts.get((request.authority, peer.server_name))
+        if indexes is None:
+            indexes = self._look_up(request.authority, peer.server_name)
+        path, mark, query = request.target.partition(b"?")
+        if query and _QUERY.search(query):
+            raise Refused(400, "the query is malformed")
+        if paths.is_plain(path):
+            rule = _find(indexes, path, request)
+        else:
+            try:
+                path = paths.normalize(path)
+                other_reading = paths.lenient(path)
+            except ValueError as error:
+                raise Refused(400, str(error)) from None
+            request.target = path + mark + query
+            rule = _find(indexes, path, request)
+            # Otherwise /admin%2Fusers would reach an endpoint without the checks of /admin.
+            if _find(indexes, other_reading, request) not in (rule, None):
+                raise Refused(400, "the path can be read in two ways, which have different routes")
+        if rule is None:
+            raise Refused(404, "no route matches this host and path")
+        return rule
+
+    def _look_up(self, authority: bytes, server_name: str) -> tuple["_Paths", ...]:
+        host, _ = split_authority(authority)
+        listener = self._listener(host)
+        if listener is None:
+            return ()
+        if server_name and listener is not self._listener(server_name):
+            raise Refused(421, "this host needs a connection of its own")
+        if len(self._hosts) >= HOSTS_CACHED:
+            self._hosts.clear()
+        lists = by_host(listener.hosts, host, self.site.one_label_wildcards)
+        found = self._hosts[authority, server_name] = tuple(map(self._index, lists))
+        return found
+
+    def _listener(self, host: str) -> Listener | None:
+        return next(by_host(self._listeners, host, self.site.one_label_wildcards), None)
+
+    def _index(self, rules: Sequence[Rule]) -> "_Paths":
+        if id(rules) not in self._indexes:
+            self._indexes[id(rules)] = _Paths(rules)
+        return self._indexes[id(rules)]
+
+
+def _find(indexes: Sequence["_Paths"], path: bytes, request: Request) -> Rule | None:
+    for index in indexes:
+        if (rule := index.find(path, request)) is not None:
+            return rule
+    return None
+
+
+class _Paths:
+    """The rules of one host, with their positions indexed by path."""
+
+    def __init__(self, rules: Sequence[Rule]) -> None:
+        self._rules = rules
+        self._exact: dict[bytes, list[int]] = {}
+        self._prefixes: dict[bytes, list[int]] = {}
+        self._expressions: list[int] = []
+        for position, rule in enumerate(rules):
+            match = rule.match
+            if match.path_type is PathType.PREFIX:
+                self._prefixes.setdefault(match.path.encode().rstrip(b"/"), []).append(position)
+            elif match.path_type is PathType.EXACT:
+                self._exact.setdefault(match.path.encode(), []).append(position)
+            else:
+                self._expressions.append(position)
+        self._longest = max(map(len, self._prefixes), default=-1)
+
+    def find(self, path: bytes, request: Request) -> Rule | None:
+        positions: list[int] = [
+            *self._expressions,
+            *self._exact.get(path, ()),
+            *self._prefixes.get(path, ()),
+        ]
+        end = 0
+        while 0 <= end <= self._longest:
+            positions += self._prefixes.get(path[:end], ())
+            end = path.find(b"/", end + 1)
+        positions.sort()
+        for position in positions:
+            rule = self._rules[position]
+            if _meets(rule.match, path, request):
+                return rule
+        return None
+
+
+def _meets(match: Match, path: bytes, request: Request) -> bool:
+    """Check everything but an exact path or a prefix, which the index has compared."""
+    if match.path_type is PathType.REGEX and not syntax.pattern(match.path).fullmatch(path):
+        return False
+    if match.method and match.method.encode() != request.method:
+        return False
+    if not (match.headers or match.query or match.cookies):
+        return True
+    return (
+        all(_is(one, _header(request, one.name.lower().encode())) for one in match.headers)
+        and all(_is(one, _parameter(request, one.name.encode())) for one in match.query)
+        and all(_is(one, request.cookie(one.name.encode())) for one in match.cookies)
+    )
+
+
+def _is(match: ValueMatch, value: bytes | None) -> bool:
+    if value is None or not match.regex:
+        return value == match.value.encode()
+    return syntax.pattern(match.value).fullmatch(value) is not None
+
+
+def _header(request: Request, name: bytes) -> bytes | None:
+    return request.authority if name == b"host" else request.header(name)
+
+
+def _parameter(request: Request, name: bytes) -> bytes | None:
+    query = request.target.partition(b"?")[2].replace(b"+", b" ")
+    pairs = (pair.partition(b"=") for pair in query.split(b"&"))
+    values = (value for each, _, value in pairs if unquote_to_bytes(each) == name)
+    return next(map(unquote_to_bytes, values), None)

@@ -1,0 +1,188 @@
+"""Accepts clients on listening sockets, and bounds their number."""
+
+import asyncio
+import itertools
+import logging
+import resource
+import socket
+import ssl
+import weakref
+
+from podling.aiokit.tasks import TaskSet
+from podling.proxy.http_core import tls_contexts
+from podling.proxy.http_core.client_connection import ClientConnection, Codec
+from podling.proxy.http_core.exchange import Exchange
+from podling.proxy.http_core.forwarding import Forwarding
+from podling.proxy.http_core.http1_server import Http1Server
+from podling.proxy.http_core.http2_server import Http2Server
+from podling.proxy.http_core.messages import Downstream, Handler, Peer, Request
+from podling.proxy.http_core.routing import Router, by_host
+from podling.proxy.http_core.table import Site
+
+log = logging.getLogger(__name__)
+
+ACCEPTS_AT_ONCE = 8
+"""The connections that are accepted before other work gets a turn."""
+ACCEPT_PAUSE = 0.1
+"""Seconds to wait when accepting fails, usually for lack of file descriptors."""
+EVICTION_SEARCH = 64
+"""The connections among which one without a request is sought, to make room for a new one."""
+
+
+class Servers:
+    """All client connections of a node's HTTP proxy. They outlive the port that accepted them."""
+
+    def __init__(self, forwarding: Forwarding) -> None:
+        descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.forwarding = forwarding
+        self.connections: dict[ClientConnection, None] = {}
+        self._connections_max = min(forwarding.limits.connections, descriptors // 5)
+        self._tasks = TaskSet("http-servers")
+        self._sweeping: asyncio.Task[None] | None = None
+
+    def serve(self, listener: socket.socket, site: Site) -> "Port":
+        """Serve a site on a non-blocking listener, which the result owns."""
+        return Port(self, listener, site)
+
+    def admit(self, port: "Port", accepted: socket.socket) -> None:
+        """Take over a new connection, or close it if all that are allowed are busy."""
+        if len(self.connections) >= self._connections_max and not self._evict():
+            accepted.close()
+            return
+        connection = ClientConnection(port)
+        self.connections[connection] = None
+        handshake = self._set_up(connection, accepted, port.tls)
+        connection.handshake = self._tasks.spawn(handshake, name="handshake")
+        connection.handshake.add_done_callback(lambda _: self._set_up_ended(connection, accepted))
+        if self._sweeping is None:
+            self._sweeping = self._tasks.spawn(self._sweep(), name="sweep")
+
+    async def close(self) -> None:
+        """End all connections and requests. Close the ports before calling this."""
+        for connection in list(self.connections):
+            connection.abort()
+        await self._tasks.close()
+        await self.forwarding.close()
+        await asyncio.sleep(0)  # Transports close on the event loop's next turn.
+
+    def _evict(self) -> bool:
+        for connection in list(itertools.islice(self.connections, EVICTION_SEARCH)):
+            del self.connections[connection]
+            if not connection.busy:
+                connection.abort()
+                return True
+            self.connections[connection] = None  # The next search begins after it.
+        return False
+
+    async def _set_up(
+        self, connection: ClientConnection, accepted: socket.socket, tls: ssl.SSLContext | None
+    ) -> None:
+        loop = asyncio.get_running_loop()
+        try:
+            await loop.connect_accepted_socket(lambda: connection, accepted, ssl=tls)
+        except (OSError, EOFError) as error:
+            log.debug("a connection failed before its first request: %r", error)
+
+    def _set_up_ended(self, connection: ClientConnection, accepted: socket.socket) -> None:
+        if connection.handshake is not None:  # It has failed, or was canceled.
+            self.connections.pop(connection, None)
+            accepted.close()
+
+    async def _sweep(self) -> None:
+        forwarding = self.forwarding
+        while self.connections or forwarding.pools:
+            await asyncio.sleep(forwarding.limits.sweep)
+            now = forwarding.loop.time()
+            for connection in list(self.connections):
+                connection.check_deadline(now)
+            forwarding.pools.sweep(now - forwarding.limits.pooled)
+        self._sweeping = None
+
+
+class Port:
+    """One listening socket. Its site can be replaced at any time, also for open connections."""
+
+    def __init__(self, servers: Servers, listener: socket.socket, site: Site) -> None:
+        self.limits = servers.forwarding.limits
+        self.tls: ssl.SSLContext | None = None
+        self._servers = servers
+        self._listener = listener
+        self._number: int = listener.getsockname()[1]
+        self._loop = asyncio.get_running_loop()
+        self._names: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
+        self._router = Router(Site(listeners=()))
+        self.replace(site)
+        self._listen()
+
+    @property
+    def site(self) -> Site:
+        return self._router.site
+
+    def replace(self, site: Site) -> None:
+        old = self.site
+        if site is old:
+            return
+        self._router = Router(site)
+        if (site.tls, site.client_verification) != (old.tls, old.client_verification):
+            self._drain()
+            self.tls = tls_contexts.accepting(site.client_verification) if site.tls else None
+            if self.tls is not None:
+                self.tls.sni_callback = self._choose_certificate
+
+    def close(self) -> None:
+        """Stop listening. Requests in progress go on."""
+        self._loop.remove_reader(self._listener)
+        self._listener.close()
+        self._router = Router(Site(listeners=()))
+        self._drain()
+
+    def handle(self, request: Request, peer: Peer, downstream: Downstream) -> Handler:
+        return Exchange(self._servers.forwarding, self._router, request, peer, downstream)
+
+    def peer(self, transport: asyncio.Transport) -> Peer:
+        address = (transport.get_extra_info("peername") or ("0.0.0.0",))[0]
+        session = transport.get_extra_info("ssl_object")
+        name = "" if session is None else self._names.pop(session, "")
+        return Peer(address, self._number, session is not None, name)
+
+    def codec(self, connection: ClientConnection, *, http2: bool) -> Codec:
+        return Http2Server(connection) if http2 else Http1Server(connection)
+
+    def closed(self, connection: ClientConnection) -> None:
+        self._servers.connections.pop(connection, None)
+
+    def _drain(self) -> None:
+        for connection in [one for one in self._servers.connections if one.service is self]:
+            connection.drain()
+
+    def _listen(self) -> None:
+        if self._listener.fileno() >= 0:
+            self._loop.add_reader(self._listener, self._accept)
+
+    def _accept(self) -> None:
+        for _ in range(ACCEPTS_AT_ONCE):
+            try:
+                accepted, _ = self._listener.accept()
+            except (BlockingIOError, ConnectionAbortedError):
+                return
+            except OSError as error:
+                log.warning("cannot accept a connection: %s", error)
+                self._loop.remove_reader(self._listener)
+                self._loop.call_later(ACCEPT_PAUSE, self._listen)
+                return
+            self._servers.admit(self, accepted)
+
+    def _choose_certificate(
+        self, session: ssl.SSLSocket | ssl.SSLObject, name: str | None, _: object
+    ) -> int | None:
+        site, name = self.site, (name or "").lower()
+        certificate = next(by_host(site.certificates, name, site.one_label_wildcards), None)
+        if certificate is None:
+            return ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME
+        try:
+            session.context = tls_contexts.serving(certificate, site.client_verification)
+        except ssl.SSLError as error:
+            log.warning("the certificate for %r cannot be used: %s", name, error)
+            return ssl.ALERT_DESCRIPTION_INTERNAL_ERROR
+        self._names[session] = name
+        return None

@@ -1,0 +1,57 @@
+"""Builds the TLS contexts of the HTTP proxy from certificates that are held in memory."""
+
+import functools
+import os
+import ssl
+import tempfile
+
+from podling.proxy.http_core.table import BackendTls, Certificate, ClientVerification
+
+CACHED = 1024
+IN_MEMORY = "/dev/shm"
+
+
+@functools.lru_cache(maxsize=CACHED)
+def serving(certificate: Certificate, clients: ClientVerification | None) -> ssl.SSLContext:
+    """Return the context that presents one certificate. Raises ssl.SSLError."""
+    context = accepting(clients)
+    _load(context, certificate)
+    return context
+
+
+def accepting(clients: ClientVerification | None) -> ssl.SSLContext:
+    """Return a new server context without a certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["h2", "http/1.1"])
+    if clients is not None and not clients.optional:
+        context.verify_mode = ssl.CERT_REQUIRED
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        context.load_verify_locations(cadata=clients.authorities.decode(errors="ignore"))
+    return context
+
+
+@functools.lru_cache(maxsize=CACHED)
+def calling(tls: BackendTls, *, http2: bool) -> ssl.SSLContext:
+    """Return the context for connections to an endpoint. Raises ssl.SSLError."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.set_alpn_protocols(["h2" if http2 else "http/1.1"])
+    context.check_hostname = tls.verify and not tls.names
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    if not tls.verify:
+        context.verify_mode = ssl.CERT_NONE
+    elif tls.authorities:
+        context.load_verify_locations(cadata=tls.authorities.decode(errors="ignore"))
+    else:
+        context.load_default_certs()
+    if tls.client_certificate is not None:
+        _load(context, tls.client_certificate)
+    return context
+
+
+def _load(context: ssl.SSLContext, certificate: Certificate) -> None:
+    # Python loads a key only from a path. This file has no name, and is in memory where possible.
+    with tempfile.TemporaryFile(dir=IN_MEMORY if os.access(IN_MEMORY, os.W_OK) else None) as file:
+        file.write(certificate.key + b"\n" + certificate.chain)
+        file.flush()
+        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password="")
