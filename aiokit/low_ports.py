@@ -28,6 +28,11 @@ def actual_port(address: str, port: int) -> int:
     return port
 
 
+def listening_port(port: int) -> int:
+    """Return the port to listen on, at any address: `port`, or the shifted one if it is denied."""
+    return port + HIGH_PORT_OFFSET if 0 < port < PRIVILEGED_BELOW and _is_denied(port) else port
+
+
 @functools.cache
 def _is_denied(port: int) -> bool:
     with socket.socket() as trial:

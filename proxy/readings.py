@@ -24,7 +24,8 @@ class Readings(Generic[T]):
         self._reader = reader
         self._values: dict[str, T] = {}
         self._changed: dict[str, None] = {}
-        informer.subscribe(self._note)
+        self.close = informer.subscribe(self._note)
+        """Stops following the informer."""
 
     def __contains__(self, key: str) -> bool:
         """Whether the object has a cached value or a pending change."""

@@ -12,7 +12,7 @@ from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory, output_format
-from podling.cluster import cluster_file, roster, secret_keys
+from podling.cluster import cluster_file, optional_parts, roster, secret_keys
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
 from podling.launcher import blocking_webhooks, health, machine_limits, strays
@@ -34,6 +34,10 @@ def status(layout: Layout, output: str, check: bool) -> None:
     problems = list(health.host_problems(host, seen.directory))
     problems += filter(None, [secret_keys.problem(layout)])
     content, lines = seen.to_json(), [_text(seen), ""]
+    if optional_parts.INGRESS not in optional_parts.parse(cluster.disable) and cluster.nodes:
+        http, https = cluster.local_ingress_ports
+        urls = content["ingress_urls"] = [f"http://localhost:{http}", f"https://localhost:{https}"]
+        lines += [f"Ingresses at {' and '.join(urls)}, also as NAME.localhost", ""]
     if cluster.machine is None:
         problems += health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
         if schedule.is_overdue(layout, system_wall_clock()):

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import yaml
 
-from podling.cluster import image_policy_file
+from podling.cluster import image_policy_file, ingress_ports
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
 from podling.cluster.settings import HOLLOW_NODES_MAX, STORED, Settings
@@ -129,10 +129,19 @@ class Cluster(Settings):
     """False in a cluster of a version that only stored webhooks, policies and APIServices, until
     its administrator has been told which of them begin to act.
     """
+    default_ingress_class: bool = False
+    """False in a cluster of a version without an Ingress controller, where another controller may
+    be serving the Ingresses that have no class.
+    """
 
     @property
     def api_url(self) -> str:
         return f"https://{self.api_address}:{self.api_port}"
+
+    @property
+    def local_ingress_ports(self) -> tuple[int, int]:
+        """The ports on localhost at which Ingresses are served, for HTTP and for HTTPS."""
+        return ingress_ports.of(self.ingress_ports, self.api_address)
 
     @property
     def has_private_network(self) -> bool:

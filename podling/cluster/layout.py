@@ -142,6 +142,9 @@ class Layout:
     def audit_log(self, replica: str) -> Path:
         return self.root / "logs" / f"{replica}-audit.jsonl"
 
+    def access_log(self, node: str) -> Path:
+        return self.root / "logs" / f"{node}-access.jsonl"
+
     def lock(self, name: str) -> Path:
         return self.root / "run" / f"{name}.lock"
 

@@ -17,6 +17,7 @@ from podling.cluster import (
     security_files,
     user_flags,
 )
+from podling.cluster import ingress_ports as local_ports
 from podling.cluster import scheduler_config as scheduler_files
 from podling.cluster.setting_rows import Restart, Section, rows, setting
 from podling.cluster.timings import PROFILES
@@ -201,6 +202,15 @@ class Settings:
         "Unused addresses of this machine's network to assign to LoadBalancer Services (default: "
         "addresses that only the cluster's machines can reach).",
         metavar="CIDR",
+    )
+    ingress_ports: str = setting(
+        "",
+        Section.NETWORK,
+        "Ports on localhost at which Ingresses are served (default: 28000 and 29000 plus a number "
+        "that differs between clusters; `podling status` prints them).",
+        metavar="HTTP,HTTPS",
+        check=local_ports.parse,
+        restarts=Restart.NODES,
     )
     disable: str = setting(
         "",

@@ -2,17 +2,24 @@
 machines.
 """
 
+import importlib
 from collections.abc import Iterator
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from prometheus_client import CollectorRegistry
+
+from podling.aiokit import ids
 from podling.aiokit.components import Component
+from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.tasks import OnDeath
 from podling.cluster import cluster_network
 from podling.cluster.cluster_file import Cluster, NodeEntry
 from podling.cluster.layout import Layout
 from podling.cluster.roster import Machine
 from podling.cluster.roster_watch import RosterWatch
+from podling.kube import kinds
+from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.launcher.forking import fork_client
@@ -32,9 +39,13 @@ from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.pods import PodDirectory
+from podling.proxy.routes import entrances
+from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.services.announcer import Announcer
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
+
+HTTP_PROXY = "podling.programs.node_http"
 
 
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
@@ -73,7 +84,12 @@ class NodeNetwork:
         )
 
     def components(
-        self, informers: InformerFactory, events: EventRecorder, on_death: OnDeath
+        self,
+        informers: InformerFactory,
+        watches: Client,
+        events: EventRecorder,
+        metrics: CollectorRegistry,
+        on_death: OnDeath,
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
@@ -86,6 +102,8 @@ class NodeNetwork:
         dns = DnsConfig(internal_address(cluster, node), node.dns_port)
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death)
+        context = NodeContext(proxy_node, informers, watches, events, ids.system_rng(), on_death)
+        yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
         if cluster.load_balancer_pool:
             pool = IPv4Network(cluster.load_balancer_pool)
@@ -93,6 +111,26 @@ class NodeNetwork:
         if backend is not None:
             pods = IPv4Network(cluster.pod_network)
             yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _http_proxy(
+        self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
+    ) -> OnDemand:
+        """Return the HTTP proxy, which is not even imported until a Service needs it."""
+
+        def build() -> Iterator[Component]:
+            yield from importlib.import_module(HTTP_PROXY).components(
+                self._layout, self._cluster, context, sockets, self.guard, metrics
+            )
+
+        proxy = OnDemand("http", build, context.on_death)
+        services = context.informers.informer(kinds.SERVICE)
+
+        def service_changed(key: str) -> None:
+            if entrances.is_entrance(services.labels(key)):
+                proxy.need()
+
+        services.subscribe(service_changed)
+        return proxy
 
     def _proxy_node(self) -> ProxyNode:
         cluster, node = self._cluster, self._node

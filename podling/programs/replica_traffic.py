@@ -5,10 +5,16 @@ from collections.abc import Iterator
 from podling.aiokit.components import Component
 from podling.cluster import optional_parts
 from podling.cluster.cluster_file import Cluster
+from podling.proxy.ingress.controller import IngressConfig, IngressController
 from podling.proxy.routes.context import RoutesContext
 
 
 def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
     """Build the controllers for one term. They are also built, but not started, in a standby."""
-    optional_parts.parse(cluster.disable)
-    yield from ()
+    disabled = optional_parts.parse(cluster.disable)
+    ingress = IngressConfig(
+        enabled=optional_parts.INGRESS not in disabled,
+        default_class=cluster.default_ingress_class,
+        at_nodes=cluster.machine is not None and not cluster.load_balancer_pool,
+    )
+    yield IngressController(context, ingress)

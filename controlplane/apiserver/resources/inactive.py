@@ -14,7 +14,6 @@ _NO_DRIVERS = "no CSI driver is called; volumes come from the node's disk or a s
 REASONS: Final[Mapping[Kind, str]] = {
     kinds.CSI_DRIVER: _NO_DRIVERS,
     kinds.CSI_STORAGE_CAPACITY: _NO_DRIVERS,
-    kinds.INGRESS: "Podling has no ingress controller; one that you install serves it",
     kinds.NETWORK_POLICY: "traffic between pods is not filtered",
     kinds.VOLUME_ATTACHMENT: _NO_DRIVERS,
     kinds.VOLUME_ATTRIBUTES_CLASS: _NO_DRIVERS,
@@ -24,6 +23,4 @@ REASONS: Final[Mapping[Kind, str]] = {
 def warning(kind: Kind) -> str:
     """Return the warning for creating an object of `kind`, or "" if the kind is implemented."""
     reason = REASONS.get(kind)
-    if kind == kinds.INGRESS:  # One may be installed, so it is not true that nothing acts on it.
-        return REASONS[kind]
     return f"nothing acts on this {kind.kind} yet: {reason}" if reason else ""

@@ -1,0 +1,138 @@
+"""Parses one Ingress into rules, without looking at any other object. Pure."""
+
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.proxy.http_core.table import Match, PathType, Rule, ServicePort
+from podling.proxy.ingress import annotation_values, annotations
+from podling.proxy.ingress.annotation_values import Problem
+from podling.proxy.ingress.annotations import Options
+
+CLASS_ANNOTATION = "kubernetes.io/ingress.class"
+SHARE_ANNOTATION = "podling.io/share-hosts-with"
+"""Lists the namespaces whose Ingresses may add paths to this one's hosts, or is `*`."""
+_REGEX_SIGNS = frozenset("()[]*+?|^$\\")
+
+Precedence = tuple[int, int, str]
+"""Orders the paths of a host: the longest first, and Exact before Prefix. Equal paths collide."""
+
+
+class Path(NamedTuple):
+    """One path of one host, which is empty for every host."""
+
+    host: str
+    precedence: Precedence
+    rule: Rule
+
+
+@dataclass(frozen=True, slots=True)
+class Ingress:
+    """What one Ingress asks for."""
+
+    key: str
+    namespace: str
+    age: tuple[str, str]
+    """Sorts the oldest Ingress first, in the same way on every node."""
+    class_name: str
+    paths: tuple[Path, ...]
+    hosts: tuple[str, ...]
+    """The hosts of its rules, also of those without paths."""
+    default: Rule | None
+    tls: tuple[tuple[str, str], ...]
+    """Each host of `spec.tls`, with the key of its Secret."""
+    shared_with: frozenset[str]
+    options: Options
+    problems: tuple[Problem, ...]
+    addresses: tuple[str, ...]
+    """The addresses in its status."""
+
+
+def read(ingress: Object) -> Ingress:
+    spec, key, namespace = ingress.get("spec") or {}, meta.key(ingress), meta.namespace(ingress)
+    notes, rules = meta.annotations(ingress), spec.get("rules") or ()
+    reader = _Reader(key, annotations.read(notes, namespace))
+    paths = [
+        path
+        for rule in rules
+        for listed in (rule.get("http") or {}).get("paths") or ()
+        for path in reader.paths(rule.get("host") or "", listed)
+    ]
+    default = spec.get("defaultBackend") and reader.rule("default", Match(), spec["defaultBackend"])
+    hosts = tuple(dict.fromkeys(rule.get("host") or "" for rule in rules))
+    points = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    return Ingress(
+        key=key,
+        namespace=namespace,
+        age=(meta.metadata(ingress).get("creationTimestamp") or "", key),
+        class_name=notes.get(CLASS_ANNOTATION) or spec.get("ingressClassName") or "",
+        paths=tuple(dict.fromkeys(paths)),
+        hosts=hosts,
+        default=default or None,
+        tls=tuple(
+            (host, meta.join_key(namespace, entry["secretName"]))
+            for entry in spec.get("tls") or ()
+            if entry.get("secretName")
+            for host in entry.get("hosts") or hosts or ("",)
+        ),
+        shared_with=frozenset(annotation_values.listed(notes.get(SHARE_ANNOTATION, ""))),
+        options=reader.options,
+        problems=tuple(reader.problems),
+        addresses=tuple(point.get("ip") or point.get("hostname") or "" for point in points),
+    )
+
+
+class _Reader:
+    """Builds the rules of one Ingress, and collects its problems."""
+
+    def __init__(self, key: str, options: Options) -> None:
+        self.options = options
+        self.problems = list(options.problems)
+        self._key = key
+
+    def paths(self, host: str, listed: Object) -> list[Path]:
+        text = listed.get("path") or "/"
+        try:
+            match = self._match(text, listed.get("pathType"))
+        except ValueError as error:
+            self.problems.append(
+                Problem("InvalidPath", f"path {text} is not served: {error}"[:512])
+            )
+            return []
+        found = [
+            Path(host, _precedence(text, match), self.rule(host + text, match, listed["backend"]))
+        ]
+        if self.options.app_root is not None:
+            root = Match("/", PathType.EXACT)
+            name = f"ingress/{self._key}:{host}/"
+            rule = replace(self.options.rule, name=name, match=root, redirect=self.options.app_root)
+            found.append(Path(host, _precedence("/", root), rule))
+        return found
+
+    def rule(self, label: str, match: Match, backend: Object) -> Rule:
+        rule = replace(self.options.rule, name=f"ingress/{self._key}:{label}", match=match)
+        service = backend.get("service")
+        if service is None:
+            message = f"{label} gets status 503, because only a Service can be a backend"
+            self.problems.append(Problem("UnsupportedBackend", message))
+            return replace(rule, status=503)
+        port = service["port"].get("name") or service["port"]["number"]
+        target = ServicePort(meta.join_key(meta.split_key(self._key)[0], service["name"]), port)
+        return replace(rule, backends=(replace(self.options.backend, target=target),))
+
+    def _match(self, text: str, path_type: str | None) -> Match:
+        if path_type == "Exact":
+            return Match(text, PathType.EXACT)
+        # In ingress-nginx, a rewrite also turns the paths into expressions that ignore case.
+        rewrite = self.options.rule.rewrite
+        implied = rewrite is not None and rewrite.path and not _REGEX_SIGNS.isdisjoint(text)
+        if self.options.regex or implied:
+            return Match(f"(?i)(?:{text}).*", PathType.REGEX)
+        return Match(text)
+
+
+def _precedence(text: str, match: Match) -> Precedence:
+    if match.path_type is PathType.PREFIX:
+        text = text.rstrip("/")
+    return -len(text), match.path_type.value, text

@@ -1,0 +1,81 @@
+"""Finds the endpoints of the Service ports that routes name."""
+
+from collections.abc import Callable
+from ipaddress import ip_address
+
+from podling.kube import kinds
+from podling.kube.control.informer import InformerFactory
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.proxy.http_core.balancing import Endpoints
+from podling.proxy.http_core.table import Protocol, ServicePort
+from podling.proxy.services import routing_table
+from podling.proxy.services.routing_table import SERVICE_NAME_LABEL, Endpoint, ProxyNode
+from podling.proxy.services.unsafe_addresses import is_machine_local
+
+APP_PROTOCOLS = {
+    "grpc": Protocol.HTTP2,
+    "h2c": Protocol.HTTP2,
+    "http2": Protocol.HTTP2,
+    "kubernetes.io/h2c": Protocol.HTTP2,
+}
+_BY_SERVICE = "http-backends"
+
+
+def find_port(service: Object | None, port: int | str) -> Object | None:
+    """Return the TCP port of a Service that has this number or name."""
+    field = "name" if isinstance(port, str) else "port"
+    ports = (service or {}).get("spec", {}).get("ports") or ()
+    tcp = (one for one in ports if one.get("protocol", "TCP") == "TCP")
+    return next((one for one in tcp if one.get(field) == port), None)
+
+
+def _service_of(endpoint_slice: Object) -> list[str]:
+    name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
+    return [meta.join_key(meta.namespace(endpoint_slice), name)] if name else []
+
+
+class Backends:
+    """Resolves Service ports. `changed` gets the key of each Service whose result may differ."""
+
+    def __init__(
+        self, node: ProxyNode, informers: InformerFactory, changed: Callable[[str], None]
+    ) -> None:
+        self._node = node
+        self._changed = changed
+        self._services = informers.informer(kinds.SERVICE)
+        self._slices = informers.informer(kinds.ENDPOINT_SLICE)
+        self._slices.add_index(_BY_SERVICE, _service_of)
+        self._services.subscribe(changed, existing=False)
+        self._slices.subscribe(self._slice_changed, existing=False)
+
+    async def wait_synced(self) -> None:
+        await self._services.wait_synced()
+        await self._slices.wait_synced()
+
+    def resolve(self, target: ServicePort) -> Endpoints:
+        """Return the ready endpoints, or else those that are terminating but still serve."""
+        port = find_port(self._services.view(target.service), target.port)
+        if port is None:
+            return Endpoints()
+        found = [
+            each
+            for endpoint_slice in self._slices.by_index(_BY_SERVICE, target.service)
+            for each in routing_table.read_slice(endpoint_slice, headless=True)
+            if each.port == (port.get("name") or "")
+        ]
+        ready = sorted({one for each in found for one in each.ready if self._is_safe(one)})
+        draining = sorted({one for each in found for one in each.draining if self._is_safe(one)})
+        return Endpoints(tuple(ready or draining), APP_PROTOCOLS.get(port.get("appProtocol") or ""))
+
+    def _is_safe(self, endpoint: Endpoint) -> bool:
+        try:
+            ip_address(endpoint.address)
+        except ValueError:
+            return False
+        return not (self._node.own_machine and is_machine_local(endpoint.address))
+
+    def _slice_changed(self, key: str) -> None:
+        for state in self._slices.states(key):
+            for service in _service_of(state):
+                self._changed(service)

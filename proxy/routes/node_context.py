@@ -1,0 +1,28 @@
+"""The informers, clients and Event recorder that the parts of a node's HTTP proxy work with."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from random import Random
+
+from podling.aiokit.tasks import OnDeath
+from podling.kube.client.client import Client
+from podling.kube.control.event_recorder import EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.proxy.routes.referents import Referents
+from podling.proxy.services.routing_table import ProxyNode
+
+
+@dataclass(frozen=True, slots=True)
+class NodeContext:
+    """The dependencies of the parts that translate objects on a node."""
+
+    node: ProxyNode
+    informers: InformerFactory
+    watches: Client
+    """The client for watches of single objects, which share one connection."""
+    events: EventRecorder
+    rng: Random
+    on_death: OnDeath | None = None
+
+    def referents(self, changed: Callable[[], None]) -> Referents:
+        return Referents(self.watches, self.rng, changed)
