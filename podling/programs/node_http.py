@@ -12,6 +12,7 @@ from podling.aiokit.components import Component
 from podling.cluster import optional_parts
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
+from podling.proxy.gateway.node_sites import GatewaySites
 from podling.proxy.guard import Guard
 from podling.proxy.http_core.access_log import AccessLog
 from podling.proxy.ingress.ingress_proxy import IngressProxy
@@ -37,3 +38,5 @@ def components(
     yield proxy
     if optional_parts.INGRESS not in disabled:
         yield IngressProxy(context, proxy, cluster.local_ingress_ports)
+    if optional_parts.GATEWAY not in disabled:
+        yield GatewaySites(context, proxy)

@@ -7,6 +7,7 @@ from podling.cluster import optional_parts
 from podling.cluster.cluster_file import Cluster
 from podling.proxy.ingress.controller import IngressConfig, IngressController
 from podling.proxy.routes.context import RoutesContext
+from podling.proxy.routes.gateway_activation import GatewayActivation
 
 
 def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
@@ -18,3 +19,5 @@ def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]
         at_nodes=cluster.machine is not None and not cluster.load_balancer_pool,
     )
     yield IngressController(context, ingress)
+    if optional_parts.GATEWAY not in disabled:
+        yield GatewayActivation(context)

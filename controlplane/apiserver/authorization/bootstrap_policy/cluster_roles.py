@@ -194,6 +194,7 @@ _FOR_NODES: Mapping[str, Sequence[Object]] = {
         allow("create delete patch update", "networking.k8s.io", "ingressclasses"),
         allow("patch update", "networking.k8s.io", "ingresses/status"),
         allow(f"{READ} patch update", "gateway.networking.k8s.io", "*"),
+        allow("create", "gateway.networking.k8s.io", "gatewayclasses"),
     ],
     "system:node-proxier": [
         allow("list watch", CORE, "endpoints services"),
