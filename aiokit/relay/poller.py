@@ -7,8 +7,10 @@ import asyncio
 import select
 from collections.abc import Callable
 
-BATCH = 64
-"""Most sockets served in one iteration of the event loop. The kernel reports the others in turn."""
+BATCH, ROUNDS = 64, 4
+"""Most sockets served per poll, and most polls in one iteration of the event loop. The kernel
+reports the other sockets in turn.
+"""
 
 #: Called with the epoll events of a socket. It may be called once more after `forget`.
 OnReady = Callable[[int], None]
@@ -41,8 +43,11 @@ class Poller:
         self._epoll.close()
 
     def _dispatch(self) -> None:
-        # All functions are looked up first, because one may close a socket and reuse its number.
         watchers = self._watchers
-        ready = [(watchers[each], events) for each, events in self._epoll.poll(0, BATCH)]
-        for on_ready, events in ready:
-            on_ready(events)
+        for _ in range(ROUNDS):
+            # All are looked up first, because a function may close a socket and reuse its number.
+            ready = [(watchers[each], events) for each, events in self._epoll.poll(0, BATCH)]
+            for on_ready, events in ready:
+                on_ready(events)
+            if len(ready) < 2:  # With so little traffic, another poll would find nothing.
+                return

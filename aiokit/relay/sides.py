@@ -78,9 +78,12 @@ class Side:
         elif data := self._socket.recv(COPY_BYTES):
             taken = len(data)
             try:
-                peer._unsent = data[peer._socket.send(data) :]
+                sent = peer._socket.send(data)
             except BlockingIOError:
-                peer._unsent = data
+                sent = 0
+            if sent == taken < COPY_BYTES:
+                return
+            peer._unsent = data[sent:]
         else:
             self._end(peer)
             return
