@@ -30,7 +30,6 @@ RECHECK_SECONDS = 30.0
 """Seconds between checks that no informer was forgotten, which an empty one does not report."""
 
 _LOOKED_UP = (kinds.SERVICE, kinds.NAMESPACE, kinds.SECRET, kinds.CONFIG_MAP)
-_GRANTS = "grants/"
 
 
 class GatewayController:
@@ -57,6 +56,7 @@ class GatewayController:
         # Routes have their own queue, so that thousands of them never delay a Gateway.
         self._routes = Reconciler("gateway-routes", self._reconcile, context.backoff())
         self._others = Reconciler(self.name, self._reconcile, context.backoff())
+        self._granting = Reconciler("gateway-grants", self._grant, context.backoff())
         self._unsubscribes: list[Callable[[], None]] = []
         self._tasks = TaskSet(self.name)
 
@@ -70,16 +70,16 @@ class GatewayController:
         self._unsubscribes = [one.subscribe(call, existing=False) for one, call in subscribers]
         self._tasks.spawn(self._run(), name="translate")
         self._tasks.spawn(self._recheck(), name="recheck")
-        await self._routes.start()
-        await self._others.start()
+        for reconciler in (self._routes, self._others, self._granting):
+            await reconciler.start()
 
     async def stop(self) -> None:
         for unsubscribe in self._unsubscribes:
             unsubscribe()
         await self._tasks.close()
         await self._sources.close()
-        await self._routes.stop()
-        await self._others.stop()
+        for reconciler in (self._routes, self._others, self._granting):
+            await reconciler.stop()
 
     async def _run(self) -> NoReturn:
         for informer in (*self._looked_up.values(), self._grants.roles, self._grants.bindings):
@@ -98,7 +98,7 @@ class GatewayController:
 
     def _grant_changed(self, key: str) -> None:
         if self._grants.concerns(key):
-            self._others.enqueue(_GRANTS)
+            self._granting.enqueue(self.name)
 
     def _changed(self, kind: str, key: str, obj: Object | None) -> None:
         self._translation.put(kind, key, obj)
@@ -133,7 +133,7 @@ class GatewayController:
             granted := set(filter(self._may_grant, self._translation.referents()))
         ) != self._granted:
             self._granted = granted
-            self._others.enqueue(_GRANTS)
+            self._granting.enqueue(self.name)
 
     def _read_definitions(self) -> None:
         self._crds = list(filter(None, map(self._definitions.view, features.CRD_NAMES)))
@@ -152,11 +152,12 @@ class GatewayController:
         secret = self._looked_up[kinds.SECRET].view(referent[1])
         return referent[0] != kinds.SECRET or not secret or "tls.crt" in secret.get("data", ())
 
+    async def _grant(self, _key: str) -> Result:
+        if self._granted is not None:
+            await self._grants.apply(self._granted)
+        return DONE
+
     async def _reconcile(self, queued: str) -> Result:
-        if queued == _GRANTS:
-            if self._granted is not None:
-                await self._grants.apply(self._granted)
-            return DONE
         kind, _, key = queued.partition("/")
         informer = self._sources.informer(kind)
         if (

@@ -13,8 +13,8 @@ CRD_NAMES = tuple(f"{plural}.{api.GROUP}" for plural in api.PLURALS.values())
 _EXTENDED = {
     api.GATEWAY: """
         AddressEmpty BackendClientCertificate FrontendClientCertificateValidation
-        FrontendClientCertificateValidationInsecureFallback HTTPListenerIsolation
-        HTTPSListenerDetectMisdirectedRequests Infrastructure Port8080 StaticAddresses
+        HTTPListenerIsolation HTTPSListenerDetectMisdirectedRequests Infrastructure Port8080
+        StaticAddresses
     """,
     api.HTTP_ROUTE: """
         303RedirectStatusCode 307RedirectStatusCode 308RedirectStatusCode BackendProtocolH2C

@@ -22,12 +22,17 @@ from podling.proxy.gateway.sources import Sources
 from podling.proxy.gateway.translation import Translation
 from podling.proxy.http_core.table import Site
 from podling.proxy.routes import entrances
+from podling.proxy.routes.grants import Referent
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.node_proxy import NodeProxy, Published
 from podling.proxy.routes.settling import Settling
 from podling.proxy.services.routing_table import Frontend
 
 log = logging.getLogger(__name__)
+
+REFERENT_SECONDS = 1.0
+"""The longest wait for a Secret or ConfigMap that is newly referred to. Without it, a listener that
+changes its certificate would be closed until the node has been allowed to read the new one."""
 
 
 class GatewaySites:
@@ -45,6 +50,9 @@ class GatewaySites:
         self._settling = Settling(self._publish)
         self._sources = Sources(self._informers, self._changed, self._settling.changed)
         self._referents = context.referents(self._referent_changed)
+        self._watched: set[Referent] = set()
+        self._awaited: set[Referent] = set()
+        self._patience: asyncio.TimerHandle | None = None
         self._announced: dict[str, str] = {}
         """The served resources according to the Service of each Gateway."""
         self._announcement = asyncio.Event()
@@ -62,6 +70,8 @@ class GatewaySites:
     async def stop(self) -> None:
         if self._unsubscribe is not None:
             self._unsubscribe()
+        if self._patience is not None:
+            self._patience.cancel()
         await self._tasks.close()
         await self._sources.close()
         await self._referents.close()
@@ -142,13 +152,38 @@ class GatewaySites:
             self._sites.pop(key, None)
             if gateway := translation.gateways.get(key):
                 self._sites[key] = sites.by_port(gateway, translation.attachments[key].values())
-        self._referents.watch(translation.referents())
+        if not self._awaits_referents():
+            self._proxy.publish(self.name, self._published())
+
+    def _awaits_referents(self) -> bool:
+        """Watch what is referred to, and say whether to keep the old sites until it has arrived."""
+        wanted, loop = self._translation.referents(), asyncio.get_running_loop()
+        self._awaited = {
+            one
+            for one in wanted
+            if (one in self._awaited or one not in self._watched) and not self._referents.get(*one)
+        }
+        self._watched = wanted
+        self._referents.watch(wanted)
+        if self._awaited and self._patience is None:
+            self._patience = loop.call_later(REFERENT_SECONDS, self._stop_waiting)
+        elif not self._awaited and self._patience is not None:
+            self._patience.cancel()
+            self._patience = None
+        return bool(self._awaited)
+
+    def _stop_waiting(self) -> None:
+        self._awaited.clear()
+        self._patience = None
+        self._settling.changed()
+
+    def _published(self) -> dict[Frontend, Published]:
         published = {}
         for key, by_port in self._sites.items():
-            source = translation.gateways[key].own.source
+            source = self._translation.gateways[key].own.source
             service = self._services.view(gateway_services.service_key(key))
             if service is not None and gateway_services.belongs_to(service, source):
                 for address in entrances.addresses(service):
                     for port, site in by_port.items():
                         published[Frontend(address, port)] = Published(site, source)
-        self._proxy.publish(self.name, published)
+        return published

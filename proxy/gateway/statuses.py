@@ -60,7 +60,7 @@ def of_gateway(
     found = [programmed, gateway.resolved]
     verifications = filter(None, (one.client_verification for one in gateway.listeners))
     if any(one.optional for one in verifications):
-        message = "Clients without a valid certificate are accepted."
+        message = "Clients are not asked for a certificate."
         found.append(Condition(_INSECURE, True, "ConfigurationChanged", message))
     status = _of_parent(obj, gateway.own, found, attached, now)
     sets = sum(bool(one.accepted.status) for one in gateway.listener_sets)

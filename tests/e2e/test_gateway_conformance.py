@@ -27,6 +27,8 @@ def run_suite(podling: Shell, channel: str, *options: str) -> str:
     image = "registry.k8s.io/gateway-api/echo-basic"
     podling("up", "--replicas=1", "--nodes=1")
     podling("image", "map", image, "--", str(go_program("echo-basic")))
+    # The suite waits for this pod too, but only the tests of UDPRoutes call it.
+    podling("image", "map", "registry.k8s.io/coredns/coredns", "--", "sh", "-c", "sleep infinity")
     files = [f"--filename={file}" for file in sorted(crds.glob("gateway.networking.k8s.io_*"))]
     podling("kubectl", "apply", "--server-side", *files)
     listed = ("kubectl", "get", "gatewayclasses", "-o=jsonpath={..supportedFeatures[*].name}")
