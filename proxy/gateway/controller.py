@@ -101,7 +101,8 @@ class GatewayController:
             self._granting.enqueue(self.name)
 
     def _changed(self, kind: str, key: str, obj: Object | None) -> None:
-        self._translation.put(kind, key, obj)
+        if self._translation.put(kind, key, obj) and kind == api.GATEWAY_CLASS:
+            self._noticed.update((api.GATEWAY, one) for one in self._keys(api.GATEWAY))
         self._noticed.add((kind, key))
         self._settling.changed()
 

@@ -121,7 +121,8 @@ class GatewaySites:
                 if set(self._announced.values()) <= {api.describe(self._served)}:
                     break
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(self._announcement.wait(), backoff.next())
+                    async with asyncio.timeout(backoff.next()):
+                        await self._announcement.wait()
             else:
                 self._announcement.clear()
 
