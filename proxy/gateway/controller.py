@@ -12,7 +12,7 @@ from podling.kube.control.informer import Informer, Subscriber
 from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
-from podling.kube.objects.errors import AlreadyExists, Forbidden, Invalid, NotFound
+from podling.kube.objects.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
 from podling.kube.objects.meta import Object
 from podling.proxy.gateway import api, features, gateway_services, gateways, statuses
 from podling.proxy.gateway.api import Condition
@@ -22,10 +22,12 @@ from podling.proxy.routes.context import RoutesContext
 from podling.proxy.routes.grants import Grants, Referent
 from podling.proxy.routes.settling import Settling
 
-REST = 2.0
+REST = 4.0
 """The pause after writing a status, as a multiple of its duration. It leaves the API server to
 users while routes change faster than their statuses can follow."""
 REST_MAX = 0.25
+QUIET_SECONDS = 0.25
+"""Seconds without a change to any route after which statuses are written without a pause."""
 RECHECK_SECONDS = 30.0
 """Seconds between checks that no informer was forgotten, which an empty one does not report."""
 
@@ -53,6 +55,7 @@ class GatewayController:
         """Why the API server has refused the Service of a Gateway."""
         self._noticed: set[api.Id] = set()
         """The objects to reconcile after the next translation."""
+        self._busy_until = 0.0
         # Routes have their own queue, so that thousands of them never delay a Gateway.
         self._routes = Reconciler("gateway-routes", self._reconcile, context.backoff())
         self._others = Reconciler(self.name, self._reconcile, context.backoff())
@@ -101,7 +104,10 @@ class GatewayController:
             self._granting.enqueue(self.name)
 
     def _changed(self, kind: str, key: str, obj: Object | None) -> None:
-        if self._translation.put(kind, key, obj) and kind == api.GATEWAY_CLASS:
+        is_new = self._translation.put(kind, key, obj)
+        if is_new and kind in api.ROUTES:
+            self._busy_until = asyncio.get_running_loop().time() + QUIET_SECONDS
+        if is_new and kind == api.GATEWAY_CLASS:
             self._noticed.update((api.GATEWAY, one) for one in self._keys(api.GATEWAY))
         self._noticed.add((kind, key))
         self._settling.changed()
@@ -183,11 +189,11 @@ class GatewayController:
         """Write a status. Its resourceVersion protects what other controllers have just written."""
         loop = asyncio.get_running_loop()
         began = loop.time()
-        try:
-            with contextlib.suppress(NotFound):
-                await self._context.client.update(kind, obj, "status")
-        finally:
-            await asyncio.sleep(min(REST * (loop.time() - began), REST_MAX))
+        # After a conflict, the informer reports the newer object, which is then reconciled.
+        with contextlib.suppress(NotFound, Conflict):
+            await self._context.client.update(kind, obj, "status")
+        rest = REST * (loop.time() - began) if loop.time() < self._busy_until else 0
+        await asyncio.sleep(min(rest, REST_MAX))
 
     async def _create_class(self, kind: Kind) -> None:
         crd = self._definitions.view(kind.resource)
