@@ -46,6 +46,7 @@ class _Health:
     pause: float = 0.0
     """The length of the current ejection; 0 if the endpoint is not ejected."""
     ejected_until: float = 0.0
+    on_trial: bool = False
     avoided_until: float = 0.0
 
 
@@ -80,6 +81,7 @@ class Balancer:
             self._next += not without
         if (health := self._unhealthy.get(chosen)) and health.pause:
             health.ejected_until = now + health.pause  # The others wait for this trial.
+            health.on_trial = True
         return chosen
 
     def succeeded(self, endpoint: Address) -> None:
@@ -92,9 +94,9 @@ class Balancer:
             return False
         health = self._unhealthy.setdefault(endpoint, _Health())
         health.failures += 1
-        if health.failures < policy.failures:
+        if health.failures < policy.failures or (health.pause and not health.on_trial):
             return False
-        first = not health.pause
+        first, health.on_trial = not health.pause, False
         health.pause = min(2 * health.pause or policy.seconds, policy.seconds_max)
         health.ejected_until = now + health.pause
         return first

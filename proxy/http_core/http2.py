@@ -192,11 +192,15 @@ class Http2Session:
                 self._full.pop(number).on_full(False)
 
     def _dispatch(self) -> None:
-        for event in self._engine.events():
+        events = self._engine.events()
+        # A request that its client has already reset gets no work, which defuses floods of them.
+        reset = {event.stream_id for event in events if type(event) is ngh2.StreamReset}
+        for event in events:
             if isinstance(event, ngh2.StreamClosed):
                 self._close(event.stream_id, event.error_code)
             elif isinstance(event, ngh2.RequestReceived):
-                self._owner.on_request(event.stream_id, event.headers, last=event.end_stream)
+                if event.stream_id not in reset:
+                    self._owner.on_request(event.stream_id, event.headers, last=event.end_stream)
             elif isinstance(event, ngh2.DataReceived):
                 self._receive(event)
             elif isinstance(event, ngh2.ResponseReceived):

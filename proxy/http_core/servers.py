@@ -131,7 +131,8 @@ class Port:
 
     def close(self) -> None:
         """Stop listening. Requests in progress go on."""
-        self._loop.remove_reader(self._listener)
+        if self._listener.fileno() >= 0:
+            self._loop.remove_reader(self._listener)
         self._listener.close()
         self._router = Router(Site(listeners=()))
         self._drain()

@@ -230,6 +230,8 @@ def _authentication(values: Values, namespace: str) -> Authentication | None:
     )
     if enabled and "auth-secret" not in values:
         values.reject("auth-type", f"it needs {PREFIX}auth-secret")
+    if found.secret and "auth-type" not in values:
+        values.reject("auth-secret", f"it needs {PREFIX}auth-type")
     return found if enabled and found.secret else None
 
 

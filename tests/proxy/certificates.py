@@ -1,0 +1,37 @@
+"""Self-signed certificates for tests."""
+
+import base64
+import datetime
+import ssl
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from podling.proxy.http_core.table import Certificate
+
+
+def self_signed(*hosts):
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name.from_rfc4514_string(f"CN={hosts[0]}")
+    since, until = datetime.datetime(2020, 1, 1), datetime.datetime(2100, 1, 1)  # noqa: DTZ001
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, since, until)
+    builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, hosts)), False)
+    pem, form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    private = key.private_bytes(pem, form, serialization.NoEncryption())
+    return Certificate(builder.sign(key, hashes.SHA256()).public_bytes(pem), private)
+
+
+def trusting(certificate):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(cadata=certificate.chain.decode())
+    return context
+
+
+def secret(name, data, namespace="default"):
+    """Return a Secret with a certificate, or with any keys and bytes."""
+    if isinstance(data, Certificate):
+        data = {"tls.crt": data.chain, "tls.key": data.key}
+    encoded = {key: base64.b64encode(value).decode() for key, value in data.items()}
+    metadata = {"namespace": namespace, "name": name}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": encoded}

@@ -1,0 +1,27 @@
+"""Hashes that `openssl passwd` and `htpasswd` have made."""
+
+import bcrypt
+import pytest
+
+from podling.proxy.http_core import htpasswd
+
+
+@pytest.mark.parametrize(
+    "hashed",
+    [
+        "$apr1$abcdefgh$h9FWgUz3n9YxylKLlR5SQ/",
+        "$1$abc$iCQ2D3nhptRYi27fDYv2s1",
+        "{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=",
+        bcrypt.hashpw(b"secret", b"$2b$04$abcdefghijklmnopqrstuu").decode().replace("2b", "2y", 1),
+    ],
+)
+def test_only_the_right_password_matches(hashed):
+    assert htpasswd.read(f"# users\nann:{hashed}\n\n") == (("ann", hashed),)
+    assert htpasswd.verify(b"secret", hashed)
+    assert not any(htpasswd.verify(wrong, hashed) for wrong in (b"", b"Secret", b"\0" * 100))
+
+
+@pytest.mark.parametrize("line", ["ann:secret", "ann", "ann:$2y$31$" + "a" * 53])
+def test_an_unknown_or_costly_scheme_is_refused_without_repeating_it(line):
+    with pytest.raises(ValueError, match=r"^entry 1 is not"):
+        htpasswd.read(line)
