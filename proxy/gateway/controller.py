@@ -28,6 +28,8 @@ users while routes change faster than their statuses can follow."""
 REST_MAX = 0.25
 QUIET_SECONDS = 0.25
 """Seconds without a change to any route after which statuses are written without a pause."""
+HEAD_START = 0.02
+"""Seconds before a status is written, in which the API server can tell the nodes of the change."""
 RECHECK_SECONDS = 30.0
 """Seconds between checks that no informer was forgotten, which an empty one does not report."""
 
@@ -135,7 +137,8 @@ class GatewayController:
         for kind in (api.LISTENER_SET, api.BACKEND_TLS_POLICY) if changed else ():
             noticed.update((kind, key) for key in self._keys(kind))
         for kind, key in sorted(noticed):
-            (self._routes if kind in api.ROUTES else self._others).enqueue(f"{kind}/{key}")
+            queue = self._routes if kind in api.ROUTES else self._others
+            queue.enqueue_after(f"{kind}/{key}", HEAD_START)
         if (
             granted := set(filter(self._may_grant, self._translation.referents()))
         ) != self._granted:
