@@ -187,7 +187,7 @@ async def test_a_websocket_carries_messages_both_ways(rig):
         b"HTTP/1.0 200 OK\r\n\r\nhello",
         b"HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n",
-        b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhelloHTTP/1.1 500 X\r\nContent-Length: 0\r\n\r\n",
+        b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhelloHTTP/1.1 304 X\r\n\r\n",
     ],
 )
 async def test_a_response_arrives_whole_however_it_is_delimited(rig, response):

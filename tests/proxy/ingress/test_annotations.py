@@ -13,45 +13,17 @@ from tests.proxy.certificates import self_signed
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.ingress.world import HTTPS
 
-ALL = [
-    "rewrite-target",
-    "use-regex",
-    "app-root",
-    "permanent-redirect",
-    "permanent-redirect-code",
-    "temporal-redirect",
-    "ssl-redirect",
-    "force-ssl-redirect",
-    "canary",
-    "canary-weight",
-    "canary-weight-total",
-    "canary-by-header",
-    "canary-by-header-value",
-    "canary-by-header-pattern",
-    "canary-by-cookie",
-    "proxy-body-size",
-    "proxy-connect-timeout",
-    "proxy-read-timeout",
-    "proxy-send-timeout",
-    "enable-cors",
-    "cors-allow-origin",
-    "cors-allow-methods",
-    "cors-allow-headers",
-    "cors-expose-headers",
-    "cors-max-age",
-    "allowlist-source-range",
-    "denylist-source-range",
-    "auth-type",
-    "auth-secret",
-    "auth-realm",
-    "backend-protocol",
-    "affinity",
-    "session-cookie-name",
-    "session-cookie-path",
-    "session-cookie-samesite",
-    "upstream-vhost",
-    "x-forwarded-prefix",
-]
+NAMES = """
+    rewrite-target use-regex app-root permanent-redirect permanent-redirect-code temporal-redirect
+    ssl-redirect force-ssl-redirect canary canary-weight canary-weight-total canary-by-header
+    canary-by-header-value canary-by-header-pattern canary-by-cookie proxy-body-size
+    proxy-connect-timeout proxy-read-timeout proxy-send-timeout enable-cors cors-allow-origin
+    cors-allow-methods cors-allow-headers cors-expose-headers cors-max-age allowlist-source-range
+    denylist-source-range auth-type auth-secret auth-realm backend-protocol affinity
+    session-cookie-name session-cookie-path session-cookie-samesite upstream-vhost
+    x-forwarded-prefix
+"""
+ALL = NAMES.split()
 ENABLING = {"enable-cors": "true", "affinity": "cookie", "auth-type": "basic", "auth-secret": "a"}
 
 

@@ -135,8 +135,8 @@ class World(contextlib.AsyncExitStack):
         seen = None
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(30):
-                while (seen := await self.outcome(url, **options)) != wanted:
-                    await asyncio.sleep(0)
+                while seen != wanted:
+                    seen = await self.outcome(url, **options)
         assert seen == wanted, url
 
     async def event(self, name, reason):
