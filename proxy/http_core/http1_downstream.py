@@ -1,5 +1,6 @@
 """One request on a client's HTTP/1.1 connection, and the writing of its response."""
 
+import asyncio
 from collections.abc import Sequence
 from typing import Protocol
 
@@ -24,6 +25,7 @@ class Http1Downstream:
 
     handler: Handler | None = None
     held = False
+    _head = b""
     _trailers: Sequence[Header] | None = None
     _chunked = _bodiless = _last = _done = _switched = False
 
@@ -89,7 +91,9 @@ class Http1Downstream:
         if self._server.is_last(self):
             self._last = True
             framing += b"connection: close\r\n"
-        self._send(http1.head(http1.status_line(status), headers, framing))
+        # It waits for a body that has arrived with it, which saves a system call.
+        self._head = http1.head(http1.status_line(status), headers, framing)
+        asyncio.get_running_loop().call_soon(self._send_head)
 
     def write(self, data: bytes) -> None:
         if data and not self._bodiless:
@@ -98,8 +102,9 @@ class Http1Downstream:
     def end(self, trailers: Sequence[Header] = ()) -> None:
         if self._chunked:
             self._send(http1.last_chunk(trailers))
+        self._send_head()
         if not self._done:
-            self._done = True
+            self._done, self.handler = True, None
             self._server.finished(self, close=self._last)
 
     def abort(self) -> None:
@@ -112,9 +117,14 @@ class Http1Downstream:
             self.held = held
             self._server.update()
 
+    def _send_head(self) -> None:
+        if self._head:
+            self._send(b"")
+
     def _send(self, data: bytes) -> None:
+        head, self._head = self._head, b""
         if not self._done and not self._transport.is_closing():
-            self._transport.write(data)
+            self._transport.write(head + data)
 
     def _deliver_early(self) -> None:
         early, self._early = self._early, []
