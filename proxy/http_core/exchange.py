@@ -26,7 +26,7 @@ class Exchange:
     _checks: asyncio.Task[None] | None = None
     _trailers: Sequence[Header] | None = None
     _status = _received = _sent = 0
-    _client_full = _over = False
+    _client_full = _counted = _over = False
 
     def __init__(
         self,
@@ -47,16 +47,14 @@ class Exchange:
 
     def start(self) -> None:
         forwarding, request = self._forwarding, self._request
-        forwarding.in_progress += 1
         try:
-            if forwarding.in_progress > forwarding.limits.requests:
-                raise Refused(503, "the proxy has too many requests in progress")
             rule = self.rule = self._router.route(request, self.peer)
             reply = replies.before_authentication(rule, request, self.peer, self._router.site)
         except Refused as refusal:
             reply = Reply(refusal.status, str(refusal))
-        if reply is not None:
-            self.failed(reply)
+        self._counted = reply is None and forwarding.enter(rule.name)
+        if not self._counted:
+            self.failed(reply or Reply(503, "this route has too many requests in progress"))
             return
         if seconds := rule.timeouts.request or self._idle_timeout():
             self._timer = forwarding.loop.call_later(seconds, self._check_timeout)
@@ -221,7 +219,8 @@ class Exchange:
             return
         forwarding, call, request = self._forwarding, self._call, self._request
         self._over, self._call = True, None
-        forwarding.in_progress -= 1
+        if self._counted:
+            forwarding.leave(self.rule.name)
         if self._timer is not None:
             self._timer.cancel()
         if self._checks is not None:

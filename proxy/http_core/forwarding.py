@@ -10,7 +10,7 @@ from typing import NamedTuple
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
 from podling.proxy.http_core.balancing import Address, Balancers
-from podling.proxy.http_core.limits import Limits
+from podling.proxy.http_core.limits import Limits, for_this_process
 from podling.proxy.http_core.messages import Peer, Request
 from podling.proxy.http_core.passwords import Passwords
 from podling.proxy.http_core.pools import Pools
@@ -56,12 +56,27 @@ class Forwarding:
     observers: list[Callable[[Finished], None]] = field(default_factory=list)
     ejected: list[Callable[[ServicePort, Address], None]] = field(default_factory=list)
     """Observers of the circuit breaker."""
-    limits: Limits = field(default_factory=Limits)
+    limits: Limits = field(default_factory=for_this_process)
     passwords: Passwords = field(default_factory=Passwords)
     tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests"))
     loop: asyncio.AbstractEventLoop = field(default_factory=asyncio.get_running_loop)
     in_progress: int = 0
+    _by_route: dict[str, int] = field(default_factory=dict)
     _date: tuple[int, bytes] = (-1, b"")
+
+    def enter(self, route: str) -> bool:
+        """Count a request as in progress until `leave`, unless its route has too many."""
+        own = self._by_route.get(route, 0)
+        if own >= 3 * (self.limits.requests - self.in_progress):
+            return False
+        self._by_route[route] = own + 1
+        self.in_progress += 1
+        return True
+
+    def leave(self, route: str) -> None:
+        self.in_progress -= 1
+        if left := self._by_route.pop(route) - 1:
+            self._by_route[route] = left
 
     def date(self) -> bytes:
         """Return the value of the `Date` header."""

@@ -42,6 +42,7 @@ class Http2Server:
         self._connection = connection
         self._session = Http2Session(connection.transport, self, server=True)
         self._active = 0
+        self._leaving = False
 
     @property
     def busy(self) -> bool:
@@ -57,7 +58,8 @@ class Http2Server:
         self._session.go_away()
 
     def timed_out(self) -> None:
-        if self._session.capacity:
+        if not self._leaving:
+            self._leaving = True
             self._session.go_away()
             self._connection.deadline = (
                 self._connection.now() + self._connection.service.limits.linger

@@ -1,5 +1,6 @@
 """The limits of the HTTP proxy on one node. `docs/reference/ingress.md` has the same values."""
 
+import resource
 from dataclasses import dataclass
 
 HEAD_BYTES = 64 << 10
@@ -25,7 +26,9 @@ class Limits:
     connections: int = 10_000
     """Open client connections. At the limit, a new one replaces one that has no request."""
     requests: int = 10_000
-    """Requests in progress, beyond which the status is 503."""
+    """Requests in progress, beyond which the status is 503. One route gets at most three quarters
+    of those that the others leave free.
+    """
     head: float = 30.0
     """For the TLS handshake, and for the headers of a request."""
     stall: float = 60.0
@@ -38,3 +41,9 @@ class Limits:
     """For which an unused connection to an endpoint is kept."""
     sweep: float = 1.0
     """Between the checks of all these times."""
+
+
+def for_this_process() -> Limits:
+    """Return the default limits, lowered so that the proxy leaves most file descriptors free."""
+    share = resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 8
+    return Limits(min(Limits().connections, share), min(Limits().requests, share))

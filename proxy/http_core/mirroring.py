@@ -26,10 +26,11 @@ class MirrorCall:
         self.peer = peer
         self._forwarding = forwarding
         self._lag: int | None = None
-        self._timer = forwarding.loop.call_later(SECONDS, self.abort)
-        forwarding.in_progress += 1
-        self._call: Call | None = Call(forwarding, self, backend, request)
-        self._call.start()
+        self._call: Call | None = None
+        if forwarding.enter(self.rule.name):
+            self._timer = forwarding.loop.call_later(SECONDS, self.abort)
+            self._call = Call(forwarding, self, backend, request)
+            self._call.start()
 
     def write(self, data: bytes) -> None:
         if self._lag is not None:
@@ -46,7 +47,7 @@ class MirrorCall:
     def abort(self) -> None:
         call, self._call = self._call, None
         if call is not None:
-            self._forwarding.in_progress -= 1
+            self._forwarding.leave(self.rule.name)
             self._timer.cancel()
             call.abort()
 

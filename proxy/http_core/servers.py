@@ -3,7 +3,6 @@
 import asyncio
 import itertools
 import logging
-import resource
 import socket
 import ssl
 import weakref
@@ -25,6 +24,7 @@ ACCEPTS_AT_ONCE = 8
 """The connections that are accepted before other work gets a turn."""
 ACCEPT_PAUSE = 0.1
 """Seconds to wait when accepting fails, usually for lack of file descriptors."""
+KEEPALIVE_SECONDS = 300
 EVICTION_SEARCH = 64
 """The connections among which one without a request is sought, to make room for a new one."""
 
@@ -33,10 +33,8 @@ class Servers:
     """All client connections of a node's HTTP proxy. They outlive the port that accepted them."""
 
     def __init__(self, forwarding: Forwarding) -> None:
-        descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.forwarding = forwarding
         self.connections: dict[ClientConnection, None] = {}
-        self._connections_max = min(forwarding.limits.connections, descriptors // 5)
         self._tasks = TaskSet("http-servers")
         self._sweeping: asyncio.Task[None] | None = None
 
@@ -46,7 +44,7 @@ class Servers:
 
     def admit(self, port: "Port", accepted: socket.socket) -> None:
         """Take over a new connection, or close it if all that are allowed are busy."""
-        if len(self.connections) >= self._connections_max and not self._evict():
+        if len(self.connections) >= self.forwarding.limits.connections and not self._evict():
             accepted.close()
             return
         connection = ClientConnection(port)
@@ -111,6 +109,9 @@ class Port:
         self._loop = asyncio.get_running_loop()
         self._names: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         self._router = Router(Site(listeners=()))
+        # Without it, a WebSocket whose client has vanished would stay open forever.
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
         self.replace(site)
         self._listen()
 

@@ -315,13 +315,15 @@ async def test_connections_without_a_request_make_room_for_others(rig):
     assert len(rig.servers.connections) <= 8
 
 
-async def test_requests_beyond_the_limit_get_503(rig):
-    rig.forwarding.limits = replace(rig.forwarding.limits, requests=1)
+async def test_a_route_that_hangs_leaves_room_for_the_others(rig):
+    rig.forwarding.limits = replace(rig.forwarding.limits, requests=8)
     await rig.scripted(never)
-    rig.serve()
-    (await rig.connect())[1].write(GET + b"\r\n")
-    await until(lambda: rig.forwarding.in_progress, "the first request has begun")
-    assert (await rig.fetch()).status == 503
+    await rig.endpoint("other")
+    rig.serve(rule("other", match=Match("/other")), rule())
+    for _ in range(10):
+        (await rig.connect())[1].write(GET + b"\r\n")
+    await until(lambda: len(rig.finished) == 4, "four requests are refused")
+    assert [(await rig.fetch(path)).status for path in ("/", "/other")] == [503, 200]
 
 
 async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_endpoint(rig):
