@@ -66,10 +66,14 @@ class Balancer:
             del self._unhealthy[gone]
 
     def pick(
-        self, now: float, without: Collection[Address] = (), token: bytes | None = None
+        self,
+        now: float,
+        without: Collection[Address] = (),
+        token: bytes | None = None,
+        among: Sequence[Address] | None = None,
     ) -> Address | None:
         """Return the next endpoint, or the one of an affinity `token`; None if none is left."""
-        candidates: Sequence[Address] = self.endpoints.addresses
+        candidates = self.endpoints.addresses if among is None else among
         if without or self._unhealthy:
             candidates = self._healthiest([one for one in candidates if one not in without], now)
         if not candidates:

@@ -10,6 +10,7 @@ from podling.proxy.http_core.forwarding import Forwarding
 from podling.proxy.http_core.messages import Header, Headers, Peer, Request, Stream
 from podling.proxy.http_core.pools import Connection, Destination
 from podling.proxy.http_core.replies import Reply
+from podling.proxy.http_core.routing import Refused
 from podling.proxy.http_core.table import Backend, Rule
 
 UNSENT_ATTEMPTS = 8
@@ -144,7 +145,11 @@ class Call:
         forwarding, backend, request = self._forwarding, self._backend, self._request
         if self.attempts:
             self._balancer = forwarding.balancers.get(self._target)
-        endpoint = self._choose(self._tried) or (self._choose(()) if same_endpoint else None)
+        try:
+            endpoint = self._choose(self._tried) or (self._choose(()) if same_endpoint else None)
+        except Refused as refusal:
+            self._caller.failed(Reply(refusal.status, str(refusal)))
+            return
         if endpoint is None:
             self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
             return
@@ -152,7 +157,11 @@ class Call:
         self.attempts += 1
         protocol = backend.protocol or self._balancer.endpoints.protocol
         http2 = request.grpc if protocol is None else protocol is table.Protocol.HTTP2
-        destination = Destination(endpoint, http2 and not request.upgrade, backend.tls)
+        path = None
+        if forwarding.steering is not None:
+            path = forwarding.steering.path(self._caller.peer, self._target, endpoint)
+            http2 = http2 or request.version == "2"
+        destination = Destination(endpoint, http2 and not request.upgrade, backend.tls, path)
         if (connection := forwarding.pools.take(destination)) is not None:
             self._send(connection)
         else:
@@ -160,6 +169,9 @@ class Call:
 
     def _choose(self, without: tuple[Address, ...]) -> Address | None:
         forwarding, peer, affinity = self._forwarding, self._caller.peer, self._rule.affinity
+        if forwarding.steering is not None:
+            among, token = forwarding.steering.choices(peer, self._target)
+            return self._balancer.pick(forwarding.loop.time(), without, token, among)
         token = self._request.cookie(affinity.cookie.encode()) if affinity else None
         endpoint = self._balancer.pick(forwarding.loop.time(), without, token)
         if endpoint is None or forwarding.allows(peer, endpoint):

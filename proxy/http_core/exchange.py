@@ -134,7 +134,8 @@ class Exchange:
     def _respond(self, status: int, headers: Headers, length: int) -> None:
         forwarding = self._forwarding
         self._status, self._active = status, forwarding.loop.time()
-        headers = replies.completed(headers, self.rule, self._request, forwarding.date())
+        date = None if self._router.site.transparent else forwarding.date()
+        headers = replies.completed(headers, self.rule, self._request, date)
         self._downstream.respond(status, headers, length)
 
     async def _check_and_forward(self) -> None:
@@ -163,7 +164,7 @@ class Exchange:
             self.failed(Reply(rule.status or 500, "the route or its backend is invalid"))
             return
         try:
-            request = rewriting.forwarded(self._request, self.peer, rule, self._router.site.port)
+            request = rewriting.forwarded(self._request, self.peer, rule, self._router.site)
         except Refused as refusal:
             self.failed(Reply(refusal.status, str(refusal)))
             return

@@ -2,10 +2,10 @@
 
 import asyncio
 import email.utils
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
@@ -13,7 +13,7 @@ from podling.proxy.http_core.balancing import Address, Balancers
 from podling.proxy.http_core.limits import Limits, for_this_process
 from podling.proxy.http_core.messages import Peer, Request
 from podling.proxy.http_core.passwords import Passwords
-from podling.proxy.http_core.pools import Pools
+from podling.proxy.http_core.pools import Path, Pools
 from podling.proxy.http_core.table import ServicePort
 
 CLIENT_LEFT = 499
@@ -39,6 +39,15 @@ class Finished(NamedTuple):
     """Why the proxy responded itself or broke off; empty otherwise."""
 
 
+class Steering(Protocol):
+    """Lets the proxy stand in for each client: with its endpoints, connections and HTTP version."""
+
+    def choices(self, peer: Peer, target: ServicePort) -> tuple[Sequence[Address], bytes | None]:
+        """Return the client's endpoints, and its affinity token if it has one. Raises Refused."""
+
+    def path(self, peer: Peer, target: ServicePort, endpoint: Address) -> Path: ...
+
+
 def _allow_all(_peer: Peer, _endpoint: Address) -> bool:
     return True
 
@@ -53,6 +62,8 @@ class Forwarding:
     rng: Random
     allows: Callable[[Peer, Address], bool] = _allow_all
     """Says whether network policies let this client's request go to an endpoint."""
+    steering: Steering | None = None
+    """If given, it takes the place of `allows`."""
     observers: list[Callable[[Finished], None]] = field(default_factory=list)
     ejected: list[Callable[[ServicePort, Address], None]] = field(default_factory=list)
     """Observers of the circuit breaker."""

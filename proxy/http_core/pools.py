@@ -5,7 +5,7 @@ import contextlib
 import socket
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from podling.aiokit.relay.tcp import keep_alive
 from podling.aiokit.tasks import TaskSet
@@ -23,18 +23,27 @@ Dial = Callable[[Address], Awaitable[socket.socket]]
 """Returns a non-blocking socket that is connected to an endpoint. Raises OSError."""
 
 
+class Path(Protocol):
+    """A hashable way to an endpoint, which takes the place of the `Dial` and of TLS."""
+
+    async def connect(self, protocol: asyncio.Protocol) -> asyncio.Transport:
+        """Connect `protocol` to the endpoint. Raises OSError."""
+
+
 class Destination(NamedTuple):
     """An endpoint, and how it is called. Requests to the same one share connections."""
 
     address: Address
     http2: bool
     tls: BackendTls | None
+    path: Path | None = None
 
 
 class Pools:
     """The connections to all endpoints. One of HTTP/1.1 is listed only while it is unused."""
 
-    def __init__(self, dial: Dial) -> None:
+    def __init__(self, dial: Dial | None = None) -> None:
+        """Without `dial`, every destination must have a path."""
         self._dial = dial
         self._now = asyncio.get_running_loop().time
         self._listed: dict[Destination, list[Connection]] = {}
@@ -94,17 +103,21 @@ class Pools:
         return connection
 
     async def _open_one(self, destination: Destination, seconds: float) -> Connection:
-        address, http2, tls = destination
+        address, http2, tls, path = destination
         changed = partial(self._changed, destination)
         new = Http2Client(changed, tls=tls is not None) if http2 else Http1Client(changed)
         context = tls and tls_contexts.calling(tls, http2=http2)
         async with asyncio.timeout(seconds or None):
-            transport, _ = await asyncio.get_running_loop().create_connection(
-                lambda: new,
-                sock=await self._dial(address),
-                ssl=context,
-                server_hostname=tls and (tls.server_name or address[0]),
-            )
+            if path is not None:
+                transport = await path.connect(new)
+            else:
+                assert self._dial is not None
+                transport, _ = await asyncio.get_running_loop().create_connection(
+                    lambda: new,
+                    sock=await self._dial(address),
+                    ssl=context,
+                    server_hostname=tls and (tls.server_name or address[0]),
+                )
         if tls is not None and tls.verify and tls.names:
             offered = (transport.get_extra_info("peercert") or {}).get("subjectAltName", ())
             if not any(kind in ("DNS", "URI") and name in tls.names for kind, name in offered):

@@ -63,13 +63,14 @@ def unauthenticated(status: int, auth: BasicAuth) -> Reply:
     return Reply(status, "a user name and a password are required", (challenge,))
 
 
-def completed(headers: Headers, rule: Rule, request: Request, date: bytes) -> Headers:
-    """Return a response's headers with the defaults and the rule's changes."""
-    present = dict(headers)
-    if b"date" not in present:
-        headers.append((b"date", date))
-    if b"server" not in present:
-        headers.append((b"server", b"podling"))
+def completed(headers: Headers, rule: Rule, request: Request, date: bytes | None) -> Headers:
+    """Return a response's headers with the rule's changes, and with defaults if `date` is given."""
+    if date is not None:
+        present = dict(headers)
+        if b"date" not in present:
+            headers.append((b"date", date))
+        if b"server" not in present:
+            headers.append((b"server", b"podling"))
     if rule.cors is not None:
         headers = cors.with_headers(headers, rule.cors, request)
     return (

@@ -5,7 +5,15 @@ import re
 from podling.proxy.http_core import limits, paths, syntax
 from podling.proxy.http_core.messages import Headers, Peer, Request
 from podling.proxy.http_core.routing import Refused, split_authority
-from podling.proxy.http_core.table import HeaderEdits, Match, PathChange, PathType, Redirect, Rule
+from podling.proxy.http_core.table import (
+    HeaderEdits,
+    Match,
+    PathChange,
+    PathType,
+    Redirect,
+    Rule,
+    Site,
+)
 
 _GROUP = re.compile(rb"\$([1-9])")
 _DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -20,8 +28,17 @@ _UNTRUSTED = frozenset(
 )
 
 
-def forwarded(request: Request, peer: Peer, rule: Rule, port: int) -> Request:
-    """Return the request for the endpoint. `port` is the site's, or 0. Raises Refused."""
+def forwarded(request: Request, peer: Peer, rule: Rule, site: Site) -> Request:
+    """Return the request for the endpoint. Raises Refused."""
+    headers = request.headers if site.transparent else _at_edge(request, peer, site.port)
+    result = _with(request, headers)
+    if rule.rewrite is not None:
+        result.authority = rule.rewrite.host.encode() or request.authority
+        result.target = _target(request.target, rule.match, rule.rewrite.path)
+    return result if rule.request_headers is None else edited_request(result, rule.request_headers)
+
+
+def _at_edge(request: Request, peer: Peer, port: int) -> Headers:
     headers = [header for header in request.headers if header[0] not in _UNTRUSTED]
     if _HOP in headers and headers.count(_HOP) >= limits.HOPS:
         raise Refused(508, "the request has come back to the proxy too often")
@@ -34,11 +51,7 @@ def forwarded(request: Request, peer: Peer, rule: Rule, port: int) -> Request:
         (b"x-real-ip", client),
         _HOP,
     )
-    result = _with(request, headers)
-    if rule.rewrite is not None:
-        result.authority = rule.rewrite.host.encode() or request.authority
-        result.target = _target(request.target, rule.match, rule.rewrite.path)
-    return result if rule.request_headers is None else edited_request(result, rule.request_headers)
+    return headers
 
 
 def edited_request(request: Request, edits: HeaderEdits) -> Request:

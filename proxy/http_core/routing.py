@@ -58,9 +58,11 @@ class Router:
         if indexes is None:
             indexes = self._look_up(request.authority, peer.server_name)
         path, mark, query = request.target.partition(b"?")
-        if query and _QUERY.search(query):
+        if self.site.transparent:
+            rule = _find(indexes, path if path[:1] == b"/" else b"/", request)
+        elif query and _QUERY.search(query):
             raise Refused(400, "the query is malformed")
-        if paths.is_plain(path):
+        elif paths.is_plain(path):
             rule = _find(indexes, path, request)
         else:
             try:

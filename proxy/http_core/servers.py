@@ -9,7 +9,7 @@ import weakref
 
 from podling.aiokit.tasks import TaskSet
 from podling.proxy.http_core import tls_contexts
-from podling.proxy.http_core.client_connection import ClientConnection, Codec
+from podling.proxy.http_core.client_connection import ClientConnection, Codec, Service
 from podling.proxy.http_core.exchange import Exchange
 from podling.proxy.http_core.forwarding import Forwarding
 from podling.proxy.http_core.http1_server import Http1Server
@@ -42,14 +42,16 @@ class Servers:
         """Serve a site on a non-blocking listener, which the result owns."""
         return Port(self, listener, site)
 
-    def admit(self, port: "Port", accepted: socket.socket) -> None:
+    def admit(
+        self, service: Service, accepted: socket.socket, tls: ssl.SSLContext | None = None
+    ) -> None:
         """Take over a new connection, or close it if all that are allowed are busy."""
         if len(self.connections) >= self.forwarding.limits.connections and not self._evict():
             accepted.close()
             return
-        connection = ClientConnection(port)
+        connection = ClientConnection(service)
         self.connections[connection] = None
-        handshake = self._set_up(connection, accepted, port.tls)
+        handshake = self._set_up(connection, accepted, tls)
         connection.handshake = self._tasks.spawn(handshake, name="handshake")
         connection.handshake.add_done_callback(lambda _: self._set_up_ended(connection, accepted))
         if self._sweeping is None:
@@ -172,7 +174,7 @@ class Port:
                 self._loop.remove_reader(self._listener)
                 self._loop.call_later(ACCEPT_PAUSE, self._listen)
                 return
-            self._servers.admit(self, accepted)
+            self._servers.admit(self, accepted, self.tls)
 
     def _choose_certificate(
         self, session: ssl.SSLSocket | ssl.SSLObject, name: str | None, _: object

@@ -325,3 +325,7 @@ class Site:
     client_verification: ClientVerification | None = None
     one_label_wildcards: bool = False
     """Whether `*` stands for exactly one label, as in an Ingress, and not for one or more."""
+    transparent: bool = False
+    """Whether only the rules change a message, as between services. At the cluster's edge the proxy
+    also normalizes paths, replaces `X-Forwarded-*`, and adds `Date` and `Server`.
+    """

@@ -147,9 +147,12 @@ def test_a_path_is_rewritten_but_cannot_climb(match, change, target, result):
     rule = Rule(name="", match=match, rewrite=Rewrite(path=change))
     if result is None:
         with pytest.raises(Refused):
-            rewriting.forwarded(request(target), PEER, rule, 0)
+            rewriting.forwarded(request(target), PEER, rule, Site(listeners=()))
     else:
-        assert rewriting.forwarded(request(target), PEER, rule, 0).target.decode() == result
+        assert (
+            rewriting.forwarded(request(target), PEER, rule, Site(listeners=())).target.decode()
+            == result
+        )
 
 
 @pytest.mark.parametrize(
