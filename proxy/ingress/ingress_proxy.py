@@ -7,7 +7,7 @@ from podling.aiokit.low_ports import listening_port
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from podling.proxy.http_core.table import Listener, Site
+from podling.proxy.http_core.table import Certificate, Listener, Site
 from podling.proxy.ingress import classes, merging, names, reading
 from podling.proxy.readings import Readings
 from podling.proxy.routes import entrances
@@ -32,6 +32,7 @@ class IngressProxy:
         self._proxy = proxy
         self._local_ports = local_ports
         self._services = context.informers.informer(kinds.SERVICE)
+        self._certificates: dict[str, Certificate] = {}
         self._needed = asyncio.Event()
         self._settling = Settling(self._publish)
         self._secrets = context.referents(self._settling.changed)
@@ -65,6 +66,11 @@ class IngressProxy:
         ingresses = [one for one in self._ingresses.current() if one.class_name in served]
         merged = merging.merge(ingresses, lambda key: self._secrets.get(kinds.SECRET, key))
         self._secrets.watch((kinds.SECRET, key) for key in merged.secrets)
+        # A host that gets another Secret keeps its certificate until this node may read that one.
+        for host, key in (entry for ingress in ingresses for entry in ingress.tls):
+            if host in self._certificates and self._secrets.is_unread(kinds.SECRET, key):
+                merged.certificates.setdefault(host, self._certificates[host])
+        self._certificates = merged.certificates
         entrance = self._services.view(names.ENTRANCE)
         sites = dict(self._sites(merged, entrance)) if ingresses and entrance else {}
         self._proxy.publish(self.name, sites)

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Callable, Iterable
 from random import Random
-from typing import NoReturn
 
 from podling.aiokit.tasks import TaskSet
 from podling.kube.client.client import Client
@@ -21,7 +20,7 @@ class Referents:
         self._client = client
         self._rng = rng
         self._changed = changed
-        self._watches: dict[Referent, tuple[Informer, asyncio.Task[NoReturn]]] = {}
+        self._watches: dict[Referent, tuple[Informer, asyncio.Task[None]]] = {}
         self._tasks = TaskSet("referents")
 
     def watch(self, referents: Iterable[Referent]) -> None:
@@ -34,13 +33,25 @@ class Referents:
             source = Source(kind, namespace, field_selector=f"metadata.name={name}")
             informer = Informer(source)
             informer.subscribe(lambda _: self._changed())
-            reflector = Reflector(self._client, source, informer, self._rng)
-            self._watches[kind, key] = informer, self._tasks.spawn(reflector.run(), name=key)
+            self._watches[kind, key] = informer, self._tasks.spawn(self._follow(informer), name=key)
 
     def get(self, kind: Kind, key: str) -> Object | None:
         """Return an object, which must not be modified; None if it is missing or not read yet."""
         watch = self._watches.get((kind, key))
         return watch[0].view(key) if watch else None
 
+    def is_unread(self, kind: Kind, key: str) -> bool:
+        """Whether it is not known yet if an object exists. `changed` is called once it is."""
+        watch = self._watches.get((kind, key))
+        return watch is not None and not watch[0].synced
+
     async def close(self) -> None:
         await self._tasks.close()
+
+    async def _follow(self, informer: Informer) -> None:
+        async def announce() -> None:
+            await informer.wait_synced()
+            self._changed()
+
+        reflector = Reflector(self._client, informer.source, informer, self._rng)
+        await asyncio.gather(reflector.run(), announce())

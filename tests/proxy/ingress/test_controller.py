@@ -102,6 +102,22 @@ async def test_a_secret_that_does_not_match_is_reported_and_a_new_one_is_picked_
         await world.expect("shop/", "web", ssl=trusting(certificate))
 
 
+async def test_the_port_for_tls_stays_open_while_an_ingress_changes_its_secret(world):
+    old, new = self_signed("shop"), self_signed("shop")
+    await world.backends("web")
+    web = ingress("web", "shop/ web", tls=[{"secretName": "old"}])
+    await world.create(secret("old", old), secret("new", new), web)
+    await world.expect("shop/", "web", ssl=trusting(old))
+    opened = dict(world.sockets.opened)
+    await world.client.patch(
+        kinds.INGRESS, "web", {"spec": {"tls": [{"secretName": "new"}]}}, "default"
+    )
+    await world.expect("shop/", "web", ssl=trusting(new))
+    assert world.sockets.opened == opened
+    await world.client.delete(kinds.SECRET, "new", "default")
+    await until(lambda: world.sockets.opened != opened, "the port is closed")
+
+
 async def test_basic_authentication_refuses_everyone_until_its_secret_exists(world):
     await world.backends("web")
     await world.create(
