@@ -106,8 +106,6 @@ class _RuleReader:
             action["timeouts"] = filters.timeouts(rule["timeouts"])
         if "retry" in rule:
             action["retry"] = filters.retry(rule["retry"])
-        if self._grpc and backends and not any(one.target for one in backends):
-            action["status"] = 503  # Clients see this as UNAVAILABLE, which GRPCRoute prescribes.
         return action
 
     def _backend(self, ref: Object) -> Backend:

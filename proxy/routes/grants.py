@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
-from podling.kube.objects.errors import ApiError, NotFound
+from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
 from podling.proxy.routes.context import RoutesContext
 
@@ -83,6 +83,8 @@ class Grants:
             elif current is None:
                 named = {"apiVersion": kind.api_version, "kind": kind.kind}
                 metadata = {"namespace": namespace, "name": self._name}
-                await self._client.create(kind, named | {"metadata": metadata} | content, namespace)
+                # The informer is about to report one that exists, and the caller applies again.
+                with contextlib.suppress(AlreadyExists):
+                    await self._client.create(kind, named | {"metadata": metadata} | content)
             elif current | content != current:
                 await self._client.update(kind, current | content)

@@ -70,11 +70,6 @@ def test_grpc_methods_become_paths_and_their_backends_use_http2():
     assert rules[0].backends == (Backend(WEB, protocol=Protocol.HTTP2),)
 
 
-def test_a_grpc_rule_without_a_valid_backend_is_unavailable():
-    (found,) = World(gateway(), route(rule(backend="gone"), kind="GRPCRoute")).rules()
-    assert found.status == 503
-
-
 def test_filters_timeouts_and_retries_are_carried_over():
     edits = {"set": [{"name": "a", "value": "1"}], "remove": ["b"]}
     prefix = {"type": "ReplacePrefixMatch", "replacePrefixMatch": ""}
