@@ -170,12 +170,11 @@ class GatewayController:
     async def _reconcile(self, queued: str) -> Result:
         kind, _, key = queued.partition("/")
         informer = self._sources.informer(kind)
-        if (
-            informer is None
-            or not self._sources.synced
-            or not self._translation.is_current(kind, key)
-        ):
-            self._noticed.add((kind, key))  # The translation that is due will queue it again.
+        if informer is None:
+            return DONE
+        if not (self._sources.synced and self._translation.is_current(kind, key)):
+            self._noticed.add((kind, key))
+            self._settling.changed()
             return DONE
         if kind == api.GATEWAY:
             await self._reconcile_service(key)

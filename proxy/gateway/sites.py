@@ -12,6 +12,13 @@ from podling.proxy.gateway.route_rules import Ranked
 from podling.proxy.gateway.translation import Attachment
 from podling.proxy.http_core.table import Certificate, Listener, Site
 
+_UNREADABLE = (
+    ValueError,
+    x509.DuplicateExtension,
+    x509.ExtensionNotFound,
+    x509.UnsupportedGeneralNameType,
+)
+
 
 def by_port(gateway: Gateway, attachments: Iterable[Attachment]) -> dict[int, Site]:
     """Return the site for each port that has a valid listener."""
@@ -61,6 +68,6 @@ def _dns_names(certificate: Certificate) -> list[str]:
     try:
         extensions = x509.load_pem_x509_certificate(certificate.chain).extensions
         names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, x509.ExtensionNotFound, x509.DuplicateExtension):
+    except _UNREADABLE:
         return []
     return [name.lower() for name in names.get_values_for_type(x509.DNSName)]

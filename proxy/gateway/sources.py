@@ -20,7 +20,7 @@ class _Followed(NamedTuple):
 class Sources:
     """Tells `changed` the kind's name, the key and the view of every object, or None if it is gone.
 
-    `on_synced` is called whenever a kind has been listed for the first time.
+    `on_synced` is called when a kind has been listed that was not `synced` at the last `follow`.
     """
 
     def __init__(
@@ -58,6 +58,9 @@ class Sources:
                 syncing = self._tasks.spawn(self._wait(informer), name=name)
                 unsubscribe = informer.subscribe(partial(self._note, informer))
                 self._followed[name] = _Followed(informer, unsubscribe, syncing)
+            elif not informer.synced and self._followed[name].syncing.done():  # It lists again.
+                syncing = self._tasks.spawn(self._wait(informer), name=name)
+                self._followed[name] = self._followed[name]._replace(syncing=syncing)
 
     async def close(self) -> None:
         for followed in self._followed.values():

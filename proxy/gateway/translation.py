@@ -8,6 +8,7 @@ A route's rules are kept until it changes, or something that was read to make th
 few, so they are all read again when any of their inputs changes, and every route is attached anew.
 """
 
+import contextlib
 import logging
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -188,16 +189,17 @@ class Translation:
         self._references.reads.clear()
         listener_sets = defaultdict(list)
         for one in self._objects[api.LISTENER_SET].values():
-            listener_sets[gateways.parent_id(one, one["spec"].get("parentRef") or {})].append(one)
+            with contextlib.suppress(*api.MALFORMED):
+                listener_sets[gateways.parent_id(one, one["spec"]["parentRef"])].append(one)
         self.gateways = {}
         for key, source in self._objects[api.GATEWAY].items():
-            owner = self.source(api.GATEWAY_CLASS, source["spec"].get("gatewayClassName"))
-            if owner and owner["spec"].get("controllerName") == api.CONTROLLER:
-                named = listener_sets[api.GATEWAY, key]
-                try:
+            try:
+                owner = self.source(api.GATEWAY_CLASS, source["spec"]["gatewayClassName"])
+                if owner and owner["spec"]["controllerName"] == api.CONTROLLER:
+                    named = listener_sets[api.GATEWAY, key]
                     self.gateways[key] = gateways.read(source, owner, named, self._references)
-                except api.MALFORMED as error:
-                    log.warning("the Gateway %s is malformed: %r", key, error)
+            except api.MALFORMED as error:
+                log.warning("the Gateway %s is malformed: %r", key, error)
         self.attachments = {key: {} for key in self.gateways}
         self._parents = {
             (parent.source["kind"], meta.key(parent.source)): (key, parent)

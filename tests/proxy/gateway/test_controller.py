@@ -12,6 +12,7 @@ from tests.proxy.gateway.objects import (
     secret,
     service,
 )
+from tests.waiting import until
 
 BASIC = ("GatewayClass", "Gateway", "HTTPRoute")
 ENTRANCE = service("main-podling")
@@ -93,3 +94,15 @@ async def test_nodes_may_read_only_certificates_that_are_referred_to(cluster: Cl
     await cluster.shows(ROLE, granted, ["tls"])
     await cluster.uninstall("Gateway")
     await cluster.shows(ROLE, bool, False)
+
+
+async def test_a_status_that_is_due_while_informers_list_again_is_written(cluster: Cluster):
+    await cluster.install(*BASIC)
+    await cluster.create(gateway(listener(port=18084)), site := route())
+    await cluster.has(site, "ResolvedRefs", "!BackendNotFound")
+    routes, services = map(cluster.informers.informer, (cluster.kind(site), kinds.SERVICE))
+    routes.mark_stale()  # As when this replica's scheduler becomes the leader.
+    await cluster.create(service())
+    await until(lambda: services.view("default/web"), "the Service")
+    cluster.informers.relist()
+    await cluster.has(site, "ResolvedRefs", "ResolvedRefs")

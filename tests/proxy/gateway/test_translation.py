@@ -97,6 +97,8 @@ def test_malformed_objects_harm_no_others():
         gateway(),
         gateway(key="broken", listeners=[{"name": "no port"}]),
         custom("ListenerSet", "broken", parentRef=ref("main")),
+        gateway(key="classless", gatewayClassName=[]),
+        custom("ListenerSet", "parentless", parentRef="main"),
         route(key="broken", rules=["text"]),
         route(),
     )
