@@ -4,9 +4,9 @@
     benchmarks/ingress.py [--runs 5] [--seconds 2] [--routes 1000] [--network loopback]
 
 It needs traefik, haproxy, wrk and h2load. Both proxies serve the same Ingresses from the same
-cluster, and forward to a haproxy that responds with 1 kB. Ours also writes its access log and counts
-its metrics, and its CPU time is that of the whole node process. Traefik is stopped before routes
-change.
+cluster, and forward to a haproxy that responds with 1 kB. Ours also writes its access log and
+counts its metrics, and its CPU time is that of the whole node process. Traefik is stopped before
+routes change.
 """
 
 import argparse
