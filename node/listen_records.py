@@ -9,8 +9,11 @@ import os
 import shutil
 from pathlib import Path
 
+from podling.aiokit import packet_rules
+
 LATEST = "latest"
 NOT_REDIRECTED = "not-redirected"
+RULES_FORMAT = "rules-format"
 
 
 class ListenRecords:
@@ -24,6 +27,7 @@ class ListenRecords:
         calls.
         """
         shutil.rmtree(self._folder, ignore_errors=True)
+        self._write(RULES_FORMAT, str(packet_rules.FORMAT))
         if not redirected:
             self._write(NOT_REDIRECTED, "true")
 
@@ -38,6 +42,11 @@ class ListenRecords:
     @property
     def redirected(self) -> bool:
         return not self._read(NOT_REDIRECTED)
+
+    @property
+    def applies_rules(self) -> bool:
+        """Whether the running shim, which may be of an earlier version, reads `shim_rules`."""
+        return self._read(RULES_FORMAT) == str(packet_rules.FORMAT)
 
     @property
     def latest(self) -> str:

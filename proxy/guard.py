@@ -1,6 +1,9 @@
 """The interface through which the proxies apply NetworkPolicies to the connections they make."""
 
-from typing import Protocol
+from collections.abc import Sequence
+from typing import Protocol, TypeVar
+
+E = TypeVar("E", bound=tuple[str, int])
 
 INGRESS_PROXY = "ingress"
 """Stands for the client's address when an Ingress or a Gateway calls an endpoint."""
@@ -12,8 +15,12 @@ class Guard(Protocol):
     def allows(self, client: str, endpoint: tuple[str, int], protocol: str) -> bool:
         """Whether `client`, an IP address or INGRESS_PROXY, may call `endpoint` over TCP or UDP.
 
-        It is called for every connection and HTTP request, so it must be quick.
+        It is called for every connection and HTTP request, so it must be quick. A denial is
+        recorded as an Event.
         """
+
+    def permitted(self, client: str, endpoints: Sequence[E], protocol: str) -> Sequence[E]:
+        """Return those of `endpoints` that `client` may call. It is a denial only if none is."""
 
 
 class AllowAll:
@@ -21,3 +28,6 @@ class AllowAll:
 
     def allows(self, client: str, endpoint: tuple[str, int], protocol: str) -> bool:
         return True
+
+    def permitted(self, client: str, endpoints: Sequence[E], protocol: str) -> Sequence[E]:
+        return endpoints

@@ -1,6 +1,6 @@
 """The replaceable parts of a kubelet: those that touch the machine or real containers."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from podling.kube.client.client import Client
 from podling.node.kubelet.containers.node_facts import NodeFacts
@@ -8,6 +8,7 @@ from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.log_directory import LogDirectory
+from podling.node.kubelet.network_gate import NetworkGate, OpenGate
 from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.user_namespaces import UserNamespaces
 from podling.node.kubelet.probes.prober import Prober
@@ -27,6 +28,7 @@ class KubeletParts:
     log_rotation: type[LogRotation] = LogRotation
     image_collector: type[ImageCollector] = ImageCollector
     eviction_manager: type[EvictionManager] = EvictionManager
+    network_gate: NetworkGate = field(default_factory=OpenGate)
     watch_client: Client | None = None
     """A client with the kubelet's identity and no connection limit, to watch the objects that pods
     mount. Without one, those watches take turns on a few connections of the main client."""

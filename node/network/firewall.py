@@ -75,3 +75,8 @@ def divert(mark: int) -> Chain:
     """Return the router's chain that marks replies to IP_TRANSPARENT sockets with a client's IP."""
     rules = [nft.reassemble(), nft.socket_transparent() + nft.mark_set(mark)]
     return Chain("divert", nft.PREROUTING, nft.RAW, rules)
+
+
+def untracked_output() -> Chain:
+    """Return the router's chain that keeps its sockets' connections out of the conntrack table."""
+    return Chain("untracked", nft.OUTPUT, nft.RAW, [nft.notrack()])

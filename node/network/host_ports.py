@@ -1,11 +1,12 @@
 """Implements `hostPort`: a port of the node that is forwarded to a port of one pod."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import actual_port
-from podling.aiokit.relay.destinations import OneDestination, Outbound, SourceSockets
+from podling.aiokit.relay.destinations import Address, OneDestination, Outbound, SourceSockets
 from podling.aiokit.relay.relays import Relays, Serving
 
 ANY = "0.0.0.0"
@@ -20,12 +21,23 @@ class HostPort(NamedTuple):
     container_port: int
 
 
+@dataclass(frozen=True, slots=True)
+class _GuardedDestination(OneDestination):
+    protocol: str
+    ports: "HostPorts"
+
+    def order(self, client: str, now: float) -> Sequence[Address]:
+        return (self.endpoint,) if self.ports.allows(client, self.endpoint, self.protocol) else ()
+
+
 class HostPorts:
     """The host port listeners of all pods on a node."""
 
     def __init__(self, node_address: str, sources: SourceSockets) -> None:
         """`node_address`: empty if all addresses of the machine are the node's."""
         self._node_address = node_address or ANY
+        self.allows: Callable[[str, Address, str], bool] = lambda *_: True
+        """Tells whether NetworkPolicies let a client call a pod's port over a protocol."""
         self._outbound = Outbound(sources)
         self._serving: dict[str, list[Serving]] = {}
         self._relays = Relays("host-ports")
@@ -42,7 +54,7 @@ class HostPorts:
                 self.release(sandbox_id)
                 text = f"cannot open hostPort {address}:{host_port}/{protocol}: {error.strerror}"
                 raise OSError(error.errno, text) from None
-            destination = OneDestination((pod, container_port))
+            destination = _GuardedDestination((pod, container_port), protocol, self)
             serving = await self._relays.serve(listener, destination, self._outbound)
             self._serving.setdefault(sandbox_id, []).append(serving)
 

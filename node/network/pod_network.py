@@ -7,12 +7,13 @@ network, and gives a namespace to the pods that request one.
 
 import logging
 import socket
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address
 from typing import Protocol
 
-from podling.aiokit import addresses
+from podling.aiokit import address_sets, addresses
+from podling.aiokit.address_sets import AddressSet
 from podling.node.network.address_pool import AddressPool, NetworkError, parse_range
 from podling.node.network.host_ports import HostPort, HostPorts
 from podling.node.network.kernel.namespaces import Namespace
@@ -77,8 +78,19 @@ class LoopbackNetwork:
     def __init__(self, cidrs: Sequence[str] = (), node_address: str = "") -> None:
         self.node_address = node_address
         self._pool = AddressPool()
-        self._host_ports = HostPorts(node_address, self.source_socket)
+        self.host_ports = HostPorts(node_address, self.source_socket)
+        self.on_range: Callable[[], None] = lambda: None
+        """Called whenever the node's pod CIDR has been set."""
         self.configure(cidrs)
+
+    @property
+    def range(self) -> IPv4Network | None:
+        return self._pool.range
+
+    @property
+    def sandboxes(self) -> dict[str, str]:
+        """The ID of the sandbox that holds each address."""
+        return {str(address): sandbox_id for sandbox_id, address in self._pool.held.items()}
 
     @property
     def trouble(self) -> str:
@@ -87,6 +99,7 @@ class LoopbackNetwork:
     def configure(self, cidrs: Sequence[str]) -> None:
         if cidrs and cidrs[0]:
             self._use_range(parse_range(cidrs[0], self._within))
+            self.on_range()
 
     async def restore(
         self, sandbox_id: str, held: Sequence[str], ports: Sequence[HostPort]
@@ -94,7 +107,7 @@ class LoopbackNetwork:
         if held:
             self._pool.held[sandbox_id] = IPv4Address(held[0])
             try:
-                await self._host_ports.open(sandbox_id, held[0], ports)
+                await self.host_ports.open(sandbox_id, held[0], ports)
             except OSError as error:
                 log.error(
                     "cannot restore the host ports of sandbox %s: %s", sandbox_id, error.strerror
@@ -107,24 +120,31 @@ class LoopbackNetwork:
             raise NetworkError(self.trouble)
         address = self._pool.allocate(sandbox_id)
         try:
-            await self._host_ports.open(sandbox_id, str(address.ip), ports)
+            await self.host_ports.open(sandbox_id, str(address.ip), ports)
             return Attachment((str(address.ip),), self._route(sandbox_id, address, own_namespace))
         except OSError as error:
             await self.detach(sandbox_id)
             raise NetworkError(error.strerror) from None
 
     async def detach(self, sandbox_id: str) -> None:
-        self._host_ports.release(sandbox_id)
+        self.host_ports.release(sandbox_id)
         self._pool.held.pop(sandbox_id, None)
 
     async def close(self) -> None:
-        await self._host_ports.close()
+        await self.host_ports.close()
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         """Return a socket whose traffic `endpoint` sees as coming from `client`, if that is
         possible.
         """
         return addresses.local_source_socket(kind, client, endpoint)
+
+    def pod_source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        """Like `source_socket`, but None unless both are pods, and `client` is on this machine."""
+        return None  # On loopback addresses, the service proxy binds the client's address itself.
+
+    def remove_rules(self) -> None:
+        """Remove what NetworkPolicies have put into the kernel. Raises OSError."""
 
     def _use_range(self, pods: IPv4Network) -> None:
         self._pool.range = pods
@@ -141,20 +161,22 @@ class BridgeNetwork(LoopbackNetwork):
     has_namespaces = True
 
     def __init__(self, router: Router, cidrs: Sequence[str] = (), node_address: str = "") -> None:
-        self._router = router
+        self.router = router
         self._within = router.network
+        _services, pods, *_ = router.network.subnets(prefixlen_diff=2)
+        self._all_pods = AddressSet.of_networks(pods)
         super().__init__(cidrs, node_address)
 
     def repair(self) -> bool:
         """Restore the routes that the machine has lost; whether there were any. Raises OSError."""
-        return self._router.repair(self._pool.range)
+        return self.router.repair(self._pool.range)
 
     async def detach(self, sandbox_id: str) -> None:
         address = self._pool.held.get(sandbox_id)
         await super().detach(sandbox_id)
         if address is not None:
             try:
-                self._router.remove_pod(address)
+                self.router.remove_pod(address)
             except OSError as error:  # The pod must be able to go, also if the link was deleted.
                 log.error("sandbox %s: %s", sandbox_id, error.strerror)
 
@@ -165,11 +187,24 @@ class BridgeNetwork(LoopbackNetwork):
         routable = source.version == 4 and not source.is_loopback and client != endpoint
         if not routable or pods is None or ip_address(endpoint) not in pods:
             return None
-        return addresses.bind_source(self._router.transparent_socket(kind), client)
+        return addresses.bind_source(self.router.transparent_socket(kind), client)
+
+    def pod_source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        pods, parse = self._all_pods, address_sets.parse
+        # A pod that saw its own address as the source would not reply through the proxy.
+        if client == endpoint or parse(client) not in pods or parse(endpoint) not in pods:
+            return None
+        local = addresses.is_local(client)
+        made = socket.socket(type=kind) if local else self.router.transparent_socket(kind)
+        return addresses.bind_source(made, client)
+
+    def remove_rules(self) -> None:
+        if self.range is not None:
+            self.router.remove_policy_tables(self.range)
 
     def _use_range(self, pods: IPv4Network) -> None:
         try:
-            self._router.add_node(pods)
+            self.router.add_node(pods)
         except OSError as error:
             raise NetworkError(error.strerror) from None
         super()._use_range(pods)
@@ -178,6 +213,6 @@ class BridgeNetwork(LoopbackNetwork):
         self, sandbox_id: str, address: IPv4Interface, own_namespace: bool
     ) -> Namespace | None:
         if own_namespace:
-            return self._router.add_pod(address, sandbox_id)
-        self._router.remove_pod(address.ip)  # An agent may have died in the middle of `attach`.
+            return self.router.add_pod(address, sandbox_id)
+        self.router.remove_pod(address.ip)  # An agent may have died in the middle of `attach`.
         return None

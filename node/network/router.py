@@ -20,7 +20,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
 from podling.node.network import firewall
 from podling.node.network.kernel import netlink, nftables
-from podling.node.network.kernel.namespaces import Namespace, set_sysctls
+from podling.node.network.kernel.namespaces import Namespace, get_sysctl, set_sysctls
 from podling.node.network.kernel.rtnetlink import (
     DEFAULT,
     LOCAL_TABLE,
@@ -44,6 +44,12 @@ _ROUTER_SYSCTLS = {
     "ipv6/conf/all/disable_ipv6": 1,
     "bridge/bridge-nf-call-iptables": 0,
 }
+_SOCKET_SYSCTLS = {
+    # A transparent socket has a pod's address, so it stays below the ports that the pod chooses.
+    "ipv4/ip_local_port_range": "1024 32767",
+    "ipv4/tcp_tw_reuse": 1,
+    "ipv4/icmp_ratelimit": 0,  # Every denied datagram is answered.
+}
 _POD_SYSCTLS = {
     "ipv6/conf/default/disable_ipv6": 1,  # ::1 stays
     "ipv4/ip_unprivileged_port_start": 0,  # as in containerd and Docker
@@ -53,6 +59,14 @@ _POD_SYSCTLS = {
 def link_name(network: IPv4Network) -> str:
     """Return the name of the machine's link and nftables table: podling10-44 for 10.44.0.0/16."""
     return "podling{}-{}".format(*network.network_address.packed)
+
+
+def veth_name(sandbox_id: str) -> str:
+    return f"veth{sandbox_id[-11:]}"
+
+
+def policy_table_name(pods: IPv4Network) -> str:
+    return "policy{2}-{3}".format(*pods.network_address.packed)
 
 
 class Router:
@@ -132,6 +146,7 @@ class Router:
 
     def add_node(self, pods: IPv4Network) -> None:
         """Give a pod range its bridge, and the machine the range's first address. Idempotent."""
+        self._set_up_sockets()  # An earlier version may have created the router.
         self.add_bridge(_bridge(pods))
         self.host.put_address(self.link.index, IPv4Interface(pods[1]))
         # Routes to peers end with that address only if no wider route makes it local.
@@ -154,7 +169,7 @@ class Router:
                 pod = RouteSocket()
             with contextlib.closing(pod):
                 mtu = self.link.mtu
-                veth = Link(f"veth{name[-11:]}", b"", mtu)
+                veth = Link(veth_name(name), b"", mtu)
                 self.inside.add_veth(veth, Link("eth0", mac_of(address.ip), mtu), namespace)
                 pod.set_up("lo")
                 eth0 = pod.set_up("eth0")
@@ -177,6 +192,10 @@ class Router:
         self.host.delete_route(self._host_route(address))
         self.inside.delete_route(Route(IPv4Network(address), link=0))
 
+    def remove_policy_tables(self, pods: IPv4Network) -> None:
+        with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as tables:
+            nftables.delete_tables(tables, policy_table_name(pods))
+
     def transparent_socket(self, kind: int) -> socket.socket:
         """A socket that may bind any address, and gets the replies of pods with a namespace."""
         with self.namespace.entered():
@@ -187,6 +206,12 @@ class Router:
     def _host_route(self, pod: IPv4Address, source: IPv4Address | None = None) -> Route:
         # In the table of the node's `local` route, which would win over any other table.
         return Route(IPv4Network(pod), self.link.index, self.address, source, LOCAL_TABLE)
+
+    def _set_up_sockets(self) -> None:
+        with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:
+            if not get_sysctl("ipv4/ip_local_port_range").startswith("1024"):
+                nftables.put_table(table, "podling", [firewall.untracked_output()], owned=False)
+                set_sysctls(_SOCKET_SYSCTLS)
 
     def _set_up_namespace(self) -> None:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:

@@ -4,7 +4,6 @@ import contextlib
 import os
 import shlex
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -163,7 +162,7 @@ def announcing_enforcement(layout: Layout) -> Iterator[None]:
         raise
     if _announce_enforcement(layout):
         with local_cluster(layout).one_at_a_time(Deadline(LOCK_SECONDS, say)):
-            told = replace(cluster_file.load(layout.cluster_file), enforces_admission=True)
+            told = newly_enforced.told(cluster_file.load(layout.cluster_file))
             cluster_file.save(told, layout.cluster_file)
 
 
@@ -171,7 +170,7 @@ def _announce_enforcement(layout: Layout) -> bool:
     if not layout.cluster_file.exists():
         return False
     cluster = cluster_file.load(layout.cluster_file)
-    if cluster.enforces_admission or not cluster.replicas or outdated.find(layout, cluster):
+    if newly_enforced.is_told(cluster) or not cluster.replicas or outdated.find(layout, cluster):
         return False
     try:
         for line in newly_enforced.describe(layout, cluster):

@@ -22,6 +22,7 @@ SECTIONS = {
         "kubeconfig": "podling.cli.kubeconfig:kubeconfig",
         "image": "podling.cli.image:image",
         "logs": "podling.cli.logs:logs",
+        "network": "podling.cli.network:network",
         "doctor": "podling.cli.doctor:doctor",
         "completion": "podling.cli.completion:completion",
     },

@@ -69,6 +69,7 @@ def design(
         ),
         nodes=tuple(_node(f"node-{n}", f"{prefix}.254.{n}") for n in range(1, nodes + 1)),
         enforces_admission=former is None or former.enforces_admission,
+        enforces_network_policies=former is None or former.enforces_network_policies,
         default_ingress_class=former is None or former.default_ingress_class,
     )
     return cluster, listener

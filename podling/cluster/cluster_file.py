@@ -129,6 +129,8 @@ class Cluster(Settings):
     """False in a cluster of a version that only stored webhooks, policies and APIServices, until
     its administrator has been told which of them begin to act.
     """
+    enforces_network_policies: bool = False
+    """The same for NetworkPolicies."""
     default_ingress_class: bool = False
     """False in a cluster of a version without an Ingress controller, where another controller may
     be serving the Ingresses that have no class.

@@ -75,7 +75,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     informers = InformerFactory(client, rng, on_death=stop.fail)
     events = EventRecorder(client, "service-proxy", system_wall_clock, host=node.name)
     machines = RosterWatch(layout, stop.fail)
-    network = NodeNetwork(layout, cluster, node, machines, informers)
+    network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, cluster, node, network.pods)
@@ -88,7 +88,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         rng,
         stop.fail,
         metrics,
-        KubeletParts(watch_client=watches),
+        KubeletParts(network_gate=network.guard, watch_client=watches),
     )
     parts: list[Component] = [
         LoopLag(metrics),

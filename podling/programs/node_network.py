@@ -35,13 +35,15 @@ from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
 from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.sockets import pod_addresses
+from podling.programs.node_policies import NodePolicies, WaitForGuard
+from podling.programs.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream
-from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.pods import PodDirectory
 from podling.proxy.routes import entrances
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.services.announcer import Announcer
+from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 
@@ -68,9 +70,10 @@ class NodeNetwork:
         node: NodeEntry,
         machines: RosterWatch,
         informers: InformerFactory,
+        events: EventRecorder,
+        on_death: OnDeath,
     ) -> None:
         self.directory = PodDirectory(informers)
-        self.guard: Guard = AllowAll()
         self._machines = machines
         self._layout = layout
         self._cluster = cluster
@@ -82,6 +85,8 @@ class NodeNetwork:
             if self._router is None
             else BridgeNetwork(self._router, node_address=address)
         )
+        context = PolicyContext(layout, cluster, node, self.pods, informers, self.directory, events)
+        self.guard = NodePolicies(context, on_death)
 
     def components(
         self,
@@ -101,7 +106,9 @@ class NodeNetwork:
             yield RouteKeeper(self.pods)
         dns = DnsConfig(internal_address(cluster, node), node.dns_port)
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
-        yield ServiceProxy(proxy_node, informers, sockets, events, on_death)
+        yield self.guard
+        callers = Callers(self.guard, self.guard.ready, self.pods.pod_source_socket)
+        yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         context = NodeContext(proxy_node, informers, watches, events, ids.system_rng(), on_death)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
@@ -118,6 +125,7 @@ class NodeNetwork:
         """Return the HTTP proxy, which is not even imported until a Service needs it."""
 
         def build() -> Iterator[Component]:
+            yield WaitForGuard(self.guard)
             yield from importlib.import_module(HTTP_PROXY).components(
                 self._layout, self._cluster, context, sockets, self.guard, metrics
             )

@@ -6,6 +6,7 @@ from podling.aiokit.components import Component
 from podling.cluster import optional_parts
 from podling.cluster.cluster_file import Cluster
 from podling.proxy.ingress.controller import IngressConfig, IngressController
+from podling.proxy.policy import controllers as policy_controllers
 from podling.proxy.routes.context import RoutesContext
 from podling.proxy.routes.gateway_activation import GatewayActivation
 
@@ -21,3 +22,5 @@ def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]
     yield IngressController(context, ingress)
     if optional_parts.GATEWAY not in disabled:
         yield GatewayActivation(context)
+    enforced = optional_parts.NETWORK_POLICY not in disabled
+    yield from policy_controllers.controllers(context, enforced=enforced)

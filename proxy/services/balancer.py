@@ -9,6 +9,7 @@ import struct
 import zlib
 from dataclasses import dataclass, field
 
+from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.routing_table import Endpoint, Route
 
 _ENTRY = struct.Struct("=QQd")
@@ -68,6 +69,8 @@ class Balancer:
     listed.
     """
     affinities: Affinities
+    protocol: str = "TCP"
+    guard: Guard = field(default_factory=AllowAll)
     _next: int = 0
     _avoided: dict[tuple[str, int], float] = field(default_factory=dict)
     """Endpoints that timed out, each with the time until which it is the last choice."""
@@ -75,8 +78,10 @@ class Balancer:
     def order(self, client: str, now: float) -> tuple[Endpoint, ...]:
         """Return the endpoints to try for a connection from `client`, best first; may be empty."""
         route = self.route.for_client(client)
-        candidates = route.endpoints
-        if not candidates or not self.route.admits(client):
+        if not self.route.admits(client):
+            return ()
+        candidates = tuple(self.guard.permitted(client, route.endpoints, self.protocol))
+        if not candidates:
             return ()
         last: tuple[Endpoint, ...] = ()
         if self._avoided:
@@ -88,7 +93,8 @@ class Balancer:
             start = candidates.index(own)
         else:
             start = self._next % len(candidates)
-            self._next = self._next + 1 if self.route.by_client else start + 1
+            differs = self.route.by_client or len(candidates) < len(route.endpoints) - len(last)
+            self._next = self._next + 1 if differs else start + 1
             self._remember(client, candidates[start], now)  # for its parallel connections
         if candidates[start] in self._avoided:  # The others wait for the result of this attempt.
             self._avoided[candidates[start]] = now + AVOID_SECONDS

@@ -5,17 +5,19 @@ nc -z db 5432` waits for the database, not for the proxy. If only clients outsid
 no endpoints, their packets are dropped, so that a load balancer's check fails.
 """
 
+import asyncio
 import contextlib
 import socket
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Protocol
 
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
-from podling.aiokit.relay.destinations import Outbound, PortMap
+from podling.aiokit.relay.destinations import Outbound, PortMap, SourceSockets
 from podling.aiokit.relay.relays import Relays, Serving
+from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
 
@@ -43,6 +45,17 @@ class ProxySockets(Protocol):
         """
 
 
+@dataclass(frozen=True, slots=True)
+class Callers:
+    """What a proxy needs to act on behalf of the pods that call it."""
+
+    guard: Guard = field(default_factory=AllowAll)
+    ready: asyncio.Event | None = None
+    """If given, `guard` can answer only once this is set."""
+    pod_sources: SourceSockets = lambda *_: None
+    """Makes the sockets from which one pod sees the address of another."""
+
+
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
 OnProblem = Callable[[str, str, str], None]
 
@@ -63,7 +76,10 @@ class _Listener:
 class Listeners:
     """The listening sockets of one proxy."""
 
-    def __init__(self, sockets: ProxySockets, on_problem: OnProblem) -> None:
+    def __init__(
+        self, sockets: ProxySockets, on_problem: OnProblem, callers: Callers | None = None
+    ) -> None:
+        self._callers = callers or Callers()
         self._sockets = sockets
         self._on_problem = on_problem
         self._open: dict[Frontend, _Listener] = {}
@@ -76,6 +92,8 @@ class Listeners:
 
         False means that a socket could not be opened.
         """
+        if self._callers.ready is not None:
+            await self._callers.ready.wait()
         wanted = {frontend: route for frontend, route in table.items() if route.endpoints}
         self._reported = {problem for problem in self._reported if problem[0] in table}
         for frontend, route in table.items():
@@ -114,7 +132,7 @@ class Listeners:
             self._report(frontend, route, reason, text)
 
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
-        balancer = Balancer(route, self._sockets.affinities)
+        balancer = Balancer(route, self._sockets.affinities, frontend.protocol, self._callers.guard)
         outbound = Outbound(partial(self._source_socket, frontend, balancer), self._sockets.ports)
         listening = await self._sockets.listen(at)
         addresses.accept_only(listening, route.only_for)
@@ -127,6 +145,8 @@ class Listeners:
         if is_cluster_loopback(client) and is_cluster_loopback(endpoint):
             # Otherwise the pod would seem to be 127.0.0.1, which servers trust.
             return addresses.bind_source(socket.socket(type=kind), client)
+        if (found := self._callers.pod_sources(kind, client, endpoint)) is not None:
+            return found
         if not balancer.route.local or client == endpoint:
             return None
         found = self._sockets.source_socket(kind, client, endpoint)

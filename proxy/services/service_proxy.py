@@ -13,7 +13,7 @@ from podling.kube.control.informer import Informer, InformerFactory
 from podling.proxy.readings import Readings
 from podling.proxy.services import routing_table
 from podling.proxy.services.health_checks import HealthChecks
-from podling.proxy.services.listeners import PRIVILEGED_PORT, Listeners, ProxySockets
+from podling.proxy.services.listeners import PRIVILEGED_PORT, Callers, Listeners, ProxySockets
 from podling.proxy.services.routing_table import NodeNetworks, ProxyNode
 from podling.proxy.services.unsafe_addresses import without_unsafe
 
@@ -44,6 +44,7 @@ class ServiceProxy:
         sockets: ProxySockets,
         events: EventRecorder,
         on_death: OnDeath | None = None,
+        callers: Callers | None = None,
     ) -> None:
         self._services: Informer = informers.informer(kinds.SERVICE)
         self._slices: Informer = informers.informer(kinds.ENDPOINT_SLICE)
@@ -53,7 +54,7 @@ class ServiceProxy:
         self._nodes: Informer | None = None
         self._node = node
         self._events = events
-        self._listeners = Listeners(sockets, self._report)
+        self._listeners = Listeners(sockets, self._report, callers)
         self._health_checks = HealthChecks(node.address, self._report)
         self._changed = asyncio.Event()
         self._tasks = TaskSet(self.name, on_death)

@@ -30,6 +30,21 @@ for host, port in (target.split(":") for target in sys.argv[1:]):
             print(client.recv(100).decode())
 """
 """Prints two answers for each HOST:PORT."""
+REACH = """
+import socket, sys
+def answers(host, port, kind):
+    with socket.socket(type=kind) as client:
+        client.settimeout(5)
+        try:
+            client.connect((host, int(port)))
+            client.send(b"")
+            return "yes" if client.recv(100) else "no"
+        except OSError:
+            return "no"
+for target in sys.argv[1:]:
+    print(*(answers(*target.split(":"), kind) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM)))
+"""
+"""Prints `yes` or `no` for TCP and for UDP, on a line for each HOST:PORT."""
 
 
 def pod(name: str, node: str, port: int, host_port: int = 0, **spec: Any) -> dict[str, Any]:

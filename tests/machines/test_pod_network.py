@@ -89,8 +89,7 @@ def test_pods_reach_pods_and_services_on_other_machines(lan: Lan, way: str) -> N
     )
     for caller, called in ("ab", "ba"):
         assert in_pod(one, caller, CLIENT, f"{pods[called]}:80") == [f"{called} {pods[caller]}"] * 2
-    seen = pods["a"] if lan.user else f"{pods['a'].rpartition('.')[0]}.1"
-    assert in_pod(one, "a", CLIENT, "b:80") == [f"b {seen}"] * 2
+    assert in_pod(one, "a", CLIENT, "b:80") == [f"b {pods['a']}"] * 2
     assert in_pod(one, "a", BULK, pods["b"]) == ["True"]
     assert one.call(ask, pods["b"], 5555) == "ConnectionRefusedError"
     for holder in two.layout.root.glob("run/network/[0-9]*"):  # a crash of all that hold it

@@ -14,7 +14,6 @@ _NO_DRIVERS = "no CSI driver is called; volumes come from the node's disk or a s
 REASONS: Final[Mapping[Kind, str]] = {
     kinds.CSI_DRIVER: _NO_DRIVERS,
     kinds.CSI_STORAGE_CAPACITY: _NO_DRIVERS,
-    kinds.NETWORK_POLICY: "traffic between pods is not filtered",
     kinds.VOLUME_ATTACHMENT: _NO_DRIVERS,
     kinds.VOLUME_ATTRIBUTES_CLASS: _NO_DRIVERS,
 }

@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from podling.aiokit.clock import WallClock
 from podling.kube.objects.meta import Object
@@ -21,6 +21,7 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeCli
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
+from podling.node.kubelet.network_gate import NetworkGate, OpenGate
 from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_view import Waiting
 from podling.node.kubelet.pods.admissions import Admissions
@@ -81,6 +82,7 @@ class NodeTools:
     user_namespaces: UserNamespaces
     reread_dns: Callable[[], None]
     """Updates `facts.dns`: the node's resolv.conf and hosts file change with its network."""
+    network_gate: NetworkGate = field(default_factory=OpenGate)
 
     def event(
         self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""

@@ -17,8 +17,8 @@ from podling.node.kubelet.containers.pod_dns import HostnameError
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.admission import Rejection
-from podling.node.kubelet.planning.pod_plan import Kill
-from podling.node.kubelet.planning.pod_view import Waiting
+from podling.node.kubelet.planning.pod_plan import Kill, Start
+from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.probes.prober import Target
 
@@ -67,6 +67,18 @@ class PodActions:
             self._tools.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError(Waiting("ContainerCreating", message)) from None
         self._tools.report_limitations(pod, handler)
+
+    async def wait_for_network(self, view: PodView, starts: Sequence[Start]) -> None:
+        """Before containers start, wait until NetworkPolicies are in force for the pod."""
+        if not starts or not view.runtime.sandboxes[0].ips:
+            return
+        pod, address = view.pod, view.runtime.sandboxes[0].ips[0]
+        try:
+            await self._tools.network_gate.admit(pod, address)
+        except TimeoutError as error:
+            message = f"The pod's network is not ready: {error}"
+            self._tools.event(pod, WARNING, "NetworkNotReady", message)
+            raise ActionFailedError(Waiting("ContainerCreating", message)) from None
 
     async def _runtime_handler(self, pod: Object) -> str:
         if self._handler is None:

@@ -291,6 +291,8 @@ class PodWorker:
         urgent = finished or (
             not meta.is_deleting(self._pod) and pod_status.is_urgent(before, status, plan)
         )
+        if self._tools.network_gate.active and before.get("podIP") != status.get("podIP"):
+            urgent = True
         subject = self._mirror if static_pod.is_static(self._pod) else self._pod
         if subject is not None:
             self._settings.status.publish(subject, status, finished=finished, urgent=urgent)
@@ -324,6 +326,7 @@ class PodWorker:
                     # One that died by itself still has its address.
                     await self._actions.stop_sandbox(view.runtime.sandboxes[0].id)
                 await self._actions.create_sandbox(view.pod, plan.create_sandbox)
+            await self._actions.wait_for_network(view, plan.start)
             self._failures.succeeded("")
             for start in plan.start:
                 await self._start(view, start)

@@ -55,6 +55,10 @@ class Namespace:
         os.close(self.descriptor)
 
 
+def get_sysctl(name: str) -> str:
+    return Path("/proc/sys/net", name).read_text().strip()
+
+
 def set_sysctls(values: Mapping[str, object]) -> None:
     """Set sysctls of the current namespace by path below /proc/sys/net, skipping unknown ones."""
     for name, value in values.items():

@@ -15,6 +15,7 @@ _ERROR, _DONE = 2, 3
 _NESTED = 0x8000
 _HEADER = struct.Struct("=IHHII")
 _REPLY_MAX = 1 << 16
+_SO_SNDBUFFORCE = 32
 
 
 class Message(NamedTuple):
@@ -35,13 +36,14 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
 
     The kernel queues its replies within our own system calls, so there is never one to wait for.
     """
-    connection.send(
-        b"".join(
-            _HEADER.pack(_HEADER.size + len(payload), kind, flags | _REQUEST, 0, 0) + payload
-            for kind, flags, payload in messages
-        )
+    data = b"".join(
+        _HEADER.pack(_HEADER.size + len(payload), kind, flags | _REQUEST, 0, 0) + payload
+        for kind, flags, payload in messages
     )
-    replies = list(_replies(connection))
+    if len(data) > _REPLY_MAX:  # A transaction must fit in the socket's buffer.
+        connection.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, len(data))
+    connection.send(data)
+    replies = list(received(connection))
     for kind, payload in replies:
         if kind in (_ERROR, _DONE) and (number := -struct.unpack_from("=i", payload)[0]) > 0:
             raise OSError(number, f"cannot {what}: {os.strerror(number)}")
@@ -71,7 +73,8 @@ def attributes(data: bytes) -> dict[int, bytes]:
     return found
 
 
-def _replies(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
+def received(connection: socket.socket) -> Iterator[tuple[int, bytes]]:
+    """Yield the type and payload of each message that is waiting."""
     while True:
         try:
             data = connection.recv(_REPLY_MAX)

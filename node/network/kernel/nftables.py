@@ -1,57 +1,148 @@
-"""Writes IPv4 nftables tables over netlink, like `nft`. Constants: linux/netfilter/nf_tables.h.
+"""Writes nftables tables over netlink, like `nft`. Constants: linux/netfilter/nf_tables.h.
 
 A rule is the concatenation of its matches and statements, each named here as in nft(8).
 """
 
+import itertools
 import socket
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network
 
+from podling.aiokit.address_sets import IPV4, AddressSet
 from podling.node.network.kernel import netlink
 from podling.node.network.kernel.netlink import Message, attribute, nested
 
-PREROUTING, OUTPUT, POSTROUTING = 0, 3, 4
+PREROUTING, FORWARD, OUTPUT, POSTROUTING = 0, 2, 3, 4
 RAW, FILTER, SRCNAT = -300, 0, 100
+IP, BRIDGE = 2, 7
 
 _SUBSYSTEM, _BATCH_BEGIN, _BATCH_END = 10, 16, 17
-_NEWTABLE, _NEWCHAIN, _NEWRULE, _DELRULE = 0, 3, 6, 8
+_NEWTABLE, _GETTABLE, _DELTABLE, _NEWCHAIN, _NEWRULE, _DELRULE = 0, 1, 2, 3, 6, 8
+_NEWSET, _NEWSETELEM = 9, 12
 _OWNER = 2
 _VERDICT, _REGISTER, _SECOND_REGISTER = 0, 1, 2
-_META_MARK, _META_IIF, _META_L4PROTO = 3, 4, 16
+_META_PROTOCOL, _META_MARK, _META_IIF, _META_IIFNAME, _META_L4PROTO = 1, 3, 4, 6, 16
 _NETWORK_HEADER, _TRANSPORT_HEADER = 1, 2
+_SADDR, _DADDR = 12, 16
 _FIB_ADDRTYPE, _FIB_DADDR, _RTN_LOCAL = 3, 2, 2
+_CT_STATE, _CT_ZONE, _ESTABLISHED_OR_RELATED = 0, 17, 2 | 4
+_JUMP, _GOTO, _RETURN = -3, -4, -5
+_EQUAL, _NOT_EQUAL = 0, 1
+_SYN, _ACK = 0x02, 0x10
+_ANONYMOUS_AND_CONSTANT, _INTERVALS, _INTERVAL_END = 1 | 2, 4, 1
+_IPV4_TYPE, _IFNAME_TYPE, _IFNAME_SIZE = 7, 41, 16
+_SET_NAME = "__set%d"
+_ELEMENTS_PER_MESSAGE = 1000
+"""The length of an attribute has 16 bits."""
 
 
 @dataclass(frozen=True, slots=True)
 class Chain:
-    """A base chain; its policy is to accept."""
+    """A base chain, whose policy is to accept; or, without a hook, a chain to jump to."""
 
     name: str
-    hook: int
+    hook: int | None
     priority: int
     rules: Sequence[bytes]
     type: str = "filter"
 
 
+class Sets:
+    """Makes matches against anonymous sets for one table. Each must be used in exactly one rule."""
+
+    def __init__(self, first_id: int = 0) -> None:
+        """The IDs of the sets in one transaction must differ."""
+        self.next_id = self._first_id = first_id
+        self._sets: list[tuple[int, int, int, list[bytes]]] = []
+        """The flags, key type, key length and elements of each set."""
+
+    def saddr(self, addresses: AddressSet) -> bytes:
+        return self._addresses(_SADDR, addresses)
+
+    def daddr(self, addresses: AddressSet) -> bytes:
+        return self._addresses(_DADDR, addresses)
+
+    def iifname_and_saddr(self, pairs: Iterable[tuple[str, str]]) -> bytes:
+        keys = (
+            name.encode().ljust(_IFNAME_SIZE, b"\0") + socket.inet_aton(ip) for name, ip in pairs
+        )
+        load = _expression("meta", _REGISTER, _META_IIFNAME)
+        load += _expression("payload", _SECOND_REGISTER, _NETWORK_HEADER, _SADDR, 4)
+        elements = [_fields(attribute(1, key)) for key in keys]
+        return load + self._lookup(0, _IFNAME_TYPE << 6 | _IPV4_TYPE, _IFNAME_SIZE + 4, elements)
+
+    def messages(self, family: int, table: str) -> Iterator[Message]:
+        for number, (flags, key_type, length, elements) in enumerate(self._sets, self._first_id):
+            unused = (None,) * 4
+            declared = _fields(table, _SET_NAME, flags, key_type, length, *unused, number)
+            yield _message(family, _NEWSET, netlink.CREATE, declared)
+            for at in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
+                some = b"".join(nested(1, one) for one in elements[at : at + _ELEMENTS_PER_MESSAGE])
+                added = _fields(table, _SET_NAME, some, number)
+                yield _message(family, _NEWSETELEM, netlink.CREATE, added)
+
+    def _addresses(self, offset: int, addresses: AddressSet) -> bytes:
+        if addresses == IPV4:
+            return b""
+        load, bounds = (
+            _expression("payload", _REGISTER, _NETWORK_HEADER, offset, 4),
+            addresses.bounds,
+        )
+        if len(bounds) == 2:
+            return load + _between(bounds[0].to_bytes(4), (bounds[1] - 1).to_bytes(4))
+        elements = [
+            _fields(attribute(1, bound.to_bytes(4)), None, flags)
+            for bound, flags in zip(bounds, itertools.cycle((None, _INTERVAL_END)))
+            if bound in IPV4  # A range that reaches the last address has no end.
+        ]
+        return load + self._lookup(_INTERVALS, _IPV4_TYPE, 4, elements)
+
+    def _lookup(self, flags: int, key_type: int, length: int, elements: list[bytes]) -> bytes:
+        self._sets.append((_ANONYMOUS_AND_CONSTANT | flags, key_type, length, elements))
+        self.next_id += 1
+        return _expression("lookup", _SET_NAME, _REGISTER, None, self.next_id - 1)
+
+
 def put_table(
-    connection: socket.socket, table: str, chains: Sequence[Chain], *, owned: bool
+    connection: socket.socket, name: str, chains: Sequence[Chain], *, owned: bool
 ) -> None:
-    """Add the table, or replace the rules of these chains of it, in one transaction.
+    """Add an IPv4 table, or replace the rules of these chains of it, in one transaction.
 
     A table that is `owned` can be changed only through `connection`, and the kernel removes it when
     the last copy of that socket closes (Linux 5.13).
     """
-    batch = struct.pack("!xxH", _SUBSYSTEM)
-    netlink.request(
-        connection,
-        f"write the nftables table {table}",
-        Message(_BATCH_BEGIN, 0, batch),
-        _message(_NEWTABLE, netlink.CREATE, _fields(table, _OWNER if owned else 0)),
-        *(message for chain in chains for message in _chain(table, chain)),
-        Message(_BATCH_END, 0, batch),
+    commit(
+        connection, f"write the nftables table {name}", *table(name, chains, Sets(), owned=owned)
     )
+
+
+def table(
+    name: str, chains: Sequence[Chain], sets: Sets, *, family: int = IP, owned: bool = False
+) -> Iterator[Message]:
+    """Yield the messages that put a table. A chain must come before those that jump to it."""
+    yield _message(family, _NEWTABLE, netlink.CREATE, _fields(name, _OWNER if owned else 0))
+    yield from sets.messages(family, name)
+    for chain in chains:
+        yield from _chain(family, name, chain)
+
+
+def delete_tables(connection: socket.socket, name: str) -> None:
+    """Delete the IPv4 and the bridge table with this name, if they exist."""
+    try:
+        netlink.request(connection, "find a table", _message(IP, _GETTABLE, 0, _fields(name)))
+    except FileNotFoundError:
+        return
+    deletions = (_message(family, _DELTABLE, 0, _fields(name)) for family in (IP, BRIDGE))
+    commit(connection, f"delete the nftables table {name}", *deletions)
+
+
+def commit(connection: socket.socket, what: str, *messages: Message) -> None:
+    """Send messages as one transaction. Raises OSError with a text about `what`."""
+    batch = struct.pack("!xxH", _SUBSYSTEM)
+    begin, end = Message(_BATCH_BEGIN, 0, batch), Message(_BATCH_END, 0, batch)
+    netlink.request(connection, what, begin, *messages, end)
 
 
 def iif(link: int) -> bytes:
@@ -59,17 +150,59 @@ def iif(link: int) -> bytes:
 
 
 def saddr(network: IPv4Network) -> bytes:
-    return _address(12, network)
+    return _address(_SADDR, network)
 
 
 def daddr(network: IPv4Network) -> bytes:
-    return _address(16, network)
+    return _address(_DADDR, network)
+
+
+def ether_type(number: int) -> bytes:
+    return _expression("meta", _REGISTER, _META_PROTOCOL) + _equals(number.to_bytes(2))
+
+
+def l4proto(number: int) -> bytes:
+    return _expression("meta", _REGISTER, _META_L4PROTO) + _equals(bytes([number]))
+
+
+def dport(first: int, last: int) -> bytes:
+    """Match a range of ports. Use it after `l4proto`."""
+    load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 2, 2)
+    return load + _between(first.to_bytes(2), last.to_bytes(2))
 
 
 def udp_dport(port: int) -> bytes:
-    udp = _expression("meta", _REGISTER, _META_L4PROTO) + _equals(bytes([socket.IPPROTO_UDP]))
-    load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 2, 2)
-    return udp + load + _equals(port.to_bytes(2))
+    return l4proto(socket.IPPROTO_UDP) + dport(port, port)
+
+
+def tcp_not_opening() -> bytes:
+    """Return `tcp flags & (syn | ack) != syn`."""
+    load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 13, 1) + _mask(bytes([_SYN | _ACK]))
+    return l4proto(socket.IPPROTO_TCP) + load + _equals(bytes([_SYN]), _NOT_EQUAL)
+
+
+def ct_established_or_related() -> bytes:
+    load = _expression("ct", _REGISTER, _CT_STATE) + _mask(
+        struct.pack("=I", _ESTABLISHED_OR_RELATED)
+    )
+    return load + _equals(bytes(4), _NOT_EQUAL)
+
+
+def ct_zone_set(zone: int) -> bytes:
+    return _load(_REGISTER, struct.pack("=H", zone)) + _expression(
+        "ct", None, _CT_ZONE, None, _REGISTER
+    )
+
+
+def limit(per_second: int) -> bytes:
+    rate = attribute(1, per_second.to_bytes(8)) + attribute(2, (1).to_bytes(8))
+    return nested(1, _fields("limit", rate + attribute(3, per_second.to_bytes(4))))
+
+
+def log(group: int) -> bytes:
+    """Return `log group GROUP queue-threshold 1`."""
+    options = attribute(1, group.to_bytes(2)) + attribute(4, (1).to_bytes(2))
+    return nested(1, _fields("log", options))
 
 
 def udp_payload_length(length: int) -> bytes:
@@ -103,7 +236,7 @@ def notrack() -> bytes:
 
 def reassemble() -> bytes:
     """Return `notrack ct state 0`, which makes the kernel reassemble fragments without tracking."""
-    return notrack() + _expression("ct", _REGISTER, 0) + _equals(bytes(4))
+    return notrack() + _expression("ct", _REGISTER, _CT_STATE) + _equals(bytes(4))
 
 
 def masquerade() -> bytes:
@@ -118,38 +251,69 @@ def drop() -> bytes:
     return _expression("immediate", _VERDICT, _fields(None, _fields(0)))
 
 
-def _chain(table: str, chain: Chain) -> Iterator[Message]:
-    hook = _fields(chain.hook, chain.priority)
-    declared = _fields(table, None, chain.name, hook, None, None, chain.type)
-    yield _message(_NEWCHAIN, netlink.CREATE, declared)
-    yield _message(_DELRULE, 0, _fields(table, chain.name))
+def reject() -> bytes:
+    """Return `reject with icmp port-unreachable`."""
+    return nested(1, _fields("reject", _fields(0) + attribute(2, bytes([3]))))
+
+
+def reject_with_reset() -> bytes:
+    return _expression("reject", 1)
+
+
+def jump(chain: str) -> bytes:
+    return _expression("immediate", _VERDICT, _fields(None, _fields(_JUMP, chain)))
+
+
+def goto(chain: str) -> bytes:
+    return _expression("immediate", _VERDICT, _fields(None, _fields(_GOTO, chain)))
+
+
+def back() -> bytes:
+    """Return the statement `return`."""
+    return _expression("immediate", _VERDICT, _fields(None, _fields(_RETURN)))
+
+
+def _chain(family: int, table: str, chain: Chain) -> Iterator[Message]:
+    declared = _fields(table, None, chain.name)
+    if chain.hook is not None:
+        hook = _fields(chain.hook, chain.priority)
+        declared = _fields(table, None, chain.name, hook, None, None, chain.type)
+    yield _message(family, _NEWCHAIN, netlink.CREATE, declared)
+    yield _message(family, _DELRULE, 0, _fields(table, chain.name))
     for rule in chain.rules:
         added = _fields(table, chain.name, None, rule)
-        yield _message(_NEWRULE, netlink.CREATE | netlink.APPEND, added)
+        yield _message(family, _NEWRULE, netlink.CREATE | netlink.APPEND, added)
 
 
-def _message(kind: int, flags: int, fields: bytes) -> Message:
-    return Message(_SUBSYSTEM << 8 | kind, flags, struct.pack("Bxxx", socket.AF_INET) + fields)
+def _message(family: int, kind: int, flags: int, fields: bytes) -> Message:
+    return Message(_SUBSYSTEM << 8 | kind, flags, struct.pack("Bxxx", family) + fields)
 
 
 def _address(offset: int, network: IPv4Network) -> bytes:
-    mask, nothing = attribute(1, network.netmask.packed), attribute(1, bytes(4))
-    return (
-        _expression("payload", _REGISTER, _NETWORK_HEADER, offset, 4)
-        + _expression("bitwise", _REGISTER, _REGISTER, 4, mask, nothing)
-        + _equals(network.network_address.packed)
-    )
+    load = _expression("payload", _REGISTER, _NETWORK_HEADER, offset, 4)
+    return load + _mask(network.netmask.packed) + _equals(network.network_address.packed)
 
 
-def _equals(value: bytes) -> bytes:
-    return _expression("cmp", _REGISTER, 0, attribute(1, value))
+def _mask(bits: bytes) -> bytes:
+    mask, nothing = attribute(1, bits), attribute(1, bytes(len(bits)))
+    return _expression("bitwise", _REGISTER, _REGISTER, len(bits), mask, nothing)
+
+
+def _equals(value: bytes, operator: int = _EQUAL) -> bytes:
+    return _expression("cmp", _REGISTER, operator, attribute(1, value))
+
+
+def _between(first: bytes, last: bytes) -> bytes:
+    if first == last:
+        return _equals(first)
+    return _expression("range", _REGISTER, _EQUAL, attribute(1, first), attribute(1, last))
 
 
 def _load(register: int, value: bytes) -> bytes:
     return _expression("immediate", register, attribute(1, value))
 
 
-def _expression(name: str, *values: int | bytes | None) -> bytes:
+def _expression(name: str, *values: int | str | bytes | None) -> bytes:
     return nested(1, _fields(name, _fields(*values)))
 
 

@@ -19,6 +19,7 @@ from typing import Any
 
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, record_from_json
+from podling.node.shim_rules import ShimRules
 
 log = logging.getLogger(__name__)
 
@@ -54,6 +55,7 @@ class ProcessFiles:
         self._state_dir = state_dir
         self._processes = state_dir / "processes"
         self.listeners = ListenRecords(state_dir)
+        self.rules = ShimRules(state_dir)
 
     def prepare(self) -> None:
         self._processes.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -17,7 +17,6 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
 
 from podling.aiokit.clock import WallClock
-from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import child, process_table
 from podling.node.runtime.shim.attachments import Attachment
 from podling.node.runtime.shim.isolation.capabilities import Way
@@ -157,7 +156,7 @@ class Shim:
         )  # fmt: skip
         self._records[process_id] = record
         self._files.save(record)
-        record.message = await _release_child(forked.child, plan.spec, self._files.listeners)
+        record.message = await _release_child(forked.child, plan.spec, self._files)
         self._starting.discard(process_id)
         record.ran, record.started_at = not record.message, self._now()
         if process.ended.is_set():
@@ -212,7 +211,7 @@ class Shim:
         timed_out = False
         try:
             async with asyncio.timeout(spec.timeout or None):
-                failure = await _release_child(forked.child, plan.spec, self._files.listeners)
+                failure = await _release_child(forked.child, plan.spec, self._files)
                 await process.ended.wait()
         except TimeoutError:
             timed_out, failure = True, ""
@@ -382,7 +381,7 @@ def _same_file(one: str, other: str) -> bool:
         return False
 
 
-async def _release_child(made: child.Child, spec: ProcessSpec, records: ListenRecords) -> str:
+async def _release_child(made: child.Child, spec: ProcessSpec, files: ProcessFiles) -> str:
     """Let a child exec, and return its error message, or "" if its command runs."""
     try:
         os.write(made.go, b"g")
@@ -395,9 +394,8 @@ async def _release_child(made: child.Child, spec: ProcessSpec, records: ListenRe
         with made.calls:
             _, listeners, _, _ = socket.recv_fds(made.calls, 1, 1, socket.MSG_DONTWAIT)
         for listener in listeners:
-            SocketKeeper(
-                listener, IPv4Address(spec.address), records, host_network=spec.host_network
-            )
+            pod, rules = IPv4Address(spec.address), None if spec.host_network else files.rules
+            SocketKeeper(listener, pod, files.listeners, rules, host_network=spec.host_network)
     return failure
 
 

@@ -137,7 +137,9 @@ class SpdyClient:
         channel = STREAM_TYPES.get(stream.headers.get("streamtype", ""))
         if channel is not None:
             self._streams[channel] = stream
-        if self._awaited <= self._streams.keys():
+        # A client may ask for a terminal, and then open stderr in place of the resize stream.
+        missing = self._awaited - self._streams.keys()
+        if not missing or (missing == {RESIZE} and STDERR in self._streams):
             self._complete.set()
 
 

@@ -3,7 +3,7 @@
 The kernel notifies the shim of each `bind`, `connect` and `sendto` with an address. The shim either
 binds a duplicate descriptor of the container's socket, or changes the address that the call is
 about to use. A call that it cannot redirect proceeds unchanged. Each `listen` is recorded, so that
-pods on other machines can reach it.
+pods on other machines can reach it. A call that NetworkPolicies deny fails with ECONNREFUSED.
 """
 
 import asyncio
@@ -16,16 +16,20 @@ import select
 import socket
 from ipaddress import IPv4Address
 
+from podling.aiokit import address_sets, packet_rules
 from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES
-from podling.aiokit.low_ports import actual_port
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET, actual_port
 from podling.aiokit.pidfds import copy_descriptor
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux, process_table
-from podling.node.runtime.shim.sockets import pod_addresses, seccomp
+from podling.node.runtime.shim.sockets import outgoing, pod_addresses, seccomp
 from podling.node.runtime.shim.sockets.pod_addresses import Address
 from podling.node.runtime.shim.sockets.seccomp import Call
+from podling.node.shim_rules import ShimRules
 
 log = logging.getLogger(__name__)
+
+_ITSELF = pod_addresses.ANY | pod_addresses.LOCALHOST
 
 
 def is_possible() -> bool:
@@ -57,7 +61,13 @@ class SocketKeeper:
     """Redirects the sockets of one container, from its start until its last process ends."""
 
     def __init__(
-        self, listener: int, pod: IPv4Address, records: ListenRecords, *, host_network: bool
+        self,
+        listener: int,
+        pod: IPv4Address,
+        records: ListenRecords,
+        rules: ShimRules | None = None,
+        *,
+        host_network: bool,
     ) -> None:
         """`listener`: what `seccomp.watch` returned in the container; closed here.
 
@@ -67,6 +77,7 @@ class SocketKeeper:
         self._pod = pod
         self._machine = pod_addresses.machine_address(pod)
         self._records = records
+        self._rules = rules
         self._host_network = host_network
         self._ipv4_ports: set[int] = set()
         self._warned = False
@@ -119,6 +130,8 @@ class SocketKeeper:
             with contextlib.suppress(PermissionError), _duplicate(call) as own:
                 return self._bind(own, wanted)
             found = self._guess_bind_address(wanted)
+        elif self._is_denied(call, wanted):
+            return errno.ECONNREFUSED
         elif call.name == "connect" and wanted.ipv4 == self._machine:
             with _duplicate(call) as own:
                 return _connect_to_machine(own, wanted)
@@ -134,6 +147,37 @@ class SocketKeeper:
         if found != wanted:
             linux.write_memory(call.pid, call.pointer, pod_addresses.pack(found, sockaddr))
         return None
+
+    def _is_denied(self, call: Call, wanted: Address) -> bool:
+        """Apply the packet rules to a `connect` or `sendto`, and report a denial."""
+        rules = self._rules.current() if self._rules is not None else None
+        if self._rules is None or rules is None or wanted.ip in _ITSELF:
+            return False
+        ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
+        ports = _spellings(wanted)
+        for protocol in SOCKET_TYPES:
+            calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
+            if not outgoing.is_allowed(rules, calls):
+                denied[protocol] = calls[0]
+        if not denied:
+            return False
+        try:
+            with _duplicate(call) as own:
+                is_udp, (host, port) = own.type != socket.SOCK_STREAM, own.getsockname()[:2]
+        except PermissionError:  # As in Docker: the protocol is unknown, and so is a reply.
+            if call.name == "sendto" or len(denied) < len(SOCKET_TYPES):
+                return False
+            is_udp, host, port = False, "", 0
+        refused = denied.get("UDP" if is_udp else "TCP")
+        if refused is None:
+            return False
+        # Only a server's socket is bound to the pod's address before it has called anybody.
+        is_server = is_udp and port and host.removeprefix("::ffff:") == str(self._pod)
+        if is_server and outgoing.is_reply(rules, refused, _spellings(Address(self._pod, port))):
+            return False
+        if not (is_udp and call.name == "connect" and outgoing.may_be_lookup(rules, refused)):
+            self._rules.report(refused)
+        return True
 
     def _listen(self, call: Call) -> int | None:
         with contextlib.suppress(OSError), _duplicate(call) as own:
@@ -219,6 +263,13 @@ def _is_bound(address: str, port: int, protocol: str) -> bool:
         except OSError as error:
             return error.errno == errno.EADDRINUSE
     return False
+
+
+def _spellings(address: Address) -> list[int]:
+    """Return the port, preceded by the one below 1024 that it stands in for, if there is one."""
+    low = address.port - HIGH_PORT_OFFSET
+    is_shifted = actual_port(str(address.ipv4), low) == address.port
+    return [low, address.port] if is_shifted else [address.port]
 
 
 def _translated(address: Address) -> Address:

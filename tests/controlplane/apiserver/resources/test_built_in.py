@@ -32,7 +32,6 @@ def test_scale_is_a_kind_of_another_group() -> None:
 
 
 async def test_creating_an_inactive_kind_returns_a_warning(api: Api) -> None:
-    policy = {"metadata": {"name": "a"}, "spec": {"podSelector": {}}}
-    reply = await api.post(kinds.NETWORK_POLICY.path("default"), policy)
+    reply = await api.post(kinds.CSI_DRIVER.path(), {"metadata": {"name": "a"}, "spec": {}})
     assert reply.status == 201
-    assert "nothing acts on this NetworkPolicy yet" in reply.headers["Warning"]
+    assert "nothing acts on this CSIDriver yet" in reply.headers["Warning"]

@@ -1,0 +1,34 @@
+"""Receives the packets that nftables rules log. Constants: linux/netfilter/nfnetlink_log.h."""
+
+import contextlib
+import socket
+import struct
+from collections.abc import Iterator
+
+from podling.node.network.kernel import netlink
+from podling.node.network.kernel.netlink import Message, attribute
+
+_PACKET, _CONFIG = 4 << 8, 4 << 8 | 1
+_COMMAND, _MODE, _PAYLOAD = 1, 2, 9
+_BIND, _COPY_PACKET = 1, 2
+HEADERS = 64
+"""Bytes that are copied of each packet: the longest IPv4 header, and two ports."""
+
+
+def subscribe(group: int) -> socket.socket:
+    """Return a socket for a log group of the current namespace. Raises OSError."""
+    with contextlib.ExitStack() as undo:
+        connection = undo.enter_context(netlink.connect(netlink.NETFILTER))
+        payload = struct.pack("!BxH", socket.AF_INET, group) + attribute(_COMMAND, bytes([_BIND]))
+        payload += attribute(_MODE, struct.pack("!IBx", HEADERS, _COPY_PACKET))
+        netlink.request(connection, f"read the log group {group}", Message(_CONFIG, 0, payload))
+        undo.pop_all()
+    return connection
+
+
+def packets(connection: socket.socket) -> Iterator[bytes]:
+    """Yield the start of each packet that has been logged."""
+    with contextlib.suppress(OSError):  # The socket's buffer has overflowed.
+        for kind, payload in netlink.received(connection):
+            if kind == _PACKET:
+                yield netlink.attributes(payload[4:]).get(_PAYLOAD, b"")

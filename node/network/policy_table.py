@@ -1,0 +1,143 @@
+"""Writes one node's packet rules as nftables tables in the router.
+
+Every packet to or from a pod with a network namespace is forwarded there. Only the first packet of
+a connection is judged. The nodes of a machine share the router, and each has tables of its own.
+"""
+
+import socket
+import struct
+from collections.abc import Mapping
+from ipaddress import IPv4Network
+
+from podling.aiokit.address_sets import IPV4, AddressSet
+from podling.aiokit.packet_rules import PORT_MAX, Call, Direction, Permit, Ports, Rules
+from podling.node.network.kernel import nftables as nft
+from podling.node.network.kernel.nftables import Chain, Sets
+from podling.node.network.router import policy_table_name, veth_name
+
+LOGGED_PER_SECOND = 100
+_PROTOCOLS = {"TCP": socket.IPPROTO_TCP, "UDP": socket.IPPROTO_UDP, "SCTP": socket.IPPROTO_SCTP}
+_NAMES = {number: name for name, number in _PROTOCOLS.items()} | {socket.IPPROTO_ICMP: "ICMP"}
+_IPV4, _ARP = 0x0800, 0x0806
+_ZONE = 0
+
+
+def log_group(pods: IPv4Network) -> int:
+    return int(pods[0]) & 0xFFFF
+
+
+def write(
+    connection: socket.socket,
+    rules: Rules,
+    pods: IPv4Network,
+    called: IPv4Network,
+    sandboxes: Mapping[str, str],
+) -> None:
+    """Replace the tables of the pod CIDR `pods` in one transaction. Raises OSError.
+
+    Calls from `pods` and calls to `called` are judged. `sandboxes` has the ID for each address.
+    """
+    name, sets = policy_table_name(pods), Sets()
+    chains = _chains(rules, pods, called, sets)
+    port_sets = Sets(sets.next_id)
+    ports = _bridge(pods, sandboxes, port_sets)
+    nft.commit(
+        connection,
+        f"write the nftables table {name}",
+        *nft.table(name, chains, sets),
+        *nft.table(name, ports, port_sets, family=nft.BRIDGE),
+    )
+
+
+def read_call(packet: bytes) -> Call | None:
+    """Return the call that a logged IPv4 packet begins."""
+    if len(packet) < 20:
+        return None
+    protocol, source, destination = struct.unpack_from("!9xB2xII", packet)
+    ports = packet[(packet[0] & 0xF) * 4 :] if protocol in _PROTOCOLS.values() else b""
+    name = _NAMES.get(protocol, f"protocol {protocol}")
+    return Call(source, destination, name, int.from_bytes(ports[2:4]))
+
+
+def _chains(rules: Rules, pods: IPv4Network, called: IPv4Network, sets: Sets) -> list[Chain]:
+    own, theirs = AddressSet.of_networks(pods), AddressSet.of_networks(called)
+    deny = nft.goto("deny")
+    frontends: list[bytes] = []
+    for sources, destinations, ports, _ in rules.frontends:
+        frontends += _rule(Permit(own - sources, destinations, ports), deny, sets)
+        frontends += _rule(Permit(IPV4, destinations, ports), nft.accept(), sets)
+    egress = _direction(rules.egress, own, IPV4, sets)
+    ingress = _direction(rules.ingress, IPV4, theirs, sets)
+    egress += _rule(Permit(rules.egress.isolated & own, IPV4, Ports()), deny, sets)
+    ingress += _rule(Permit(IPV4, rules.ingress.isolated & theirs, Ports()), deny, sets)
+    forward = [
+        nft.ct_established_or_related() + nft.accept(),
+        nft.saddr(pods) + nft.jump("egress"),
+        nft.daddr(called) + nft.jump("ingress"),
+    ]
+    # The router tracks nothing else. Giving a packet a zone exempts it from the later `notrack`.
+    track = [
+        nft.socket_transparent() + nft.accept(),
+        nft.saddr(called) + nft.ct_zone_set(_ZONE),
+        nft.daddr(called) + nft.ct_zone_set(_ZONE),
+    ]
+    return [
+        Chain("deny", None, 0, _deny(rules, pods, sets)),
+        Chain("egress", None, 0, [*frontends, *egress]),
+        Chain("ingress", None, 0, ingress),
+        Chain("track", nft.PREROUTING, nft.RAW - 10, track),
+        Chain("forward", nft.FORWARD, nft.FILTER, forward),
+    ]
+
+
+def _direction(
+    direction: Direction, sources: AddressSet, destinations: AddressSet, sets: Sets
+) -> list[bytes]:
+    narrowed = (
+        Permit(one.sources & sources, one.destinations & destinations, one.ports)
+        for one in direction.permits
+    )
+    return [rule for permit in narrowed for rule in _rule(permit, nft.back(), sets)]
+
+
+def _rule(permit: Permit, verdict: bytes, sets: Sets) -> list[bytes]:
+    """Return the rule for what a permit matches, or none if it matches no IPv4 packet."""
+    sources, destinations, ports = permit.sources & IPV4, permit.destinations & IPV4, permit.ports
+    if not sources or not destinations:
+        return []
+    match = nft.l4proto(_PROTOCOLS[ports.protocol]) if ports.protocol else b""
+    if ports[1:] != (0, PORT_MAX):
+        match += nft.dport(ports.first, ports.last)
+    return [match + sets.daddr(destinations) + sets.saddr(sources) + verdict]
+
+
+def _deny(rules: Rules, pods: IPv4Network, sets: Sets) -> list[bytes]:
+    return [
+        # A new pod that this node has not heard of sends the packet again, and may then pass.
+        *_rule(Permit(rules.unknown, IPV4, Ports()), nft.drop(), sets),
+        # A connection from before the first policy is tracked once its client sends something.
+        nft.tcp_not_opening() + nft.drop(),
+        nft.limit(LOGGED_PER_SECOND) + nft.log(log_group(pods)),
+        nft.l4proto(socket.IPPROTO_TCP) + nft.reject_with_reset(),
+        nft.reject(),
+    ]
+
+
+def _bridge(pods: IPv4Network, sandboxes: Mapping[str, str], sets: Sets) -> list[Chain]:
+    """Return the chains that make a pod use the router, and its own address as the source.
+
+    The router's reverse path filter drops the addresses of other nodes.
+    """
+    owners = [(veth_name(sandbox), address) for address, sandbox in sandboxes.items()]
+    ipv4 = nft.ether_type(_IPV4)
+    source = [
+        ipv4 + sets.iifname_and_saddr(owners) + nft.accept(),
+        ipv4 + nft.saddr(pods) + nft.drop(),
+        ipv4 + nft.accept(),
+        nft.ether_type(_ARP) + nft.accept(),
+        nft.drop(),  # VLAN tags would hide the source from the rules above.
+    ]
+    return [
+        Chain("source", nft.PREROUTING, nft.FILTER, source),
+        Chain("forward", nft.FORWARD, nft.FILTER, [nft.drop()]),
+    ]

@@ -1,0 +1,102 @@
+"""Turns NetworkPolicies, pods and namespaces into rules about addresses. Pure."""
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from podling.aiokit import address_sets
+from podling.aiokit.address_sets import EVERYTHING, AddressSet
+from podling.aiokit.packet_rules import Direction, Permit, Ports, Rules
+from podling.proxy.pods import Pod
+from podling.proxy.policy.policies import EGRESS, INGRESS, NamedPort, PodPeer, Policy, Rule
+from podling.proxy.policy.topology import Topology
+
+FROM_NODES = "nodes may call every pod"
+
+
+class World:
+    """One state of everything that policies depend on, with the `rules` that follow from it."""
+
+    def __init__(
+        self,
+        topology: Topology,
+        policies: Iterable[Policy],
+        pods: Iterable[Pod],
+        namespaces: Mapping[str, Mapping[str, str]],
+    ) -> None:
+        """`namespaces` has the labels of each. Pods outside the pod network are left out."""
+        self.topology = topology
+        numbered = ((address_sets.parse(pod.address), pod) for pod in pods)
+        self.pods = {number: pod for number, pod in numbered if number in topology.pod_addresses}
+        self.pods |= topology.built_in_pods
+        self._namespaces = namespaces
+        self._by_namespace: dict[str, dict[int, Pod]] = {}
+        for number, pod in self.pods.items():
+            self._by_namespace.setdefault(pod.namespace, {})[number] = pod
+        self._selected: dict[tuple[str, PodPeer], AddressSet] = {}
+        self._subjects = [
+            (policy, self._select(policy.namespace, PodPeer(policy.pods, None)))
+            for policy in sorted(policies, key=lambda policy: policy.key)
+        ]
+        from_nodes = Permit(topology.nodes, EVERYTHING, Ports(), FROM_NODES)
+        self._unknown = topology.pod_addresses - AddressSet.of(self.pods)
+        egress, ingress = self._direction(EGRESS), self._direction(INGRESS, from_nodes)
+        self.rules = Rules(egress, ingress, self._unknown)
+
+    def isolating(self, pod: int, direction: str) -> list[str]:
+        """Return the keys of the policies that isolate a pod for INGRESS or EGRESS."""
+        return [one.key for one, pods in self._subjects if direction in one.rules and pod in pods]
+
+    def _direction(self, direction: str, *always: Permit) -> Direction:
+        isolated = list(self._unknown.ranges())
+        permits = list(always)
+        for policy, subjects in self._subjects:
+            if subjects and direction in policy.rules:
+                isolated += subjects.ranges()
+                for index, rule in enumerate(policy.rules[direction]):
+                    peers = self._peers(policy.namespace, rule)
+                    ends = (peers, subjects) if direction == INGRESS else (subjects, peers)
+                    origin = f"spec.{direction}[{index}] of {policy.key}"
+                    permits += self._permits(rule, *ends, origin) if peers else ()
+        return Direction(AddressSet.of_ranges(isolated), tuple(permits))
+
+    def _permits(
+        self, rule: Rule, sources: AddressSet, destinations: AddressSet, origin: str
+    ) -> Iterator[Permit]:
+        for ports in rule.ports:
+            if not isinstance(ports, NamedPort):
+                yield Permit(sources, destinations, ports, origin)
+                continue
+            # A name stands for a number in the pod that is called, which differs from pod to pod.
+            by_port: dict[int, list[int]] = {}
+            for number, pod in self.pods.items():
+                if ports in pod.ports and number in destinations:
+                    by_port.setdefault(pod.ports[ports], []).append(number)
+            for port, pods in sorted(by_port.items()):
+                named = Ports(ports.protocol, port, port)
+                yield Permit(sources, AddressSet.of(pods), named, origin)
+
+    def _peers(self, namespace: str, rule: Rule) -> AddressSet:
+        if not rule.peers:
+            return EVERYTHING
+        ranges: list[tuple[int, int]] = []
+        for peer in rule.peers:
+            found = self._select(namespace, peer) if isinstance(peer, PodPeer) else peer
+            ranges += found.ranges()
+            if found is peer and address_sets.parse(self.topology.machine_address) in found:
+                ranges += AddressSet.of(self.topology.built_in_pods).ranges()
+        return AddressSet.of_ranges(ranges)
+
+    def _select(self, namespace: str, peer: PodPeer) -> AddressSet:
+        key = (namespace if peer.namespaces is None else "", peer)
+        if key not in self._selected:
+            names: Iterable[str] = (namespace,)
+            if peer.namespaces is not None:
+                matches = peer.namespaces.matches
+                # Without its labels, a new namespace would match `NotIn` and `DoesNotExist`.
+                names = (name for name, labels in self._namespaces.items() if matches(labels))
+            self._selected[key] = AddressSet.of(
+                number
+                for name in names
+                for number, pod in self._by_namespace.get(name, {}).items()
+                if peer.pods.matches(pod.labels)
+            )
+        return self._selected[key]

@@ -1,0 +1,131 @@
+"""Applies policies to the addresses of Services and of cluster DNS. Pure.
+
+A policy is about the endpoint that a connection ends at, but the caller's side sees only the
+address of a proxy. So a pod may call that address if it may call one of the endpoints behind it,
+and the proxy then chooses among those.
+"""
+
+import functools
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from podling.aiokit import address_sets
+from podling.aiokit.address_sets import AddressSet
+from podling.aiokit.packet_rules import Direction, Permit, Ports, Rules
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+from podling.proxy.policy.topology import CLUSTER_DNS, DNS_PORT, INGRESS_PROXY, Topology
+from podling.proxy.routes import entrances
+from podling.proxy.services import routing_table
+from podling.proxy.services.routing_table import DNS_SERVICE, Slices
+
+Endpoint = tuple[int, int]
+"""The number of an address, and a port."""
+
+
+class Frontend(NamedTuple):
+    """One port on which a proxy listens, and the endpoints behind it."""
+
+    name: str
+    """What it is, for people."""
+    addresses: AddressSet
+    protocol: str
+    port: int
+    endpoints: tuple[Endpoint, ...]
+
+
+class Service(NamedTuple):
+    proxied: routing_table.Service
+    is_entrance: bool
+
+
+def read_service(service: Object) -> Service:
+    if not entrances.is_entrance(meta.labels(service)):
+        return Service(routing_table.read_service(service), False)
+    unlabeled = service | {"metadata": service["metadata"] | {"labels": {}}}
+    return Service(routing_table.read_service(unlabeled), True)
+
+
+def frontends(
+    topology: Topology, services: Iterable[Service], slices: Slices, is_local: Callable[[str], bool]
+) -> Iterator[Frontend]:
+    """Yield the frontends of this machine; `is_local` tells whether it has an address."""
+    for protocol in ("TCP", "UDP"):
+        dns = ((CLUSTER_DNS, DNS_PORT),)
+        yield Frontend("cluster DNS", topology.dns_servers, protocol, DNS_PORT, dns)
+    for service, is_entrance in services:
+        # Whoever writes a Service chooses these, so they must not replace the cluster's own.
+        outside = (
+            ip for ip in service.external_ips if address_sets.parse(ip) not in topology.nodes
+        )
+        chosen = filter(is_local, (*service.load_balancer_ips, *outside))
+        numbers = map(address_sets.parse, (*service.cluster_ips, *chosen))
+        addresses = AddressSet.of(one for one in numbers if one not in topology.pod_addresses)
+        name = f"the Service {service.key}"
+        for port in service.ports:
+            endpoints = _endpoints(slices.get(service.key, ()), port.name)
+            if is_entrance:
+                endpoints = ((INGRESS_PROXY, port.port),)
+            elif not endpoints and (service.key, port.port) == (DNS_SERVICE, DNS_PORT):
+                endpoints = ((CLUSTER_DNS, DNS_PORT),)
+            yield Frontend(name, addresses, port.protocol, port.port, endpoints)
+            if port.node_port:
+                nodes = topology.node_port_addresses
+                yield Frontend(name, nodes, port.protocol, port.node_port, endpoints)
+
+
+def permits(rules: Rules, found: Iterable[Frontend], pods: Sequence[int]) -> tuple[Permit, ...]:
+    """Return `Rules.frontends` for a node that has these pods."""
+    callers = _Callers(rules, pods)
+    grouped: dict[tuple[int, Ports], list[tuple[int, int]]] = {}
+    for frontend in found:
+        allowed = 0
+        for address, port in frontend.endpoints:
+            allowed |= callers.of(address, frontend.protocol, port)
+        if frontend.endpoints and frontend.addresses:
+            ports = Ports(frontend.protocol, frontend.port, frontend.port)
+            grouped.setdefault((allowed, ports), []).extend(frontend.addresses.ranges())
+    return tuple(
+        Permit(
+            AddressSet.of(pod for bit, pod in enumerate(pods) if allowed >> bit & 1),
+            AddressSet.of_ranges(addresses),
+            ports,
+        )
+        for (allowed, ports), addresses in grouped.items()
+    )
+
+
+def _endpoints(ports: Iterable[routing_table.PortEndpoints], name: str) -> tuple[Endpoint, ...]:
+    behind = [one for one in ports if one.port == name]
+    ready = [endpoint for one in behind for endpoint in one.ready]
+    serving = ready or [endpoint for one in behind for endpoint in one.draining]
+    return tuple(sorted({(address_sets.parse(one.address), one.port) for one in serving}))
+
+
+class _Callers:
+    """Does what `Rules.allows` does, for many callers at once. Each is one bit of a number."""
+
+    def __init__(self, rules: Rules, pods: Sequence[int]) -> None:
+        self._rules = rules
+        self._bits = {pod: 1 << bit for bit, pod in enumerate(pods)}
+        self._among = functools.cache(self._find_among)
+        self._all = (1 << len(pods)) - 1
+        self._free = self._all & ~self._among(rules.egress.isolated)
+        self._egress, self._ingress = map(self._relevant, (rules.egress, rules.ingress))
+
+    def of(self, destination: int, protocol: str, port: int) -> int:
+        leaving = self._free
+        arriving = 0 if destination in self._rules.ingress.isolated else self._all
+        for callers, permit in self._egress:
+            if callers & ~leaving and permit.leads_to(destination, protocol, port):
+                leaving |= callers
+        for callers, permit in self._ingress:
+            if callers & ~arriving and permit.leads_to(destination, protocol, port):
+                arriving |= callers
+        return leaving & arriving | self._bits.get(destination, 0)
+
+    def _relevant(self, direction: Direction) -> list[tuple[int, Permit]]:
+        return [(bits, one) for one in direction.permits if (bits := self._among(one.sources))]
+
+    def _find_among(self, addresses: AddressSet) -> int:
+        return sum(bit for pod, bit in self._bits.items() if pod in addresses)

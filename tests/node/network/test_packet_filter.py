@@ -1,0 +1,167 @@
+"""The router filters the packets of pods that have a network namespace."""
+
+import socket
+import struct
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, closing
+from ipaddress import IPv4Address, IPv4Network
+
+import pytest
+
+from podling.aiokit.address_sets import EVERYTHING, AddressSet, parse
+from podling.aiokit.packet_rules import Call, Direction, Permit, Ports, Rules
+from podling.node.listen_records import ListenRecords
+from podling.node.network.kernel.rtnetlink import mac_of
+from podling.node.network.packet_filter import NodeFilter
+from podling.node.network.pod_network import BridgeNetwork
+from podling.node.network.router import Router
+from tests.node.network.conftest import OUTSIDE
+from tests.waiting import until
+
+KINDS = pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["tcp", "udp"])
+NAMES = {socket.SOCK_STREAM: "TCP", socket.SOCK_DGRAM: "UDP"}
+
+
+class Node:
+    """The pods a, b and c with a namespace, and `process` without."""
+
+    def __init__(self, network, shim_state, stack):
+        self.network, self.shim_state, self.stack = network, shim_state, stack
+        self.filter = NodeFilter(network, shim_state, shim_state / "pipe", None)
+        self.namespaces, self.addresses, self.denied = {}, {}, []
+
+    def set_of(self, *names):
+        return AddressSet.of(parse(self.addresses[name]) for name in names)
+
+    def only(self, caller, called, ports):
+        """Return the rules that isolate `called` for ingress, except from `caller`."""
+        permit = Permit(self.set_of(caller), self.set_of(called), ports)
+        return Rules(ingress=Direction(self.set_of(called), (permit,)))
+
+    def socket(self, name, kind, family=socket.AF_INET):
+        with self.namespaces[name].entered():
+            made = self.stack.enter_context(socket.socket(family, kind))
+        made.settimeout(30)
+        return made
+
+    def server(self, name, kind, port):
+        serving = self.socket(name, kind)
+        serving.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        serving.bind((self.addresses[name], port))
+        if kind == socket.SOCK_STREAM:
+            serving.listen()
+        return serving
+
+    def can_call(self, caller, called, kind, port=80):
+        """Whether a request and its reply get through, as opposed to being refused."""
+        with self.server(called, kind, port) as serving, self.socket(caller, kind) as calling:
+            try:
+                calling.connect((self.addresses[called], port))
+                calling.send(bytes(3000))
+                if kind == socket.SOCK_STREAM:
+                    with serving.accept()[0] as accepted:
+                        accepted.send(accepted.recv(1))
+                        return calling.recv(1) == b"\0"
+                calling.send(b"")  # It fails if the first datagram was refused.
+            except ConnectionRefusedError:
+                return False
+            serving.sendto(*serving.recvfrom(3000))
+            return calling.recv(3000) == bytes(3000)
+
+
+@pytest.fixture
+async def node(machine, outside, tmp_path) -> AsyncIterator[Node]:
+    with ExitStack() as stack:
+        router = stack.enter_context(closing(Router.create(IPv4Network("10.44.0.0/16"), "test")))
+        made = Node(BridgeNetwork(router, ["10.44.65.0/24"]), tmp_path, stack)
+        for name in ("a", "b", "c", "process"):
+            attached = await made.network.attach(name, own_namespace=name != "process")
+            if attached.namespace:
+                stack.callback(attached.namespace.close)
+            made.namespaces[name] = attached.namespace or machine
+            made.addresses[name] = attached.addresses[0]
+        made.namespaces["outside"], made.addresses["outside"] = outside, OUTSIDE
+        stack.enter_context(made.filter.opened(made.denied.append))
+        yield made
+        await made.network.close()
+
+
+@KINDS
+@pytest.mark.parametrize("called", ["b", "process"])
+async def test_only_permitted_calls_get_in_and_the_others_are_reported(node, kind, called):
+    node.filter.apply(node.only("a", called, Ports(NAMES[kind], 80, 81)))
+    assert node.can_call("a", called, kind, 81)
+    assert not node.can_call("a", called, kind, 82)
+    assert not node.can_call("c", called, kind)
+    assert node.can_call("c", "a", kind)
+    call = Call(parse(node.addresses["c"]), parse(node.addresses[called]), NAMES[kind], 80)
+    await until(lambda: call in node.denied, "the report")
+
+
+@KINDS
+async def test_an_isolated_pod_replies_but_calls_only_what_is_permitted(node, kind):
+    scattered = AddressSet.of(range(1 << 31, (1 << 31) + 8000, 2)) | AddressSet.of([(1 << 32) - 1])
+    permit = Permit(node.set_of("a"), scattered | node.set_of("outside"), Ports())
+    node.filter.apply(Rules(egress=Direction(node.set_of("a"), (permit,))))
+    assert node.can_call("a", "outside", kind)
+    assert not node.can_call("a", "b", kind)
+    assert node.can_call("b", "a", kind)
+
+
+@KINDS
+async def test_a_frontend_refuses_the_pods_that_may_call_none_of_its_endpoints(node, kind):
+    node.namespaces["service"], node.addresses["service"] = node.namespaces["process"], "10.44.0.9"
+    frontend = Permit(node.set_of("a"), node.set_of("service"), Ports(NAMES[kind], 80, 80))
+    node.filter.apply(Rules(egress=Direction(node.set_of("a")), frontends=(frontend,)))
+    assert node.can_call("a", "service", kind)
+    assert not node.can_call("a", "service", kind, 81)
+    assert not node.can_call("b", "service", kind)
+
+
+async def test_the_rules_outlast_their_writer_until_they_are_removed(node):
+    with (writer := NodeFilter(node.network, node.shim_state, node.shim_state / "p", None)).opened(
+        print
+    ):
+        writer.apply(Rules(ingress=Direction(EVERYTHING)))
+    assert not node.can_call("a", "b", socket.SOCK_STREAM)
+    node.network.remove_rules()
+    assert node.can_call("a", "b", socket.SOCK_STREAM)
+
+
+def frame(to, source, destination, tags):
+    """Return an Ethernet frame with a datagram for port 80."""
+    ends = IPv4Address(source).packed + IPv4Address(destination).packed
+    header = struct.pack("!BBHIBBH", 0x45, 0, 28, 0, 64, socket.IPPROTO_UDP, 0) + ends
+    checksum = 0xFFFF - sum(struct.unpack("!10H", header)) % 0xFFFF
+    packet = header[:10] + checksum.to_bytes(2) + ends + struct.pack("!4H", 999, 80, 8, 0)
+    return mac_of(IPv4Address(to)) + b"\2" * 6 + b"\x81\0\0\0" * tags + b"\x08\0" + packet
+
+
+@pytest.mark.parametrize(
+    ("to", "source", "tags"), [("router", "a", 0), ("router", "a", 2), ("b", "c", 0)]
+)
+async def test_a_pod_can_neither_use_anothers_address_nor_bypass_the_router(node, to, source, tags):
+    addresses = node.addresses | {"router": node.network.router.address}
+    sent = frame(addresses[to], addresses[source], addresses["b"], tags)
+    server, raw = (
+        node.server("b", socket.SOCK_DGRAM, 80),
+        node.socket("c", socket.SOCK_RAW, socket.AF_PACKET),
+    )
+    raw.sendto(sent, ("eth0", 0))
+    assert server.recvfrom(9)[1] == (addresses[source], 999), "without rules, it gets through"
+    node.filter.apply(node.only("a", "b", Ports()))
+    raw.sendto(sent, ("eth0", 0))
+    node.socket("a", socket.SOCK_DGRAM).sendto(b"honest", (addresses["b"], 80))
+    assert server.recv(9) == b"honest"
+
+
+async def test_only_a_pod_without_a_namespace_has_a_weakness(node):
+    assert node.filter.weakness(node.addresses["a"]) is None
+    reason, text = node.filter.weakness(node.addresses["process"])
+    assert (reason, "from before an upgrade" in text) == ("NetworkPolicyNotEnforced", True)
+    for redirected, reason in (
+        (True, "NetworkPolicyBestEffort"),
+        (False, "NetworkPolicyNotEnforced"),
+    ):
+        ListenRecords(node.shim_state).reset(redirected=redirected)
+        assert node.filter.weakness(node.addresses["process"])[0] == reason

@@ -1,0 +1,51 @@
+"""A small cluster's topology, and the objects that policies are about."""
+
+from ipaddress import IPv4Network
+
+from podling.aiokit.address_sets import AddressSet
+from podling.proxy.pods import read_pod
+from podling.proxy.policy.compiler import World
+from podling.proxy.policy.policies import read_policy
+from podling.proxy.policy.topology import Topology
+
+NODES = AddressSet.of_networks(IPv4Network("10.44.254.0/24"))
+TOPOLOGY = Topology(
+    IPv4Network("10.44.0.0/16"),
+    IPv4Network("10.44.64.0/22"),
+    24,
+    "10.44.253.1",
+    dns_servers=NODES,
+    dns_ports=frozenset({53}),
+    node_port_addresses=NODES,
+)
+
+
+def pod(name, address, namespace="default", labels=None, ports=(), **spec):
+    """`ports` has names, numbers and protocols."""
+    declared = [dict(zip(("name", "containerPort", "protocol"), one, strict=True)) for one in ports]
+    labels = {"name": name} if labels is None else labels
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"namespace": namespace, "name": name, "labels": labels},
+        "spec": {"containers": [{"name": "main", "image": "any", "ports": declared}], **spec},
+        "status": {"podIP": address, "phase": "Running"},
+    }
+
+
+def named(name):
+    return {"matchLabels": {"name": name}}
+
+
+def policy(name, selector, namespace="default", **rules):
+    """A policy that isolates for each of `ingress` and `egress` that is given."""
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {"namespace": namespace, "name": name},
+        "spec": {"podSelector": selector, "policyTypes": [one.title() for one in rules], **rules},
+    }
+
+
+def world(policies, pods, namespaces):
+    return World(TOPOLOGY, map(read_policy, policies), map(read_pod, pods), namespaces)
