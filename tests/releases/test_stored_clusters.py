@@ -9,6 +9,7 @@ from podling.cluster import roster
 from podling.cluster.layout import Layout
 from tests.e2e.conftest import podling
 from tests.e2e.waiting import eventually
+from tests.proxy.policy.objects import policy
 from tests.releases import RELEASES, record, surface
 
 __all__ = ["podling"]
@@ -92,6 +93,20 @@ def test_an_upgraded_cluster_says_what_begins_to_act_and_can_encrypt_its_secrets
     for _ in range(2):  # After the second rotation, plain text is no longer read.
         podling("encryption", "rotate")
     assert_whole(podling, "57fb068f")
+
+
+@pytest.mark.slow
+def test_an_upgraded_cluster_lists_the_network_policies_that_begin_to_act(podling, tmp_path):
+    (tmp_path / "policy.json").write_text(json.dumps(policy("closed", {}, ingress=[])))
+    podling("up", "--replicas=1", "--nodes=0", "--disable=mesh")
+    podling("kubectl", "create", "-f", str(tmp_path / "policy.json"))
+    settings = Layout(podling.root).cluster_file
+    settings.write_text(settings.read_text().replace("enforces_network_policies: true\n", ""))
+
+    flags = "--disable=mesh --disable=network-policy"
+    advice = f"NetworkPolicies default/closed; turn off with: podling up {flags}"
+    assert advice in podling("up")
+    assert advice not in podling("up")
 
 
 @pytest.mark.slow
