@@ -5,12 +5,13 @@ numbers are free for things that have no address.
 """
 
 import functools
-from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
 
 _IPV6 = 1 << 32
+_BEYOND = 1 << 130
 
 
 def number(address: IPv4Address | IPv6Address) -> int:
@@ -23,6 +24,14 @@ def number(address: IPv4Address | IPv6Address) -> int:
 def parse(address: str) -> int:
     """Return the number of an address. Raises ValueError."""
     return number(ip_address(address))
+
+
+def is_valid(address: str) -> bool:
+    try:
+        parse(address)
+    except ValueError:
+        return False
+    return True
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +62,10 @@ class AddressSet:
                 bounds += (start, end)
         return cls(tuple(bounds))
 
+    @classmethod
+    def union(cls, sets: "Sequence[AddressSet]") -> "AddressSet":
+        return sets[0] if len(sets) == 1 else cls.of_ranges(r for one in sets for r in one.ranges())
+
     def ranges(self) -> Iterator[tuple[int, int]]:
         return zip(self.bounds[::2], self.bounds[1::2], strict=True)
 
@@ -63,17 +76,18 @@ class AddressSet:
         return bool(self.bounds)
 
     def __or__(self, other: "AddressSet") -> "AddressSet":
-        return AddressSet.of_ranges((*self.ranges(), *other.ranges()))
+        return AddressSet.union((self, other))
 
     def __sub__(self, other: "AddressSet") -> "AddressSet":
-        bounds: list[int] = []
-        for point in sorted({*self.bounds, *other.bounds}):
-            if (point in self and point not in other) != bool(len(bounds) & 1):
-                bounds.append(point)
-        return AddressSet(tuple(bounds))
+        return self & AddressSet((-_BEYOND, *other.bounds, _BEYOND))
 
     def __and__(self, other: "AddressSet") -> "AddressSet":
-        return self - (self - other)
+        few, many = (self, other) if len(self.bounds) < len(other.bounds) else (other, self)
+        bounds: list[int] = []
+        for start, end in few.ranges():
+            first, last = bisect_right(many.bounds, start), bisect_left(many.bounds, end)
+            bounds += (start,) * (first & 1) + many.bounds[first:last] + (end,) * (last & 1)
+        return AddressSet(tuple(bounds))
 
 
 EVERYTHING = AddressSet((-_IPV6, _IPV6 + (1 << 128)))

@@ -5,7 +5,7 @@ The shim reads it from a file, and may be older than the writer: a change needs 
 """
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -59,6 +59,13 @@ class Direction(NamedTuple):
         fitting = (one for one in self.permits if call.source in one.sources)
         return next((one for one in fitting if one.leads_to(*target)), None)
 
+    def merged(self) -> "Direction":
+        """Return the same rules as fewer permits, which have no origin."""
+        by_sources = _merge(one[:3] for one in self.permits)
+        by_destinations = _merge((to, sources, ports) for sources, to, ports in by_sources)
+        permits = (Permit(sources, to, ports) for to, sources, ports in by_destinations)
+        return Direction(self.isolated, tuple(permits))
+
 
 @dataclass(frozen=True, slots=True)
 class Rules:
@@ -84,6 +91,17 @@ class Rules:
             (call.source not in self.egress.isolated or bool(self.egress.permit(call)))
             and (call.destination not in self.ingress.isolated or bool(self.ingress.permit(call)))
         )
+
+
+_Pair = tuple[AddressSet, AddressSet, Ports]
+
+
+def _merge(pairs: Iterable[_Pair]) -> list[_Pair]:
+    """Unite the second sets of the pairs that agree in the rest."""
+    groups: dict[tuple[AddressSet, Ports], list[AddressSet]] = {}
+    for first, second, ports in pairs:
+        groups.setdefault((first, ports), []).append(second)
+    return [(first, AddressSet.union(sets), ports) for (first, ports), sets in groups.items()]
 
 
 def encode(rules: Rules) -> str:

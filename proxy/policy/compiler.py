@@ -1,6 +1,7 @@
 """Turns NetworkPolicies, pods and namespaces into rules about addresses. Pure."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
 
 from podling.aiokit import address_sets
 from podling.aiokit.address_sets import EVERYTHING, AddressSet
@@ -24,7 +25,8 @@ class World:
     ) -> None:
         """`namespaces` has the labels of each. Pods outside the pod network are left out."""
         self.topology = topology
-        numbered = ((address_sets.parse(pod.address), pod) for pod in pods)
+        valid = (pod for pod in pods if address_sets.is_valid(pod.address))
+        numbered = ((address_sets.parse(pod.address), pod) for pod in valid)
         self.pods = {number: pod for number, pod in numbered if number in topology.pod_addresses}
         self.pods |= topology.built_in_pods
         self._namespaces = namespaces
@@ -66,24 +68,30 @@ class World:
                 yield Permit(sources, destinations, ports, origin)
                 continue
             # A name stands for a number in the pod that is called, which differs from pod to pod.
-            by_port: dict[int, list[int]] = {}
-            for number, pod in self.pods.items():
-                if ports in pod.ports and number in destinations:
-                    by_port.setdefault(pod.ports[ports], []).append(number)
-            for port, pods in sorted(by_port.items()):
-                named = Ports(ports.protocol, port, port)
-                yield Permit(sources, AddressSet.of(pods), named, origin)
+            for port, pods in self._named_ports.get(ports, {}).items():
+                if called := pods & destinations:
+                    yield Permit(sources, called, Ports(ports.protocol, port, port), origin)
+
+    @cached_property
+    def _named_ports(self) -> dict[tuple[str, str], dict[int, AddressSet]]:
+        """For each name and protocol, the pods in which it stands for each number."""
+        found: dict[tuple[str, str], dict[int, list[int]]] = {}
+        for number, pod in self.pods.items():
+            for name, port in pod.ports.items():
+                found.setdefault(name, {}).setdefault(port, []).append(number)
+        return {
+            name: {port: AddressSet.of(by_port[port]) for port in sorted(by_port)}
+            for name, by_port in found.items()
+        }
 
     def _peers(self, namespace: str, rule: Rule) -> AddressSet:
         if not rule.peers:
             return EVERYTHING
-        ranges: list[tuple[int, int]] = []
-        for peer in rule.peers:
-            found = self._select(namespace, peer) if isinstance(peer, PodPeer) else peer
-            ranges += found.ranges()
-            if found is peer and address_sets.parse(self.topology.machine_address) in found:
-                ranges += AddressSet.of(self.topology.built_in_pods).ranges()
-        return AddressSet.of_ranges(ranges)
+        sets = [self._select(namespace, p) if isinstance(p, PodPeer) else p for p in rule.peers]
+        machine = address_sets.parse(self.topology.machine_address)
+        if any(machine in one for one in sets):
+            sets.append(AddressSet.of(self.topology.built_in_pods))
+        return AddressSet.union(sets)
 
     def _select(self, namespace: str, peer: PodPeer) -> AddressSet:
         key = (namespace if peer.namespaces is None else "", peer)

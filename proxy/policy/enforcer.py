@@ -5,7 +5,7 @@ import contextlib
 import functools
 import logging
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NoReturn, Protocol
 
 from podling.aiokit import address_sets, addresses
@@ -150,6 +150,8 @@ class Enforcer:
 
     def _denied(self, client: str, endpoint: tuple[str, int], protocol: str) -> Call | None:
         topology = self._context.topology
+        if not address_sets.is_valid(endpoint[0]):
+            return Call(0, 0, protocol, endpoint[1])
         source = INGRESS_PROXY if client == guard.INGRESS_PROXY else address_sets.parse(client)
         call = Call(source, address_sets.parse(endpoint[0]), protocol, endpoint[1])
         if call.destination in topology.dns_servers and call.port in topology.dns_ports:
@@ -189,8 +191,7 @@ class Enforcer:
         self.world, self._frontends = world, found
         self._judge.cache_clear()
         try:
-            permits = frontends.permits(world.rules, found, own)
-            context.packets.apply(replace(world.rules, frontends=permits))
+            context.packets.apply(frontends.for_node(world.rules, found, own))
         except OSError as error:
             self._failure, self._filtered = error.strerror or str(error), {}
             log.error("cannot put the NetworkPolicies in force: %s", self._failure)

@@ -7,6 +7,7 @@ and the proxy then chooses among those.
 
 import functools
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from podling.aiokit import address_sets
@@ -74,8 +75,9 @@ def frontends(
                 yield Frontend(name, nodes, port.protocol, port.node_port, endpoints)
 
 
-def permits(rules: Rules, found: Iterable[Frontend], pods: Sequence[int]) -> tuple[Permit, ...]:
-    """Return `Rules.frontends` for a node that has these pods."""
+def for_node(rules: Rules, found: Iterable[Frontend], pods: Sequence[int]) -> Rules:
+    """Return the rules for the packet filter of a node that has these pods."""
+    rules = replace(rules, egress=rules.egress.merged(), ingress=rules.ingress.merged())
     callers = _Callers(rules, pods)
     grouped: dict[tuple[int, Ports], list[tuple[int, int]]] = {}
     for frontend in found:
@@ -85,7 +87,7 @@ def permits(rules: Rules, found: Iterable[Frontend], pods: Sequence[int]) -> tup
         if frontend.endpoints and frontend.addresses:
             ports = Ports(frontend.protocol, frontend.port, frontend.port)
             grouped.setdefault((allowed, ports), []).extend(frontend.addresses.ranges())
-    return tuple(
+    permits = tuple(
         Permit(
             AddressSet.of(pod for bit, pod in enumerate(pods) if allowed >> bit & 1),
             AddressSet.of_ranges(addresses),
@@ -93,13 +95,15 @@ def permits(rules: Rules, found: Iterable[Frontend], pods: Sequence[int]) -> tup
         )
         for (allowed, ports), addresses in grouped.items()
     )
+    return replace(rules, frontends=permits)
 
 
 def _endpoints(ports: Iterable[routing_table.PortEndpoints], name: str) -> tuple[Endpoint, ...]:
     behind = [one for one in ports if one.port == name]
     ready = [endpoint for one in behind for endpoint in one.ready]
     serving = ready or [endpoint for one in behind for endpoint in one.draining]
-    return tuple(sorted({(address_sets.parse(one.address), one.port) for one in serving}))
+    valid = (one for one in serving if address_sets.is_valid(one.address))
+    return tuple(sorted({(address_sets.parse(one.address), one.port) for one in valid}))
 
 
 class _Callers:

@@ -3,6 +3,7 @@
 A rule is the concatenation of its matches and statements, each named here as in nft(8).
 """
 
+import functools
 import itertools
 import socket
 import struct
@@ -70,7 +71,7 @@ class Sets:
         )
         load = _expression("meta", _REGISTER, _META_IIFNAME)
         load += _expression("payload", _SECOND_REGISTER, _NETWORK_HEADER, _SADDR, 4)
-        elements = [_fields(attribute(1, key)) for key in keys]
+        elements = [nested(1, _fields(attribute(1, key))) for key in keys]
         return load + self._lookup(0, _IFNAME_TYPE << 6 | _IPV4_TYPE, _IFNAME_SIZE + 4, elements)
 
     def messages(self, family: int, table: str) -> Iterator[Message]:
@@ -79,7 +80,7 @@ class Sets:
             declared = _fields(table, _SET_NAME, flags, key_type, length, *unused, number)
             yield _message(family, _NEWSET, netlink.CREATE, declared)
             for at in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
-                some = b"".join(nested(1, one) for one in elements[at : at + _ELEMENTS_PER_MESSAGE])
+                some = b"".join(elements[at : at + _ELEMENTS_PER_MESSAGE])
                 added = _fields(table, _SET_NAME, some, number)
                 yield _message(family, _NEWSETELEM, netlink.CREATE, added)
 
@@ -92,11 +93,9 @@ class Sets:
         )
         if len(bounds) == 2:
             return load + _between(bounds[0].to_bytes(4), (bounds[1] - 1).to_bytes(4))
-        elements = [
-            _fields(attribute(1, bound.to_bytes(4)), None, flags)
-            for bound, flags in zip(bounds, itertools.cycle((None, _INTERVAL_END)))
-            if bound in IPV4  # A range that reaches the last address has no end.
-        ]
+        # A range that reaches the last address has no end.
+        ends = zip(filter(IPV4.__contains__, bounds), itertools.cycle((False, True)))
+        elements = list(itertools.starmap(_bound, ends))
         return load + self._lookup(_INTERVALS, _IPV4_TYPE, 4, elements)
 
     def _lookup(self, flags: int, key_type: int, length: int, elements: list[bytes]) -> bytes:
@@ -292,6 +291,12 @@ def _message(family: int, kind: int, flags: int, fields: bytes) -> Message:
 def _address(offset: int, network: IPv4Network) -> bytes:
     load = _expression("payload", _REGISTER, _NETWORK_HEADER, offset, 4)
     return load + _mask(network.netmask.packed) + _equals(network.network_address.packed)
+
+
+@functools.lru_cache(maxsize=16384)
+def _bound(address: int, is_end: bool) -> bytes:
+    """Return the element of a set of intervals at which one begins or ends."""
+    return nested(1, _fields(attribute(1, address.to_bytes(4)), None, _INTERVAL_END * is_end))
 
 
 def _mask(bits: bytes) -> bytes:

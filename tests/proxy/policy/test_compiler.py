@@ -1,6 +1,5 @@
 """Random policies give the verdicts of a naive reading of the API reference."""
 
-from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from itertools import product
 from random import Random
@@ -154,7 +153,9 @@ def test_the_rules_agree_with_the_reference(seeds):
             Reference(policies, pods, namespaces),
             world(policies, pods.values(), namespaces),
         )
-        stored = packet_rules.decode(packet_rules.encode(compiled.rules))
+        stored = packet_rules.decode(
+            packet_rules.encode(frontends.for_node(compiled.rules, [], []))
+        )
         for ends in product([*pods, *OUTSIDE], [*pods, *OUTSIDE], PROTOCOLS, PORTS):
             call, wanted = Call(parse(ends[0]), parse(ends[1]), *ends[2:]), reference.allows(*ends)
             assert compiled.rules.allows(call) == stored.allows(call) == wanted, (seed, ends)
@@ -191,7 +192,7 @@ def test_a_frontend_is_open_to_the_pods_that_may_call_one_of_its_endpoints():
             )
             for address, (protocol, ends) in services.items()
         ]
-        rules = replace(rules, frontends=frontends.permits(rules, found, list(map(parse, pods))))
+        rules = frontends.for_node(rules, found, list(map(parse, pods)))
         for source, (address, (protocol, ends)) in product(pods, services.items()):
             wanted = any(reference.allows(source, host, protocol, port) for host, port in ends)
             entry = rules.frontend(Call(parse(source), address, protocol, 7))
