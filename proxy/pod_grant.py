@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
+from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.informer import Informer
 from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
@@ -57,11 +58,17 @@ class PodGrant:
                 try:
                     await self._apply()
                 except (ApiError, TransportError) as error:
-                    log.warning("cannot write the ClusterRoleBinding %s: %s", self._binding, error)
+                    self._report(error)
                     await asyncio.sleep(backoff.next())
                 else:
                     backoff.reset()
                     await changed.wait()
+
+    def _report(self, error: Exception) -> None:
+        text = f"cannot write the ClusterRoleBinding {self._binding}, which nodes need: {error}"
+        log.warning("%s", text)
+        if isinstance(error, ApiError):  # A webhook or an admission policy may have refused it.
+            self._context.events.event(_binding(self._binding), WARNING, "FailedGrant", text)
 
     async def _apply(self) -> None:
         client, kind = self._context.client, kinds.CLUSTER_ROLE_BINDING

@@ -44,7 +44,8 @@ _ROUTER_SYSCTLS = {
     "ipv6/conf/all/disable_ipv6": 1,
     "bridge/bridge-nf-call-iptables": 0,
 }
-_SOCKET_SYSCTLS = {
+_NODE_SYSCTLS = {
+    "ipv4/conf/all/accept_source_route": 0,  # It would hide a packet's real destination.
     # A transparent socket has a pod's address, so it stays below the ports that the pod chooses.
     "ipv4/ip_local_port_range": "1024 32767",
     "ipv4/tcp_tw_reuse": 1,
@@ -146,7 +147,7 @@ class Router:
 
     def add_node(self, pods: IPv4Network) -> None:
         """Give a pod range its bridge, and the machine the range's first address. Idempotent."""
-        self._set_up_sockets()  # An earlier version may have created the router.
+        self._set_up_for_nodes()  # An earlier version may have created the router.
         self.add_bridge(_bridge(pods))
         self.host.put_address(self.link.index, IPv4Interface(pods[1]))
         # Routes to peers end with that address only if no wider route makes it local.
@@ -207,11 +208,11 @@ class Router:
         # In the table of the node's `local` route, which would win over any other table.
         return Route(IPv4Network(pod), self.link.index, self.address, source, LOCAL_TABLE)
 
-    def _set_up_sockets(self) -> None:
+    def _set_up_for_nodes(self) -> None:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:
             if not get_sysctl("ipv4/ip_local_port_range").startswith("1024"):
                 nftables.put_table(table, "podling", [firewall.untracked_output()], owned=False)
-                set_sysctls(_SOCKET_SYSCTLS)
+                set_sysctls(_NODE_SYSCTLS)
 
     def _set_up_namespace(self) -> None:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:

@@ -36,7 +36,10 @@ PEER_SECONDS = 0.05
 time.
 """
 VERDICTS_MAX = 65536
-NOT_READ = "the node has not read the policies and pods yet"
+NOT_READ = (
+    "the node has not read them and the pods; that needs the API server, and the "
+    "ClusterRoleBinding podling:network-policy"
+)
 
 
 class PacketFilter(Protocol):

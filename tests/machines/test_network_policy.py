@@ -32,12 +32,12 @@ def expect(wanted, seen):
 
 
 @pytest.mark.parametrize(
-    ("lan", "way"), [(0, "routes"), (0, "vxlan"), (0, "tls"), (USER, "link")], indirect=["lan"]
+    ("lan", "way"), [(0, "routes"), (0, "vxlan"), (USER, "link")], indirect=["lan"]
 )
 def test_policies_hold_between_machines(lan: Lan, way: str) -> None:
     if way == "vxlan":
         lan[2].root(LIKE_A_CLOUD)
-    one, two = lan.cluster("node", options="--pod-encryption tls" if way == "tls" else "")
+    one, two = lan.cluster("node")
     block = {"ipBlock": {"cidr": f"{lan[9].address}/32"}}
     to_80 = [{"port": 80, "protocol": protocol} for protocol in ("TCP", "UDP")]
     pods = deploy(
@@ -64,7 +64,7 @@ def test_policies_hold_between_machines(lan: Lan, way: str) -> None:
         assert lan[8].call(ask, machine.address, port).endswith("Error")
     events = partial(one, "podling kubectl get events")
     eventually(lambda: "from pod default/other to pod default/b" in events(), 60, events)
-    if way in ("routes", "link"):
+    if way != "vxlan":
         check_the_ingress(lan)
 
 

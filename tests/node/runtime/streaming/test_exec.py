@@ -7,10 +7,12 @@ import aiohttp
 import grpc
 import pytest
 
+from podling.aiokit import http_upgrade
 from podling.node.cripb import api_pb2 as cri
 from tests.node.runtime.launched import marked
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import V5, connected
+from tests.node.runtime.streaming.test_port_forward import SPDY, Client
 from tests.waiting import until
 
 
@@ -99,3 +101,17 @@ async def test_no_url_for_what_does_not_run(node: Node) -> None:
     container = await node.create(await node.sandbox(), "sleep", "60")
     with pytest.raises(grpc.aio.AioRpcError, match="not running"):
         await url(node, container, "true")
+
+
+@pytest.mark.slow
+async def test_a_spdy_client_may_ask_for_a_terminal_and_never_resize_it(node: Node) -> None:
+    container = await node.run("sleep", "60")
+    at = await url(node, container, "echo", "hello", stdout=True, tty=True)
+    headers = SPDY | {"X-Stream-Protocol-Version": "v4.channel.k8s.io"}
+    upgrade = await http_upgrade.request("POST", at, headers)
+    client = Client(upgrade.connection)
+    for number, kind in ((1, "error"), (3, "stdout"), (5, "stderr")):
+        client.open(number, kind, 0, "")
+    await client.until_ended(1, 3)
+    upgrade.connection.writer.close()
+    assert client.heard[3] == b"hello\r\n"
