@@ -161,6 +161,12 @@ class Enforcer:
             call = Call(source, CLUSTER_DNS, protocol, DNS_PORT)
         if self.world is None:
             return call
+        published, unknown = self._context.directory.by_address, self.world.rules.unknown
+        ends = ((client, call.source), (endpoint[0], call.destination))
+        if any(number in unknown and address in published for address, number in ends):
+            # The next update may be a while away, and a new pod's first call must not fail.
+            self.world = self._compile(self._context.packets.addresses)
+            self._judge.cache_clear()
         if self.world.rules.allows(call):
             return None
         # The machine also calls from its addresses outside the cluster's network.

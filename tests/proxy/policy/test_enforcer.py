@@ -45,9 +45,8 @@ async def node(api, tmp_path):
         await network.attach(sandbox)
     state.mkdir()
     packets = NodeFilter(network, state, tmp_path / "pipe", None)
-    enforcer = Enforcer(
-        EnforcerContext(LOOPBACK, informers, PodDirectory(informers), events, packets)
-    )
+    directory = PodDirectory(informers)
+    enforcer = Enforcer(EnforcerContext(LOOPBACK, informers, directory, events, packets))
     await api.store(kinds.NETWORK_POLICY, policy("closed", named("a"), egress=[]))
     await api.store(kinds.POD, pod("b", B))
     recorded, in_force = informers.informer(kinds.EVENT), asyncio.Event()
@@ -61,6 +60,7 @@ async def node(api, tmp_path):
         await in_force.wait()
         yield SimpleNamespace(
             enforcer=enforcer,
+            directory=directory,
             state=state,
             shim=ShimRules(state),
             tasks=tasks,
@@ -97,3 +97,13 @@ async def test_an_endpoint_that_cannot_be_parsed_affects_no_other(api, node):
     await until(lambda: node.shim.current().frontend(call), "the Service")
     endpoints = [("127.044.65.3", 80), (B, 80)]
     assert node.enforcer.permitted(INGRESS_PROXY, endpoints, "TCP") == [(B, 80)]
+
+
+async def test_the_proxies_know_a_pod_of_another_node_as_soon_as_the_directory_does(api, node):
+    verdicts, new = [], "127.44.66.2"
+    with node.directory.following(
+        lambda: verdicts.append(node.enforcer.allows(new, (B, 80), "TCP"))
+    ):
+        await api.store(kinds.POD, pod("new", new))
+        await until(lambda: verdicts, "the pod")
+    assert verdicts == [True]
