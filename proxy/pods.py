@@ -25,6 +25,7 @@ class Pod(NamedTuple):
     ports: Mapping[tuple[str, str], int]
     """The numbers of its named ports, by name and protocol."""
     service_account: str = ""
+    """Empty for a static pod, which must not pass for its namespace's default account."""
     node: str = ""
     uid: str = ""
     rank: tuple[bool, str] = (True, "")
@@ -54,7 +55,7 @@ def read_pod(pod: Object, address: str = "") -> Pod | None:
         meta.name(pod),
         dict(meta.labels(pod)),
         ports,
-        service_account=spec.get("serviceAccountName") or "default",
+        service_account=spec.get("serviceAccountName") or "",
         node=spec.get("nodeName") or "",
         uid=meta.uid(pod),
         rank=(not meta.is_deleting(pod), pod["metadata"].get("creationTimestamp") or ""),

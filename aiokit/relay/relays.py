@@ -6,6 +6,7 @@ import logging
 import resource
 import socket
 from collections.abc import Callable
+from functools import partial
 
 from podling.aiokit.relay.connection import Connection, Shared
 from podling.aiokit.relay.destinations import Destinations, Outbound
@@ -24,14 +25,14 @@ ACCEPTS_MAX = 16
 EXHAUSTED_SECONDS = 1.0
 """Seconds for which a listener rests when the process has no descriptors or memory left."""
 
+OnClient = Callable[[socket.socket, str], None]
+"""Takes over an accepted socket, given the client's address."""
+
 
 class Acceptor:
     """Accepts from a non-blocking TCP listener until `close`, which closes the socket."""
 
-    def __init__(
-        self, listener: socket.socket, on_client: Callable[[socket.socket, str], None]
-    ) -> None:
-        """`on_client` is called with each new socket and the client's address."""
+    def __init__(self, listener: socket.socket, on_client: OnClient) -> None:
         self._listener = listener
         self._on_client = on_client
         self._loop = asyncio.get_running_loop()
@@ -83,9 +84,16 @@ class Relays:
         """Opened for the first TCP listener."""
 
     async def serve(
-        self, listener: socket.socket, destinations: Destinations, outbound: Outbound
+        self,
+        listener: socket.socket,
+        destinations: Destinations,
+        outbound: Outbound,
+        detour: Callable[[OnClient, socket.socket, str], None] | None = None,
     ) -> Serving:
-        """Relay the traffic of a non-blocking TCP or UDP listener. The result owns the listener."""
+        """Relay the traffic of a non-blocking TCP or UDP listener. The result owns the listener.
+
+        `detour` gets each TCP connection first, after the function that relays it.
+        """
         if listener.type == socket.SOCK_DGRAM:
             return UdpRelay(listener, destinations, outbound)
         own: set[Connection] = set()
@@ -114,7 +122,7 @@ class Relays:
         shared = Shared(asyncio.get_running_loop(), *self._means, destinations, outbound, ended)
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_SECONDS)
-        return Acceptor(listener, accepted)
+        return Acceptor(listener, accepted if detour is None else partial(detour, accepted))
 
     async def close(self) -> None:
         """Reset all open connections. Close the listeners before calling this."""

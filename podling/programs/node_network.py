@@ -13,7 +13,7 @@ from podling.aiokit import ids
 from podling.aiokit.components import Component
 from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.tasks import OnDeath
-from podling.cluster import cluster_network
+from podling.cluster import cluster_network, optional_parts
 from podling.cluster.cluster_file import Cluster, NodeEntry
 from podling.cluster.layout import Layout
 from podling.cluster.roster import Machine
@@ -39,6 +39,8 @@ from podling.programs.node_policies import NodePolicies, WaitForGuard
 from podling.programs.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream
+from podling.proxy.mesh.names import TUNNEL_PORT
+from podling.proxy.mesh.switch import Mesh, MeshSwitch
 from podling.proxy.pods import PodDirectory
 from podling.proxy.routes import entrances
 from podling.proxy.routes.node_context import NodeContext
@@ -48,6 +50,7 @@ from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 
 HTTP_PROXY = "podling.programs.node_http"
+MESH = "podling.programs.node_mesh"
 
 
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
@@ -86,6 +89,7 @@ class NodeNetwork:
             else BridgeNetwork(self._router, node_address=address)
         )
         context = PolicyContext(layout, cluster, node, self.pods, informers, self.directory, events)
+        self._context = context
         self.guard = NodePolicies(context, on_death)
 
     def components(
@@ -107,9 +111,11 @@ class NodeNetwork:
         dns = DnsConfig(internal_address(cluster, node), node.dns_port)
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
-        callers = Callers(self.guard, self.guard.ready, self.pods.pod_source_socket)
-        yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         context = NodeContext(proxy_node, informers, watches, events, ids.system_rng(), on_death)
+        if (mesh := self._mesh(context, sockets, metrics)) is not None:
+            yield mesh
+        callers = Callers(self.guard, self.guard.ready, self.pods.pod_source_socket, mesh)
+        yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
         if cluster.load_balancer_pool:
@@ -118,6 +124,17 @@ class NodeNetwork:
         if backend is not None:
             pods = IPv4Network(cluster.pod_network)
             yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _mesh(
+        self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
+    ) -> MeshSwitch | None:
+        def load() -> Mesh:
+            build = importlib.import_module(MESH).build
+            mesh: Mesh = build(self._context, context, self._machines, self.guard, sockets, metrics)
+            return mesh
+
+        disabled = optional_parts.MESH in optional_parts.parse(self._cluster.disable)
+        return None if disabled else MeshSwitch(context.informers, load)
 
     def _http_proxy(
         self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
@@ -152,7 +169,7 @@ class NodeNetwork:
             node.name,
             node.address,
             own_machine=True,
-            reserved_ports=(*machine.ports(store=True), VXLAN_PORT),
+            reserved_ports=(*machine.ports(store=True), VXLAN_PORT, TUNNEL_PORT),
             reserved_networks=(IPv4Network(cluster.network),),
         )
 

@@ -318,7 +318,7 @@ class Managers:
         routes = RoutesContext(
             self._client(TRAFFIC), self._informers, context.recorder, context.clock, context.rng
         )
-        others = partial(replica_traffic.controllers, cluster, routes)
+        others = partial(replica_traffic.controllers, layout, cluster, routes)
         if cluster.machine is not None:
             folders = RemoteVolumes(layout, shared=bool(cluster.shared_volumes))
             return ControllerManager(config, context, folders=folders, others=others)

@@ -1,17 +1,20 @@
 """The controllers of Ingresses, Gateways and the mesh, which run in the leading replica."""
 
 from collections.abc import Iterator
+from functools import partial
 
 from podling.aiokit.components import Component
-from podling.cluster import optional_parts
+from podling.cluster import certificates, optional_parts
 from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
 from podling.proxy.ingress.controller import IngressConfig, IngressController
+from podling.proxy.mesh.activation import MeshActivation, MeshConfig
 from podling.proxy.policy import controllers as policy_controllers
 from podling.proxy.routes.context import RoutesContext
 from podling.proxy.routes.gateway_activation import GatewayActivation
 
 
-def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
+def controllers(layout: Layout, cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
     """Build the controllers for one term. They are also built, but not started, in a standby."""
     disabled = optional_parts.parse(cluster.disable)
     ingress = IngressConfig(
@@ -24,3 +27,5 @@ def controllers(cluster: Cluster, context: RoutesContext) -> Iterator[Component]
         yield GatewayActivation(context)
     enforced = optional_parts.NETWORK_POLICY not in disabled
     yield from policy_controllers.controllers(context, enforced=enforced)
+    secret = partial(certificates.private_value, layout.key("ca"))
+    yield MeshActivation(context, MeshConfig(secret, optional_parts.MESH not in disabled, enforced))

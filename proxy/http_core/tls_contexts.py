@@ -15,7 +15,7 @@ IN_MEMORY = "/dev/shm"
 def serving(certificate: Certificate, clients: ClientVerification | None) -> ssl.SSLContext:
     """Return the context that presents one certificate. Raises ssl.SSLError."""
     context = accepting(clients)
-    _load(context, certificate)
+    load(context, certificate)
     return context
 
 
@@ -45,11 +45,11 @@ def calling(tls: BackendTls, *, http2: bool) -> ssl.SSLContext:
     else:
         context.load_default_certs()
     if tls.client_certificate is not None:
-        _load(context, tls.client_certificate)
+        load(context, tls.client_certificate)
     return context
 
 
-def _load(context: ssl.SSLContext, certificate: Certificate) -> None:
+def load(context: ssl.SSLContext, certificate: Certificate) -> None:
     # Python loads a key only from a path. This file has no name, and is in memory where possible.
     with tempfile.TemporaryFile(dir=IN_MEMORY if os.access(IN_MEMORY, os.W_OK) else None) as file:
         file.write(certificate.key + b"\n" + certificate.chain)

@@ -8,7 +8,7 @@ no endpoints, their packets are dropped, so that a load balancer's check fails.
 import asyncio
 import contextlib
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Protocol
@@ -16,9 +16,10 @@ from typing import Protocol
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
 from podling.aiokit.relay.destinations import Outbound, PortMap, SourceSockets
-from podling.aiokit.relay.relays import Relays, Serving
+from podling.aiokit.relay.relays import OnClient, Relays, Serving
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.balancer import Affinities, Balancer
+from podling.proxy.services.interception import Arrival, Interceptor
 from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
 
 PRIVILEGED_PORT = "PrivilegedPort"
@@ -54,6 +55,7 @@ class Callers:
     """If given, `guard` can answer only once this is set."""
     pod_sources: SourceSockets = lambda *_: None
     """Makes the sockets from which one pod sees the address of another."""
+    interceptor: Interceptor | None = None
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -86,15 +88,19 @@ class Listeners:
         self._reported: set[tuple[Frontend, str]] = set()
         self._relays = Relays("service-proxy")
 
-    async def apply(self, table: Table) -> bool:
+    async def apply(self, table: Table, kept_open: Collection[Frontend] = ()) -> bool:
         """Open, close and reroute listeners to match the table. If it returns False, apply again
         later.
 
-        False means that a socket could not be opened.
+        False means that a socket could not be opened. `kept_open` need no endpoints.
         """
         if self._callers.ready is not None:
             await self._callers.ready.wait()
-        wanted = {frontend: route for frontend, route in table.items() if route.endpoints}
+        wanted = {
+            frontend: route
+            for frontend, route in table.items()
+            if route.endpoints or frontend in kept_open
+        }
         self._reported = {problem for problem in self._reported if problem[0] in table}
         for frontend, route in table.items():
             if route.problem:
@@ -136,7 +142,15 @@ class Listeners:
         outbound = Outbound(partial(self._source_socket, frontend, balancer), self._sockets.ports)
         listening = await self._sockets.listen(at)
         addresses.accept_only(listening, route.only_for)
-        serving = await self._relays.serve(listening, balancer, outbound)
+        interceptor = self._callers.interceptor
+
+        def detour(relay: OnClient, accepted: socket.socket, client: str) -> None:
+            if interceptor is not None and interceptor.takes(balancer.route.service):
+                interceptor.take(Arrival(accepted, client, frontend, balancer, outbound, relay))
+            else:
+                relay(accepted, client)
+
+        serving = await self._relays.serve(listening, balancer, outbound, detour)
         self._open[frontend] = _Listener(balancer, at, serving, listening)
 
     def _source_socket(

@@ -55,6 +55,7 @@ class ServiceProxy:
         self._node = node
         self._events = events
         self._listeners = Listeners(sockets, self._report, callers)
+        self._interceptor = callers.interceptor if callers else None
         self._health_checks = HealthChecks(node.address, self._report)
         self._changed = asyncio.Event()
         self._tasks = TaskSet(self.name, on_death)
@@ -86,8 +87,10 @@ class ServiceProxy:
         slices = routing_table.by_service(self._read_slices.current())
         located = routing_table.needs_nodes(services, slices, self._node)
         nodes = await self._node_networks() if located else {}
-        table = routing_table.build(services, slices, self._node, nodes)
-        listening = await self._listeners.apply(without_unsafe(table, self._node))
+        table = without_unsafe(routing_table.build(services, slices, self._node, nodes), self._node)
+        interceptor = self._interceptor
+        kept_open = await interceptor.prepare(table, self._changed.set) if interceptor else ()
+        listening = await self._listeners.apply(table, kept_open)
         checks = routing_table.health_checks(services, slices, self._node.name)
         return await self._health_checks.apply(checks) and listening
 

@@ -195,6 +195,9 @@ _FOR_NODES: Mapping[str, Sequence[Object]] = {
         allow("patch update", "networking.k8s.io", "ingresses/status"),
         allow(f"{READ} patch update", "gateway.networking.k8s.io", "*"),
         allow("create", "gateway.networking.k8s.io", "gatewayclasses"),
+        allow("update", "certificates.k8s.io", "certificatesigningrequests/approval"),
+        allow("update", "certificates.k8s.io", "certificatesigningrequests/status"),
+        allow("approve sign", "certificates.k8s.io", "signers", "podling.io/mesh"),
     ],
     "system:node-proxier": [
         allow("list watch", CORE, "endpoints services"),
