@@ -42,6 +42,7 @@ class Call:
 
     endpoint: Address | None = None
     attempts = 0
+    http2 = False
     _stream: Stream | None = None
     _waiting: asyncio.Task[None] | asyncio.TimerHandle | None = None
     """The dial or the back-off that is in progress, or the timeout of the attempt."""
@@ -112,6 +113,8 @@ class Call:
             return
         self._repeatable = False
         self._body.clear()
+        if status == 101 and self._waiting is not None:
+            self._waiting.cancel()
         self._caller.responded(status, headers, length)
 
     def response_data(self, data: bytes) -> None:
@@ -161,7 +164,8 @@ class Call:
         if forwarding.steering is not None:
             path = forwarding.steering.path(self._caller.peer, self._target, endpoint)
             http2 = http2 or request.version == "2"
-        destination = Destination(endpoint, http2 and not request.upgrade, backend.tls, path)
+        self.http2 = http2 and not request.upgrade
+        destination = Destination(endpoint, self.http2, backend.tls, path)
         if (connection := forwarding.pools.take(destination)) is not None:
             self._send(connection)
         else:

@@ -197,13 +197,15 @@ class Exchange:
             mirror.write(data)
 
     def _idle_timeout(self) -> float:
-        """Return the idle timeout, which gives way to others and spares gRPC's quiet streams."""
+        """Return the idle timeout, which gives way to the others."""
         timeouts = self.rule.timeouts
-        return 0.0 if timeouts.attempt or self._request.grpc else timeouts.idle
+        return 0.0 if timeouts.attempt else timeouts.idle
 
     def _check_timeout(self) -> None:
         loop = self._forwarding.loop
-        if self._status == 101:
+        # WebSockets and gRPC streams may be quiet for as long as their endpoints allow.
+        streams = self._request.grpc and self._call is not None and self._call.http2
+        if self._status == 101 or (streams and not self.rule.timeouts.request):
             return
         left = (
             0.0 if self.rule.timeouts.request else self._active + self._idle_timeout() - loop.time()

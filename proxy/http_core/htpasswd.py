@@ -1,6 +1,7 @@
 """Reads htpasswd files, and checks a password against one of their hashes. Pure."""
 
 import base64
+import functools
 import hashlib
 import hmac
 import re
@@ -17,6 +18,7 @@ _HASH = re.compile(
 _CRYPT_DIGITS = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 
+@functools.lru_cache(maxsize=256)
 def read(text: str) -> Pairs:
     """Return each user with the hash of the password. Raises ValueError for an unknown scheme."""
     lines = (line.strip() for line in text.splitlines())

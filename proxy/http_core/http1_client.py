@@ -186,7 +186,8 @@ class Http1Client(asyncio.Protocol):
         """Offer the connection again, now that it is clear that nothing follows the response."""
         if self._receiver is not None:
             return
-        if self._reusable and not self.transport.is_closing():
+        transport = self.transport
+        if self._reusable and not (transport.is_closing() or transport.get_write_buffer_size()):
             self.available = True
             if self._held:
                 self.hold(False)

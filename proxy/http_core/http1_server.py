@@ -57,14 +57,19 @@ class Http1Server:
         return bool(self._queue)
 
     def data_received(self, data: bytes) -> None:
+        while data := self._feed(data):
+            pass
+
+    def _feed(self, data: bytes) -> bytes:
+        """Parse bytes, and return those that must be fed again."""
         if self._raw or (self.closing and self._reading is None):
             self.on_body(data)
-            return
+            return b""
         self._undelivered += len(data)
         try:
             self._parser.feed_data(data)
         except httptools.HttpParserUpgrade as upgrade:
-            self._upgraded(data[upgrade.args[0] :])
+            return self._upgraded(data[upgrade.args[0] :])
         except httptools.HttpParserCallbackError as error:
             if not isinstance(error.__context__, Refused):
                 raise
@@ -74,6 +79,7 @@ class Http1Server:
         else:
             if self._undelivered > limits.HEAD_BYTES:
                 self._refuse(Refused(431, "the headers are too large"))
+        return b""
 
     def on_message_begin(self) -> None:
         self._in_head = True
@@ -188,7 +194,7 @@ class Http1Server:
             self._queue[0].start()
             self.update()
 
-    def _upgraded(self, rest: bytes) -> None:
+    def _upgraded(self, rest: bytes) -> bytes:
         request, self._upgrade = self._upgrade, None
         assert request is not None
         # A tunnel to HTTP/2 would carry requests that no rule has seen.
@@ -197,12 +203,10 @@ class Http1Server:
             line = b"%b %b HTTP/%b" % (request.method, request.target, request.version.encode())
             headers: Sequence[Header] = [(b"host", request.authority), *request.headers]
             self._parser = httptools.HttpRequestParser(self)
-            self.data_received(http1.head(line, headers, http1.framing(request.length)) + rest)
-            return
+            return http1.head(line, headers, http1.framing(request.length)) + rest
         self._raw = self.closing = True
         self._enqueue(Http1Downstream(self, request))
-        if rest:
-            self.on_body(rest)
+        return rest
 
     def _refuse(self, refusal: Refused) -> None:
         """End the connection because of bad input, after the responses that are due before it."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import re
 import socket
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -17,6 +18,7 @@ from podling.proxy.http_core.table import BackendTls
 
 IDLE_MAX = 256
 """The unused HTTP/1.1 connections that are kept to one endpoint."""
+_SERVER_NAME = re.compile(r"(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*", re.ASCII)
 
 Connection = Http1Client | Http2Client
 Dial = Callable[[Address], Awaitable[socket.socket]]
@@ -107,6 +109,8 @@ class Pools:
         changed = partial(self._changed, destination)
         new = Http2Client(changed, tls=tls is not None) if http2 else Http1Client(changed)
         context = tls and tls_contexts.calling(tls, http2=http2)
+        if tls is not None and tls.server_name and not _SERVER_NAME.fullmatch(tls.server_name):
+            raise ConnectionRefusedError("the name for TLS is not a valid host name")
         async with asyncio.timeout(seconds or None):
             if path is not None:
                 transport = await path.connect(new)

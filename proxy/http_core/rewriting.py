@@ -1,8 +1,9 @@
 """Computes the headers, paths and redirects that a rule asks for. Pure."""
 
+import itertools
 import re
 
-from podling.proxy.http_core import limits, paths, syntax
+from podling.proxy.http_core import limits, paths
 from podling.proxy.http_core.messages import Headers, Peer, Request
 from podling.proxy.http_core.routing import Refused, split_authority
 from podling.proxy.http_core.table import (
@@ -19,12 +20,12 @@ _GROUP = re.compile(rb"\$([1-9])")
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _HOP = (b"cdn-loop", b"podling")
 """The header by which the proxy recognizes a request that it has forwarded before (RFC 8586)."""
-_CLAIMS = (b"x-forwarded-for", b"x-forwarded-host", b"x-forwarded-port", b"x-forwarded-proto")
+_CLAIMS = ("x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto")
 # CGI and WSGI servers read an underscore as a dash.
 _UNTRUSTED = frozenset(
-    spelled
-    for name in (*_CLAIMS, b"x-real-ip", b"forwarded")
-    for spelled in (name, name.replace(b"-", b"_"))
+    "".join(letters).encode()
+    for name in (*_CLAIMS, "x-real-ip", "forwarded")
+    for letters in itertools.product(*("-_" if letter == "-" else letter for letter in name))
 )
 
 
@@ -114,10 +115,10 @@ def _target(target: bytes, match: Match, change: PathChange | None) -> bytes:
 def _path(path: bytes, match: Match, change: PathChange) -> bytes:
     value = change.value.encode()
     if change.kind is PathType.PREFIX:
-        rest = path[len(match.path.encode().rstrip(b"/")) :]
-        return value.rstrip(b"/") + rest
+        rest = path.split(b"/")[match.path.rstrip("/").count("/") + 1 :]
+        return b"/".join([value.rstrip(b"/"), *rest])
     if change.kind is PathType.EXACT:
         return value
-    found = match.path_type is PathType.REGEX and syntax.pattern(match.path).fullmatch(path)
+    found = match.compiled and match.compiled.fullmatch(paths.canonical(path))
     groups = dict(enumerate(found.groups() if found else (), 1))
-    return _GROUP.sub(lambda number: groups.get(int(number[1])) or b"", value)
+    return _GROUP.sub(lambda number: paths.encoded(groups.get(int(number[1])) or b""), value)

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TypeVar
 from urllib.parse import unquote_to_bytes
 
-from podling.proxy.http_core import paths, syntax
+from podling.proxy.http_core import paths
 from podling.proxy.http_core.messages import Peer, Request
 from podling.proxy.http_core.table import Listener, Match, PathType, Rule, Site, ValueMatch
 
@@ -67,10 +67,11 @@ class Router:
         else:
             try:
                 path = paths.normalize(path)
+                request.target = path + mark + query
+                path = paths.canonical(path)
                 other_reading = paths.lenient(path)
             except ValueError as error:
                 raise Refused(400, str(error)) from None
-            request.target = path + mark + query
             rule = _find(indexes, path, request)
             # Otherwise /admin%2Fusers would reach an endpoint without the checks of /admin.
             if _find(indexes, other_reading, request) not in (rule, None):
@@ -117,11 +118,11 @@ class _Paths:
         self._prefixes: dict[bytes, list[int]] = {}
         self._expressions: list[int] = []
         for position, rule in enumerate(rules):
-            match = rule.match
+            match, path = rule.match, paths.canonical(rule.match.path.encode())
             if match.path_type is PathType.PREFIX:
-                self._prefixes.setdefault(match.path.encode().rstrip(b"/"), []).append(position)
+                self._prefixes.setdefault(path.rstrip(b"/"), []).append(position)
             elif match.path_type is PathType.EXACT:
-                self._exact.setdefault(match.path.encode(), []).append(position)
+                self._exact.setdefault(path, []).append(position)
             else:
                 self._expressions.append(position)
         self._longest = max(map(len, self._prefixes), default=-1)
@@ -146,7 +147,7 @@ class _Paths:
 
 def _meets(match: Match, path: bytes, request: Request) -> bool:
     """Check everything but an exact path or a prefix, which the index has compared."""
-    if match.path_type is PathType.REGEX and not syntax.pattern(match.path).fullmatch(path):
+    if match.compiled is not None and not match.compiled.fullmatch(path):
         return False
     if match.method and match.method.encode() != request.method:
         return False
@@ -162,7 +163,7 @@ def _meets(match: Match, path: bytes, request: Request) -> bool:
 def _is(match: ValueMatch, value: bytes | None) -> bool:
     if value is None or not match.regex:
         return value == match.value.encode()
-    return syntax.pattern(match.value).fullmatch(value) is not None
+    return match.compiled.fullmatch(value) is not None
 
 
 def _header(request: Request, name: bytes) -> bytes | None:

@@ -1,6 +1,5 @@
 """Checks the text that users give for headers, URLs and regular expressions. Pure."""
 
-import functools
 import re
 from typing import Any
 
@@ -35,14 +34,14 @@ def check_url_text(text: str) -> None:
         raise ValueError(f"{text!r} contains a space or a character that must be percent-encoded")
 
 
-@functools.lru_cache(maxsize=4096)
-def pattern(text: str) -> Any:
+def pattern(text: bytes) -> Any:
     """Compile an RE2 expression for bytes, which matches in linear time. Raises ValueError."""
     options = re2.Options()
     options.log_errors = False
+    options.encoding = re2.Options.Encoding.LATIN1  # So `.` also matches bytes that are not UTF-8.
     options.max_mem = PATTERN_BYTES_MAX
     try:
-        return re2.compile(text.encode(), options)
+        return re2.compile(text, options)
     except re2.error as error:
         reason = error.args[0].decode(errors="replace")
-        raise ValueError(f"{text!r} is not a valid RE2 expression: {reason}") from None
+        raise ValueError(f"{text.decode()!r} is not a valid RE2 expression: {reason}") from None

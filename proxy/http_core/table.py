@@ -11,10 +11,12 @@ table can make the proxy send a header that it does not name.
 """
 
 import enum
+import string
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network, IPv6Network
-from typing import NamedTuple
+from typing import Any, NamedTuple
+from urllib.parse import quote
 
 from podling.proxy.http_core import syntax
 
@@ -27,7 +29,7 @@ class PathType(enum.Enum):
     PREFIX = enum.auto()
     """Matches whole segments, and ignores a trailing slash on either side."""
     REGEX = enum.auto()
-    """An RE2 expression that must match the whole path."""
+    """An RE2 expression that must match the whole path, as `paths.canonical` spells it."""
 
 
 class Protocol(enum.Enum):
@@ -44,10 +46,11 @@ class ValueMatch:
     name: str
     value: str
     regex: bool = False
+    compiled: Any = field(default=None, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if self.regex:
-            syntax.pattern(self.value)
+            object.__setattr__(self, "compiled", syntax.pattern(self.value.encode()))
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,10 +63,12 @@ class Match:
     headers: tuple[ValueMatch, ...] = ()
     query: tuple[ValueMatch, ...] = ()
     cookies: tuple[ValueMatch, ...] = ()
+    compiled: Any = field(default=None, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if self.path_type is PathType.REGEX:
-            syntax.pattern(self.path)
+            text = quote(self.path, safe=string.punctuation)
+            object.__setattr__(self, "compiled", syntax.pattern(text.encode()))
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,11 +1,14 @@
 """Builds the TLS contexts of the HTTP proxy from certificates that are held in memory."""
 
 import functools
+import logging
 import os
 import ssl
 import tempfile
 
 from podling.proxy.http_core.table import BackendTls, Certificate, ClientVerification
+
+log = logging.getLogger(__name__)
 
 CACHED = 1024
 IN_MEMORY = "/dev/shm"
@@ -27,7 +30,7 @@ def accepting(clients: ClientVerification | None) -> ssl.SSLContext:
     if clients is not None and not clients.optional:
         context.verify_mode = ssl.CERT_REQUIRED
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.load_verify_locations(cadata=clients.authorities.decode(errors="ignore"))
+        _trust(context, clients.authorities)
     return context
 
 
@@ -41,7 +44,7 @@ def calling(tls: BackendTls, *, http2: bool) -> ssl.SSLContext:
     if not tls.verify:
         context.verify_mode = ssl.CERT_NONE
     elif tls.authorities:
-        context.load_verify_locations(cadata=tls.authorities.decode(errors="ignore"))
+        _trust(context, tls.authorities)
     else:
         context.load_default_certs()
     if tls.client_certificate is not None:
@@ -55,3 +58,11 @@ def load(context: ssl.SSLContext, certificate: Certificate) -> None:
         file.write(certificate.key + b"\n" + certificate.chain)
         file.flush()
         context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password="")
+
+
+def _trust(context: ssl.SSLContext, bundle: bytes) -> None:
+    """Load a CA bundle, whose comments need not be ASCII. If it is unusable, nobody is trusted."""
+    try:
+        context.load_verify_locations(cadata=bundle.decode("ascii", errors="ignore"))
+    except (ssl.SSLError, ValueError) as error:
+        log.warning("a CA bundle cannot be used: %s", error)

@@ -86,6 +86,12 @@ class Options:
     canary: Canary | None
     problems: tuple[Problem, ...]
 
+    @property
+    def is_guarded(self) -> bool:
+        """Whether the Ingress is meant to keep some clients out."""
+        rule = self.rule
+        return any((self.authentication, rule.allowed_sources, rule.denied_sources, rule.status))
+
 
 def read(annotations: Mapping[str, str], namespace: str) -> Options:
     values = Values(annotations)

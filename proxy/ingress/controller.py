@@ -109,6 +109,7 @@ class IngressController:
 
     async def _plan(self) -> None:
         """Decide what is to be written, and report new problems."""
+        own_classes = classes.served(self._classes.objects()) | {names.CLASS}
         ours = classes.served(self._classes.objects()) if self._config.enabled else frozenset()
         every, before = self._read.current(), self._served
         self._served = {one.key: one for one in every if one.class_name in ours}
@@ -125,7 +126,7 @@ class IngressController:
             elif (
                 addresses
                 and one.addresses == addresses
-                and (one.key in before or one.class_name == names.CLASS)
+                and (one.key in before or one.class_name in own_classes)
             ):
                 self._write_later(one.key, ())
         self._reconciler.enqueue(_ENTRANCE)

@@ -52,6 +52,7 @@ class _Merger:
         self._secrets = secrets
         self._result = Merged()
         self._hosts: dict[str, _Host] = {}
+        self._users: dict[Authentication, BasicAuth] = {}
 
     def merge(self, oldest_first: Sequence[Ingress]) -> Merged:
         main = [one for one in oldest_first if one.options.canary is None]
@@ -131,12 +132,13 @@ class _Merger:
         if wanted is None:
             return rule
         try:
-            users = _users(self._secret(wanted.secret), wanted)
+            if wanted not in self._users:
+                self._users[wanted] = _users(self._secret(wanted.secret), wanted)
         except ValueError as error:
             text = f"requests get status 503, because Secret {wanted.secret} is unusable: {error}"
             self._report(ingress, "InvalidSecret", text)
             return replace(rule, status=503)
-        return replace(rule, basic_auth=users)
+        return replace(rule, basic_auth=self._users[wanted])
 
     def _certificate(self, ingress: Ingress, key: str) -> Certificate | None:
         try:

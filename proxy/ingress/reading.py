@@ -1,5 +1,8 @@
 """Parses one Ingress into rules, without looking at any other object. Pure."""
 
+import itertools
+import re
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -13,7 +16,7 @@ from podling.proxy.ingress.annotations import Options
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 SHARE_ANNOTATION = "podling.io/share-hosts-with"
 """Lists the namespaces whose Ingresses may add paths to this one's hosts, or is `*`."""
-_REGEX_SIGNS = frozenset("()[]*+?|^$\\")
+_REGEX_SIGNS = frozenset("()[]{}*+?|^$\\")
 
 Precedence = tuple[int, int, str]
 """Orders the paths of a host: the longest first, and Exact before Prefix. Equal paths collide."""
@@ -70,17 +73,23 @@ def read(ingress: Object) -> Ingress:
         paths=tuple(dict.fromkeys(paths)),
         hosts=hosts,
         default=default or None,
-        tls=tuple(
-            (host, meta.join_key(namespace, entry["secretName"]))
-            for entry in spec.get("tls") or ()
-            if entry.get("secretName")
-            for host in entry.get("hosts") or hosts or ("",)
-        ),
+        tls=tuple(_tls(spec.get("tls") or (), hosts, namespace)),
         shared_with=frozenset(annotation_values.listed(notes.get(SHARE_ANNOTATION, ""))),
         options=reader.options,
         problems=tuple(reader.problems),
         addresses=tuple(point.get("ip") or point.get("hostname") or "" for point in points),
     )
+
+
+def _tls(
+    entries: Sequence[Object], hosts: Sequence[str], namespace: str
+) -> Iterator[tuple[str, str]]:
+    """Yield each host with its Secret. The first entry without hosts covers those of the rules."""
+    implied = hosts or ("",)
+    for entry in (one for one in entries if one.get("secretName")):
+        key = meta.join_key(namespace, entry["secretName"])
+        yield from ((host, key) for host in entry.get("hosts") or implied)
+        implied = implied if entry.get("hosts") else ()
 
 
 class _Reader:
@@ -99,7 +108,7 @@ class _Reader:
             self.problems.append(
                 Problem("InvalidPath", f"path {text} is not served: {error}"[:512])
             )
-            return []
+            return self._closed(host, text) if self.options.is_guarded else []
         found = [
             Path(host, _precedence(text, match), self.rule(host + text, match, listed["backend"]))
         ]
@@ -120,6 +129,15 @@ class _Reader:
         port = service["port"].get("name") or service["port"]["number"]
         target = ServicePort(meta.join_key(meta.split_key(self._key)[0], service["name"]), port)
         return replace(rule, backends=(replace(self.options.backend, target=target),))
+
+    def _closed(self, host: str, text: str) -> list[Path]:
+        """Refuse all that an invalid expression might match, which an open path would get."""
+        start = "".join(itertools.takewhile(lambda sign: sign not in _REGEX_SIGNS, text[:256]))
+        if text[len(start) : len(start) + 1] in ("?", "*", "{"):
+            start = start[:-1]
+        match = Match(f"(?i){re.escape(start)}.*", PathType.REGEX)
+        rule = Rule(name=f"ingress/{self._key}:{host}{start}", match=match, status=503)
+        return [Path(host, _precedence(text, match), rule)]
 
     def _match(self, text: str, path_type: str | None) -> Match:
         if path_type == "Exact":

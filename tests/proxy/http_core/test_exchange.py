@@ -333,3 +333,33 @@ async def test_each_route_has_metrics_and_a_bounded_log_without_queries(rig, tmp
         200,
         5,
     )
+
+
+async def test_a_websocket_outlives_the_timeout_of_its_attempt(rig):
+    async def switch(reader, writer):
+        writer.write(b"HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: a\r\n\r\n")
+        writer.write(await reader.readexactly(2))
+
+    await rig.scripted(switch)
+    await rig.scripted(never, "slow")
+    timeouts = Timeouts(attempt=0.5)
+    rig.serve(rule("slow", match=Match("/slow"), timeouts=timeouts), rule(timeouts=timeouts))
+    reader, writer = await rig.connect()
+    writer.write(b"GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: a\r\n\r\n")
+    await reader.readuntil(b"\r\n\r\n")
+    assert (await rig.fetch("/slow")).status == 504
+    writer.write(b"hi")
+    assert await reader.read() == b"hi"
+
+
+async def test_odd_ca_bundles_and_names_fail_only_their_own_requests(rig):
+    own = self_signed("web.test")
+    commented = "# Société\n".encode() + own.chain
+    await rig.endpoint(tls=tls_contexts.serving(own, None))
+    for name, status in ("web.test", 200), ("a" * 64, 502):
+        rig.serve(rule(backends=(to("web", tls=BackendTls(name, authorities=commented)),)))
+        assert (await rig.fetch()).status == status
+    for bundle in (commented, b"nonsense"):
+        rig.serve(tls=True, certificates={"": own}, client_verification=ClientVerification(bundle))
+        with pytest.raises((aiohttp.ClientError, ssl.SSLError)):
+            await rig.fetch(scheme="https", ssl=trusting(own), server_hostname="web.test")

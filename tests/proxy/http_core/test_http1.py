@@ -378,3 +378,32 @@ async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_en
         writer.transport.abort()
     assert targets
     assert not [path for path in targets if path == "/admin" or path.startswith("/admin/")]
+
+
+async def test_an_endpoint_that_responds_without_reading_cannot_fill_the_proxy(rig):
+    writers = []
+
+    async def keep(_reader, writer):
+        writers.append(writer)
+        await never()
+
+    await rig.scripted(keep)
+    rig.serve()
+    reader, writer = await rig.connect()
+    # The kernel takes some megabytes. After that, the connection must not be used again.
+    for _ in range(1000):
+        writer.write(POST + b"Content-Length: 60000\r\n\r\n" + bytes(60_000))
+        await until(lambda: rig.forwarding.in_progress and writers, "the request is forwarded")
+        if len(writers) > 1:
+            break
+        writers[0].write(b"HTTP/1.1 204 OK\r\n\r\n")
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(1):
+                await reader.readuntil(b"\r\n\r\n")
+    assert len(writers) > 1
+
+
+async def test_many_ignored_upgrades_in_one_write_are_all_answered(rig):
+    rig.serve(rule(match=Match("/other")))
+    upgrade = GET + b"Connection: upgrade\r\nUpgrade: h2c\r\n\r\n"
+    assert statuses(await rig.send(upgrade * 600 + GET + CLOSE)) == [404] * 601

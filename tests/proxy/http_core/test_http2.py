@@ -11,7 +11,7 @@ import h2.events
 import pytest
 
 from podling.proxy.http_core import limits
-from podling.proxy.http_core.table import Ejection, Match, Protocol
+from podling.proxy.http_core.table import Ejection, Match, Protocol, Timeouts
 from tests.proxy.http_core.rig import HOST, never, rule, to, until_blocked
 from tests.waiting import until
 
@@ -171,7 +171,7 @@ async def test_grpc_calls_on_one_connection_are_balanced_and_keep_their_trailers
 
 async def test_grpc_streams_large_messages_in_both_directions(rig):
     await grpc_endpoint(rig, "a")
-    rig.serve()
+    rig.serve(rule(timeouts=Timeouts(idle=0.001)))
     async with channel(rig) as opened:
         call = opened.stream_stream("/test/Repeat")()
         for message in (b"small", bytes(3 << 20), b"small"):
@@ -215,3 +215,13 @@ async def test_an_endpoint_that_does_not_speak_http2_gives_502(rig):
     await rig.saying(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
     rig.serve(rule(backends=(to("web", protocol=Protocol.HTTP2),)))
     assert (await rig.fetch()).status == 502
+
+
+async def test_calling_itself_grpc_does_not_spare_a_request_its_timeout(rig):
+    await rig.scripted(never)
+    rig.serve(rule(backends=(to("web", protocol=Protocol.HTTP1),), timeouts=Timeouts(idle=0.05)))
+    client = Client(*await rig.connect())
+    await client.response(
+        client.begin("/", ("content-type", "application/grpc"), method="POST", end=False)
+    )
+    assert rig.finished[0].status == 504

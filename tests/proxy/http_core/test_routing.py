@@ -137,6 +137,13 @@ def test_a_request_belongs_to_the_most_specific_listener_and_connection():
     [
         (Match("/a"), PathChange(PREFIX, "/b/"), "/a/c?d", "/b/c?d"),
         (Match("/a/"), PathChange(PREFIX, "/"), "/a", "/"),
+        (Match("/@a"), PathChange(PREFIX, "/b"), "/%40a/c%2Bd", "/b/c%2Bd"),
+        (
+            Match("/a/(.*)", REGEX),
+            PathChange(REGEX, "/$1"),
+            "/a/%22%20%3F%2F%25",
+            "/%22%20%3F%2F%25",
+        ),
         (Match("/"), PathChange(PREFIX, "/b"), "/c", "/b/c"),
         (Match("/a"), PathChange(EXACT, "/b?c"), "/a/x?d", "/b?c&d"),
         (Match("/a(/|$)(.*)", REGEX), PathChange(REGEX, "/$2$9"), "/a/b/c", "/b/c"),
@@ -185,3 +192,30 @@ def test_a_redirect_keeps_what_it_does_not_replace(redirect, port, url):
 def test_a_table_cannot_hold_text_that_would_break_a_message(make):
     with pytest.raises(ValueError, match=r"\w"):
         make()
+
+
+@pytest.mark.parametrize(
+    ("guarded", "target"),
+    [
+        (Match("/@admin"), b"/%40admin/x"),
+        (Match("/users:purge", EXACT), b"/users%3apurge"),
+        (Match("/x%c3%A9"), b"/x%C3%a9"),
+        (Match("/café"), b"/caf%C3%A9"),
+        (Match("/café"), "/café".encode()),
+        (Match("/café/(a|b:c)", REGEX), b"/caf%c3%a9/b%3Ac"),
+        (Match("/admin.*", REGEX), b"/admin/\xff%0a"),
+    ],
+)
+def test_every_spelling_of_a_character_meets_the_same_rule(guarded, target):
+    assert (
+        route(one_host(guarded=guarded, open=Match()), Request(b"GET", target, b"a", []))
+        == "guarded"
+    )
+
+
+def test_a_claim_is_dropped_however_it_mixes_dashes_and_underscores():
+    asked = request(**{"x-forwarded_for": "10.0.0.1"})
+    assert (
+        b"10.0.0.1"
+        not in dict(rewriting.forwarded(asked, PEER, Rule(name=""), GUARDED).headers).values()
+    )

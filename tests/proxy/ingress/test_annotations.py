@@ -182,3 +182,17 @@ def test_no_annotation_or_path_breaks_the_table(nginx, path):
     odd["spec"]["rules"][0]["http"]["paths"][0]["path"] += path
     merged = merging.merge([reading.read(odd), read()], lambda _: None)
     assert [rule.name for rule in merged.hosts["shop"]] == ["ingress/default/web:shop/"]
+
+
+async def test_a_guarded_path_that_cannot_be_parsed_is_closed_and_not_left_to_another(world):
+    await world.backends("web")
+    nginx = {"use-regex": "true", "allowlist-source-range": "10.0.0.0/8"}
+    guarded = ingress("ops", "shop/ops(?!/public) web ImplementationSpecific", nginx=nginx)
+    await world.create(guarded, ingress("web", "shop/ web"))
+    await world.expect("shop/", "web")
+    assert await world.outcome("shop/ops/x") == 503
+
+
+def test_tls_entries_without_hosts_are_not_multiplied_by_the_hosts():
+    rules = [f"host-{number}/ web" for number in range(20)]
+    assert len(reading.read(ingress("web", *rules, tls=[{"secretName": "a"}] * 20)).tls) == 20

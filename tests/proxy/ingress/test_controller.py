@@ -55,7 +55,8 @@ async def test_the_class_gives_way_to_another_default(world):
 
 async def test_turning_it_off_removes_all_that_it_made(world):
     tls = [{"secretName": "tls"}]
-    await world.create(ingress("web", "web/ web", tls=tls))
+    alias = ingress_class("nginx", names.CONTROLLER)
+    await world.create(alias, ingress("web", "web/ web", tls=tls, ingressClassName="nginx"))
     await world.give_address()
 
     def made():
