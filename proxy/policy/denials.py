@@ -11,7 +11,7 @@ from podling.proxy.policy.frontends import Frontend
 DENIED = "NetworkPolicyDenied"
 PERIOD = 30.0
 """Seconds in which the same call is reported only once."""
-PER_CALLER, PER_NODE = 5, 100
+PER_CALLER, PER_NODE = 10, 100
 """The most calls that are reported in a period."""
 
 

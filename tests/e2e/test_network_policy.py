@@ -74,8 +74,11 @@ class Network:
         seen = partial(self.reach, caller, *wanted)
         eventually(lambda: seen() == list(wanted.values()), 60, lambda: f"{wanted}: {seen()}")
 
-    def expect_event(self, name, reason, text):
+    def expect_event(self, name, reason, text, cause=lambda: None):
+        """`cause` is repeated, because earlier tests may have used up the limit of Events."""
+
         def said():
+            cause()
             selector = f"--field-selector=involvedObject.name={name},reason={reason}"
             return self.kubectl("get", "events", selector, "-o=jsonpath={..message}")
 
@@ -116,7 +119,8 @@ def test_egress_rules_apply_to_dns_and_choose_among_a_services_endpoints(network
     network.create(policy("to-b", named(caller), egress=[{"to": peers("b")}]))
     other = "shared" if caller == "a" else "a"
     network.expect(caller, {"b": YES, other: NO, caller: YES, f"b.default.svc:{PORT}": NO})
-    network.expect_event(caller, "NetworkPolicyDenied", "to cluster DNS port 53")
+    look_up = partial(network.reach, caller, f"b.default.svc:{PORT}")
+    network.expect_event(caller, "NetworkPolicyDenied", "to cluster DNS port 53", look_up)
     network.expect(other, {caller: YES})
     network.create(policy("dns", {}, egress=[DNS]))
     network.expect(caller, {f"b.default.svc:{PORT}": YES})
