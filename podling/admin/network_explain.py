@@ -16,6 +16,7 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.proxy.mesh import names, pod_restrictions
 from podling.proxy.pods import read_pod
 from podling.proxy.policy import explanations, frontends
 from podling.proxy.policy.compiler import World
@@ -89,11 +90,17 @@ class Snapshot:
         self._services = {
             meta.key(one): frontends.read_service(one) for one in listed(kinds.SERVICE)
         }
+        namespaces = {meta.name(one): one for one in listed(kinds.NAMESPACE)}
+        marker = next((one for one in listed(kinds.SERVICE) if meta.key(one) == names.MARKER), {})
+        meshed = listed(kinds.SERVICE) if names.restricts_callers(meta.labels(marker)) else ()
         self._world = World(
             topology,
             map(read_policy, listed(kinds.NETWORK_POLICY)),
             sorted(filter(None, map(read_pod, self._pods.values())), key=lambda pod: pod.rank),
-            {meta.name(one): meta.labels(one) for one in listed(kinds.NAMESPACE)},
+            {name: meta.labels(one) for name, one in namespaces.items()},
+            pod_restrictions.restrictions(
+                map(pod_restrictions.read_service, meshed), namespaces.get
+            ),
         )
         slices = routing_table.by_service(
             map(routing_table.read_slice, listed(kinds.ENDPOINT_SLICE))

@@ -5,9 +5,13 @@ from ipaddress import IPv4Network
 from typing import NoReturn
 
 from podling.cluster.policy_topology import topology
+from podling.kube import kinds
 from podling.node.network.packet_filter import NodeFilter
 from podling.programs.policy_context import PolicyContext
+from podling.proxy.mesh import names, pod_restrictions
 from podling.proxy.policy.enforcer import Enforcer, EnforcerContext
+from podling.proxy.policy.restrictions import Restriction
+from podling.proxy.readings import Readings
 
 
 class NodeEnforcer:
@@ -19,6 +23,9 @@ class NodeEnforcer:
         called = IPv4Network(cluster.pod_network) if cluster.machine else None
         pipe = layout.root / layout.socket(name).with_suffix(".denials")
         self._filter = NodeFilter(context.network, layout.shim_state(name), pipe, called)
+        self._services = context.informers.informer(kinds.SERVICE)
+        self._namespaces = context.informers.informer(kinds.NAMESPACE)
+        self._read_services = Readings(self._services, pod_restrictions.read_service)
         self.enforcer = Enforcer(
             EnforcerContext(
                 topology(cluster),
@@ -26,9 +33,16 @@ class NodeEnforcer:
                 context.directory,
                 context.events.named("network-policy"),
                 self._filter,
+                self._restrictions,
             )
         )
 
     async def run(self, in_force: Callable[[], None]) -> NoReturn:
         with self._filter.opened(self.enforcer.report):
             await self.enforcer.run(in_force)
+
+    def _restrictions(self) -> list[Restriction]:
+        if not names.restricts_callers(self._services.labels(names.MARKER)):
+            return []
+        services = self._read_services.current()
+        return list(pod_restrictions.restrictions(services, self._namespaces.view))

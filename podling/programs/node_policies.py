@@ -17,6 +17,7 @@ from podling.kube.objects.meta import Object
 from podling.node.shim_rules import ShimRules
 from podling.programs.policy_context import PolicyContext
 from podling.proxy.guard import AllowAll, E, Guard
+from podling.proxy.mesh import names
 
 if TYPE_CHECKING:
     from podling.programs.node_enforcer import NodeEnforcer
@@ -42,6 +43,7 @@ class NodePolicies:
         self._file = ShimRules(context.layout.shim_state(context.node.name))
         enabled = optional_parts.NETWORK_POLICY not in optional_parts.parse(context.cluster.disable)
         self._policies = context.informers.informer(kinds.NETWORK_POLICY) if enabled else None
+        self._services = context.informers.informer(kinds.SERVICE)
         self._guard: Guard = AllowAll()
         self._decided = asyncio.Event()
         """Set once it is known whether the cluster has policies."""
@@ -70,7 +72,10 @@ class NodePolicies:
 
     @property
     def active(self) -> bool:
-        return self._policies is not None and len(self._policies) > 0
+        """Whether there are policies, or callers' rules of the mesh, which are enforced alike."""
+        return self._policies is not None and (
+            len(self._policies) > 0 or names.restricts_callers(self._services.labels(names.MARKER))
+        )
 
     async def admit(self, pod: Object, address: str) -> None:
         if self._decided.is_set() and not self.active:
@@ -91,7 +96,9 @@ class NodePolicies:
     async def _follow(self) -> None:
         if self._policies is not None:
             self._policies.subscribe(lambda _: self._changed.set(), existing=False)
+            self._services.subscribe(self._service_changed, existing=False)
             await self._policies.wait_synced()
+            await self._services.wait_synced()
         self._decided.set()
         while True:
             if self.active:
@@ -105,6 +112,10 @@ class NodePolicies:
             self._remove_rules()
             self.ready.set()
             await self._until(active=True)
+
+    def _service_changed(self, key: str) -> None:
+        if key == names.MARKER:
+            self._changed.set()
 
     async def _until(self, *, active: bool) -> None:
         while self.active != active:

@@ -43,13 +43,16 @@ def components(context: RoutesContext, config: MeshConfig) -> Iterator[Component
         yield Signer(context, config.secret)
 
 
-def _marker(route_kinds: str) -> Object:
+def _marker(route_kinds: str, *, restricts: bool) -> Object:
     namespace, name = meta.split_key(names.MARKER)
-    annotations = {names.ROUTE_KINDS: route_kinds}
+    notes = {
+        "labels": {names.RESTRICTS: "true" if restricts else "false"},
+        "annotations": {names.ROUTE_KINDS: route_kinds},
+    }
     return {
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": {"namespace": namespace, "name": name, "annotations": annotations},
+        "metadata": {"namespace": namespace, "name": name, **notes},
         "spec": {"clusterIP": "None"},
     }
 
@@ -126,16 +129,21 @@ class MeshController:
         client, current = self._context.client, self._services.view(names.MARKER)
         meshed = self._catalog.services.values()
         routed = any(one.routed for one in meshed)
-        wanted = _marker(api.describe(self._served) if routed else "")
+        restricts = any(one.settings.callers is not None for one in meshed)
+        wanted = _marker(api.describe(self._served) if routed else "", restricts=restricts)
         namespace, name = meta.split_key(names.MARKER)
         if current is None:
             if meshed and self._config.enabled:
                 await client.create(kinds.SERVICE, wanted)
-        elif not routed and (self._catalog.stale or not self._sources.synced):
-            return  # A new leader must not turn off the routes that it has not read yet.
+            return
+        if not routed and (self._catalog.stale or not self._sources.synced):
+            # A new leader must not turn off the routes that it has not read yet.
+            wanted["metadata"]["annotations"] = {}
         elif not (meshed and self._config.enabled):
             await client.delete(kinds.SERVICE, name, namespace)
-        elif not meta.annotations(wanted).items() <= meta.annotations(current).items():
+            return
+        parts = meta.labels, meta.annotations
+        if not all(part(wanted).items() <= part(current).items() for part in parts):
             await client.patch(kinds.SERVICE, name, {"metadata": wanted["metadata"]}, namespace)
 
     async def _write_status(self, queued: str) -> None:

@@ -11,14 +11,16 @@ from podling.proxy.gateway.route_rules import Ranked
 from podling.proxy.http_core.table import Backend, Listener, Rule, ServicePort, Site, Timeouts
 from podling.proxy.ingress.annotation_values import Problem
 from podling.proxy.mesh import service_routes, settings
-from podling.proxy.mesh.names import ALLOWED_CALLERS, MARKER, PREFIX
+from podling.proxy.mesh.names import ALLOWED_CALLERS, NEVER_MESHED, PREFIX
 from podling.proxy.mesh.ports import http_ports, tcp_ports
 from podling.proxy.mesh.service_routes import Attachment
 from podling.proxy.mesh.settings import Settings
-from podling.proxy.services.routing_table import DNS_SERVICE
 
-NEVER_MESHED = frozenset({"default/kubernetes", DNS_SERVICE, MARKER})
-"""The cluster's own Services, which an annotation on their namespace must not break."""
+WITHOUT_SELECTOR = Problem(
+    "CallersPartlyEnforced",
+    f"{PREFIX}{ALLOWED_CALLERS} holds only at the TCP ports of this Service's own addresses, "
+    "because it has no selector; its endpoints are open to everyone, also through Ingresses",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +107,8 @@ def _site(rules: Iterable[Rule], given: Settings) -> Site:
 
 def _without_effect(service: Object, meshed: Meshed) -> Iterator[Problem]:
     own = settings.given(service).keys()
+    if meshed.settings.callers is not None and not service["spec"].get("selector"):
+        yield WITHOUT_SELECTOR
     if not tcp_ports(service):
         idle, reason = own - {ALLOWED_CALLERS, "enabled"}, "no TCP port at a cluster IP"
     elif not meshed.sites:

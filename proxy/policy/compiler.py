@@ -1,13 +1,14 @@
 """Turns NetworkPolicies, pods and namespaces into rules about addresses. Pure."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, reduce
 
 from podling.aiokit import address_sets
 from podling.aiokit.address_sets import EVERYTHING, AddressSet
 from podling.aiokit.packet_rules import Direction, Permit, Ports, Rules
 from podling.proxy.pods import Pod
 from podling.proxy.policy.policies import EGRESS, INGRESS, NamedPort, PodPeer, Policy, Rule
+from podling.proxy.policy.restrictions import Restriction, limits, narrowed
 from podling.proxy.policy.topology import Topology
 
 FROM_NODES = "nodes may call every pod"
@@ -22,6 +23,7 @@ class World:
         policies: Iterable[Policy],
         pods: Iterable[Pod],
         namespaces: Mapping[str, Mapping[str, str]],
+        restricted: Iterable[Restriction] = (),
     ) -> None:
         """`namespaces` has the labels of each. Pods outside the pod network are left out."""
         self.topology = topology
@@ -41,7 +43,10 @@ class World:
         from_nodes = Permit(topology.nodes, EVERYTHING, Ports(), FROM_NODES)
         self._unknown = topology.pod_addresses - AddressSet.of(self.pods)
         egress, ingress = self._direction(EGRESS), self._direction(INGRESS, from_nodes)
-        self.rules = Rules(egress, ingress, self._unknown)
+        self.policy_rules = Rules(egress, ingress, self._unknown)
+        """The rules without `limits`, which the mesh checks itself at a Service's addresses."""
+        self.limits = [one for each in restricted for one in limits(each, topology, self.pods)]
+        self.rules = Rules(egress, reduce(narrowed, self.limits, ingress), self._unknown)
 
     def isolating(self, pod: int, direction: str) -> list[str]:
         """Return the keys of the policies that isolate a pod for INGRESS or EGRESS."""

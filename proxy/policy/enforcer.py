@@ -21,6 +21,7 @@ from podling.proxy.policy import denials, explanations, frontends
 from podling.proxy.policy.compiler import World
 from podling.proxy.policy.denials import Denials
 from podling.proxy.policy.policies import read_policy
+from podling.proxy.policy.restrictions import Restriction
 from podling.proxy.policy.topology import CLUSTER_DNS, DNS_PORT, INGRESS_PROXY, Topology
 from podling.proxy.readings import Readings
 from podling.proxy.routes.settling import Settling
@@ -65,6 +66,8 @@ class EnforcerContext:
     directory: PodDirectory
     events: EventRecorder
     packets: PacketFilter
+    restrictions: Callable[[], Sequence[Restriction]] = tuple
+    """Returns what the Services and namespaces ask for at the moment."""
 
 
 class Enforcer:
@@ -113,7 +116,7 @@ class Enforcer:
         if sandbox is None or found is None or self._covers(found, sandbox):
             return
         while self._is_held(address, sandbox) and not self._covers(found, sandbox):
-            if not len(self._policies):
+            if not (len(self._policies) or self._context.restrictions()):
                 return
             self._starting[address] = sandbox, found
             if not self._failure:  # Otherwise another attempt is due anyway.
@@ -200,7 +203,7 @@ class Enforcer:
         self.world, self._frontends = world, found
         self._judge.cache_clear()
         try:
-            context.packets.apply(frontends.for_node(world.rules, found, own))
+            context.packets.apply(frontends.for_node(world.rules, found, own, world.policy_rules))
         except OSError as error:
             self._failure, self._filtered = error.strerror or str(error), {}
             log.error("cannot put the NetworkPolicies in force: %s", self._failure)
@@ -221,7 +224,8 @@ class Enforcer:
         pods = published | {address: pod for address, (_, pod) in self._starting.items()}
         names = self._namespaces.keys()
         labels = {name: self._namespaces.labels(name) or {} for name in names}
-        return World(self._context.topology, self._read_policies.current(), pods.values(), labels)
+        policies, restricted = self._read_policies.current(), self._context.restrictions()
+        return World(self._context.topology, policies, pods.values(), labels, restricted)
 
     def _warn(self, world: World, own: Sequence[int]) -> None:
         """Tell each isolated pod once what can get past its policies."""

@@ -73,6 +73,11 @@ def _find(world: World, call: Call, direction: str) -> Finding:
         text = "a pod may always call itself"
     elif end in world.rules.unknown and not rules.permit(call):
         allowed, text = False, f"no running pod has the address {who}"
+    elif direction == INGRESS and (
+        limits := [one.origin for one in world.limits if one.denies(call)]
+    ):
+        allowed, policies = False, limits
+        text = f"{name(world, call.source)} is not among the {limits[0]}"
     elif not policies:
         text = f"no policy isolates {who} for {direction}"
     elif permit := rules.permit(call):

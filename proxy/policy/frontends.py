@@ -75,10 +75,16 @@ def frontends(
                 yield Frontend(name, nodes, port.protocol, port.node_port, endpoints)
 
 
-def for_node(rules: Rules, found: Iterable[Frontend], pods: Sequence[int]) -> Rules:
-    """Return the rules for the packet filter of a node that has these pods."""
+def for_node(
+    rules: Rules, found: Iterable[Frontend], pods: Sequence[int], at_frontends: Rules | None = None
+) -> Rules:
+    """Return the rules for the packet filter of a node that has these pods.
+
+    `at_frontends` may allow more than `rules`, so that a proxy can tell the caller why it refuses.
+    """
+    looser = None if at_frontends == rules else at_frontends
     rules = replace(rules, egress=rules.egress.merged(), ingress=rules.ingress.merged())
-    callers = _Callers(rules, pods)
+    callers = _Callers(looser or rules, pods)
     grouped: dict[tuple[int, Ports], list[tuple[int, int]]] = {}
     for frontend in found:
         allowed = 0

@@ -174,7 +174,9 @@ async def test_a_pod_that_calls_before_its_address_is_published_is_waited_for(wo
 
 
 async def test_what_a_disabled_part_leaves_undone_is_said(world):
-    await world.service(allowed_callers="shop")
+    await world.service("manual", allowed_callers="shop")
+    assert "no selector" in await world.event("manual", "CallersPartlyEnforced")
+    await world.service(spec={"selector": {"app": "web"}}, allowed_callers="shop")
     await world.lead(network_policy=False)
     assert "addresses of its pods" in await world.event("web", "CallersPartlyEnforced")
     await world.lead(enabled=False)
