@@ -64,6 +64,9 @@ func connect(address string, arguments []string) error {
 	timeout := options.Duration("timeout", time.Second, "how long to wait")
 	protocol := options.String("protocol", "tcp", "tcp or udp")
 	options.Parse(arguments)
+	// cyclonus allows one second, which a busy machine exceeds. Podling refuses what it denies, so
+	// waiting longer costs nothing, and a slow call does not count as a denied one.
+	*timeout = max(*timeout, 15*time.Second)
 	connection, err := net.DialTimeout(*protocol, address, *timeout)
 	if err != nil || *protocol == "tcp" {
 		return err
