@@ -52,6 +52,7 @@ spec:
           restartPolicy: "Always",
           ports: [Object.spec.initContainers.ports{name: "proxy", containerPort: 15001, protocol: "TCP"}]
         }]}}
+  # An apply configuration cannot set a list without keys, such as the command.
   - patchType: JSONPatch
     jsonPatch:
       expression: |

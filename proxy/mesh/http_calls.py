@@ -113,18 +113,17 @@ class _Visit:
     """The `Service` of one connection."""
 
     limits = LIMITS
-    _connection: ClientConnection
 
     def __init__(self, calls: HttpCalls, caller: Caller, port: str) -> None:
         self.caller = caller
         self.port = port
         self._calls = calls
-        self._ending = False
+        self._connection: ClientConnection | None = None
 
     def end_after_requests(self) -> None:
-        if not self._ending:
-            self._ending = True
-            asyncio.get_running_loop().call_soon(self._connection.drain)
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            asyncio.get_running_loop().call_soon(connection.drain)
 
     def handle(self, request: Request, peer: Peer, downstream: Downstream) -> Handler:
         return self._calls.begin(self, request, downstream)
@@ -138,4 +137,4 @@ class _Visit:
 
     def closed(self, connection: ClientConnection) -> None:
         self._calls.servers.connections.pop(connection, None)
-        self.__dict__.pop("_connection", None)
+        self._connection = None

@@ -18,8 +18,10 @@ from podling.proxy.services.routing_table import SERVICE_NAME_LABEL
 
 UNKNOWN = "podling:unknown"
 """The identity of a pod that the node has not heard of. No rule allows it."""
-IDENTITY_SECONDS = 6.0
-"""How long a connection waits until the address of its new pod is published."""
+IDENTITY_SECONDS, RESTRICTED_SECONDS = 1.0, 6.0
+"""How long a connection waits until the address of its new pod is published, and how long if it
+would otherwise be refused.
+"""
 _BY_SERVICE = "mesh-endpoints"
 
 
@@ -55,12 +57,13 @@ class Knowledge:
                 while not holds():
                     await self._news.wait()
 
-    async def identify(self, client: str) -> str:
-        """Return the identity of the caller with this address."""
+    async def identify(self, client: str, service: str) -> str:
+        """Return the identity of the caller with this address, who calls `service`."""
         if client not in self._pods:
             if address_sets.parse(client) not in self._context.pod_addresses:
                 return callers.OUTSIDE
-            await self.until(lambda: client in self._pods, IDENTITY_SECONDS)
+            seconds = IDENTITY_SECONDS if self.allows(UNKNOWN, service) else RESTRICTED_SECONDS
+            await self.until(lambda: client in self._pods, seconds)
         pod = self._pods.get(client)
         return UNKNOWN if pod is None else callers.identity(pod.namespace, pod.service_account)
 

@@ -6,7 +6,6 @@ import logging
 import socket
 from collections.abc import Awaitable, Callable, Collection
 from functools import partial
-from typing import NoReturn
 
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -63,11 +62,9 @@ class NodeMesh:
         self.http = HttpCalls(context, knowledge, self._steering)
         self._tcp = TcpCalls(knowledge, self._client)
         self._connections = Connections("mesh-calls")
-        self.observers: list[Callable[[], None]] = []
-        """Called after the meshed Services have changed."""
         self._routed: set[tuple[str, str]] = set()
         self._table_changed: Callable[[], None] = lambda: None
-        self._active: asyncio.Task[NoReturn] | None = None
+        self._active: asyncio.Task[None] | None = None
         self._tasks = TaskSet(self.name, routes.on_death)
 
     async def start(self) -> None:
@@ -109,7 +106,7 @@ class NodeMesh:
 
     async def _serve(self, arrival: Arrival) -> None:
         frontend, route = arrival.frontend, arrival.balancer.route
-        identity = await self.knowledge.identify(arrival.client)
+        identity = await self.knowledge.identify(arrival.client, route.service)
         meshed = self._catalog.services.get(route.service)
         if (
             meshed is None
@@ -141,8 +138,6 @@ class NodeMesh:
             self.http.replanned()
             if self._server is not None:
                 self._server.recheck()
-            for observer in self.observers:
-                observer()
         needed = marker is not None or bool(self._catalog.services)
         if needed and self._active is None:
             self._active = self._tasks.spawn(self._be_active(), name="active")
@@ -160,7 +155,7 @@ class NodeMesh:
             for kind in before - wanted:
                 self._informers.forget(kind)
 
-    async def _be_active(self) -> NoReturn:
+    async def _be_active(self) -> None:
         """Follow the pods, and accept tunnels, until canceled."""
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._context.directory.following(self.knowledge.changed))
@@ -169,7 +164,6 @@ class NodeMesh:
                 await _retried(partial(self._listen, self._server, stack), "listen for tunnels")
                 await _retried(self._server.learn_authority, "get the CA of the mesh")
             await asyncio.Event().wait()
-        raise AssertionError("it ends only by cancellation")
 
     async def _listen(self, server: TunnelServer, stack: contextlib.ExitStack) -> None:
         stack.callback(server.listen().close)
