@@ -92,7 +92,7 @@ spec:
     spec:
       containers:
       - name: shop
-        image: host
+        image: python
         command: [python3, -c, $(PROGRAM)]
         env:
         - {name: VERSION, value: "1"}
@@ -127,7 +127,7 @@ spec:
     spec:
       containers:
       - name: shop
-        image: host
+        image: python
         command: [python3, -c, $(PROGRAM)]
         env:
         - {name: VERSION, value: "2"}

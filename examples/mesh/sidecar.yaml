@@ -48,7 +48,7 @@ spec:
       expression: |
         Object{spec: Object.spec{initContainers: [Object.spec.initContainers{
           name: "proxy",
-          image: "host",
+          image: "python",
           restartPolicy: "Always",
           ports: [Object.spec.initContainers.ports{name: "proxy", containerPort: 15001, protocol: "TCP"}]
         }]}}
@@ -91,7 +91,7 @@ spec:
     spec:
       containers:
       - name: hello
-        image: host
+        image: python
         command: [sh, -c, "cd $(mktemp -d) && echo hello > index.html && exec python3 -m http.server 8080"]
         readinessProbe:
           tcpSocket: {port: 8080}

@@ -21,6 +21,11 @@ WITHOUT_SELECTOR = Problem(
     f"{PREFIX}{ALLOWED_CALLERS} holds only at the TCP ports of this Service's own addresses, "
     "because it has no selector; its endpoints are open to everyone, also through Ingresses",
 )
+UNGUARDED = Problem(
+    "AnnotationWithoutEffect",
+    f"{PREFIX}{ALLOWED_CALLERS} keeps nobody out, because the Service has neither a selector nor a "
+    "TCP port that the service proxy serves",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +113,7 @@ def _site(rules: Iterable[Rule], given: Settings) -> Site:
 def _without_effect(service: Object, meshed: Meshed) -> Iterator[Problem]:
     own = settings.given(service).keys()
     if meshed.settings.callers is not None and not service["spec"].get("selector"):
-        yield WITHOUT_SELECTOR
+        yield WITHOUT_SELECTOR if tcp_ports(service) else UNGUARDED
     if not tcp_ports(service):
         idle, reason = own - {ALLOWED_CALLERS, "enabled"}, "no TCP port at a cluster IP"
     elif not meshed.sites:

@@ -3,7 +3,6 @@
 import json
 import ssl
 
-import grpc
 import pytest
 
 from podling.aiokit.tasks import TaskSet
@@ -86,25 +85,6 @@ async def test_a_request_that_takes_too_long_gets_504(world):
     await world.service(timeout="20ms")
     await world.endpoint(handler=never)
     assert await (await world.caller()).status() == 504
-
-
-@pytest.mark.slow
-async def test_the_calls_of_one_grpc_channel_reach_every_endpoint(world):
-    await world.service(port_name="grpc", enabled="true")
-    for name in (b"one", b"two"):
-
-        async def answer(_request, _context, name=name):
-            return name
-
-        methods = {"Name": grpc.unary_unary_rpc_method_handler(answer)}
-        server = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler("Pod", methods)])
-        port = server.add_insecure_port(f"{(address := await world.pod())}:0")
-        await server.start()
-        world.push_async_callback(server.stop, None)
-        await world.publish("web", address, port)
-    target = f"{world.addresses['web']}:{world.port}"
-    async with grpc.aio.insecure_channel(target, [("grpc.enable_http_proxy", 0)]) as channel:
-        assert {await channel.unary_unary("/Pod/Name")(b"") for _ in range(2)} == {b"one", b"two"}
 
 
 async def test_a_database_and_an_application_with_its_own_tls_keep_working(world):

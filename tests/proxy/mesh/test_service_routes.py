@@ -2,6 +2,7 @@
 
 from functools import partial
 
+import grpc
 import pytest
 
 from podling.kube.objects import meta
@@ -45,6 +46,35 @@ async def test_a_route_splits_a_service_without_endpoints_by_header_and_weight(w
     await world.user.patch(made, {"spec": {"parentRefs": [ref("main")]}})
     await world.user.shows(made, our_reasons, [])
     await becomes(partial(world.listens, "web"), False)
+
+
+async def grpc_endpoint(world, name, node):
+    async def answer(_request, _context):
+        return f"{name} on {node}".encode()
+
+    methods = {"Name": grpc.unary_unary_rpc_method_handler(answer)}
+    server = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler("Pod", methods)])
+    address = await world.pod(name, node)
+    port = server.add_insecure_port(f"{address}:0")
+    await server.start()
+    world.push_async_callback(server.stop, None)
+    await world.publish(name, address, port, node)
+
+
+@pytest.mark.slow
+async def test_the_calls_of_one_grpc_channel_reach_every_endpoint_and_follow_a_route(two):
+    await two.service("next", port_name="grpc")
+    await two.service(port_name="grpc", enabled="true")
+    for name, node in (("web", "a"), ("web", "b"), ("next", "b")):
+        await grpc_endpoint(two, name, node)
+    target = f"{two.addresses['web']}:{two.port}"
+    async with grpc.aio.insecure_channel(target, [("grpc.enable_http_proxy", 0)]) as channel:
+        call = partial(channel.unary_unary("/Pod/Name"), b"")
+        assert {await call() for _ in range(2)} == {b"web on a", b"web on b"}
+        await two.user.install(api.GRPC_ROUTE)
+        to_next = {"backendRefs": [ref("next", port=two.port)]}
+        await two.user.create(route(to_next, kind=api.GRPC_ROUTE, parentRefs=[parent()]))
+        await becomes(call, b"next on b")
 
 
 def planned(made, **values):

@@ -114,11 +114,13 @@ def test_which_ports_are_http(port, listed, is_http):
 
 
 def test_a_namespace_covers_all_services_but_the_clusters_own_and_those_that_opt_out():
-    services = {meta.key(one): one for one in map(service, ("kubernetes", "web", "open", "out"))}
+    made = [service(name, selector={"a": "b"}) for name in ("kubernetes", "web", "open", "out")]
+    services = {meta.key(one): one for one in (*made, service("bare", "None"))}
     services["default/open"]["metadata"]["annotations"] = annotations(allowed_callers="*")
     services["default/out"]["metadata"]["annotations"] = annotations(enabled="false")
     values = annotations(allowed_callers="shop", timeout="soon")
     plan = plans.plan({"metadata": {"name": "default", "annotations": values}}, services, [])
     restricted = {key: one.settings.callers is not None for key, one in plan.services.items()}
-    assert restricted == {"default/web": True, "default/open": False}
-    assert [(key, one.reason) for key, one in plan.problems] == [("default", "InvalidAnnotation")]
+    assert restricted == {"default/web": True, "default/open": False, "default/bare": True}
+    said = {key: one.reason for key, one in plan.problems}
+    assert said == {"default": "InvalidAnnotation", "default/bare": "AnnotationWithoutEffect"}
