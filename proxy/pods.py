@@ -7,6 +7,7 @@ only while it is in use: its controller keeps a `PodGrant`, and its part on each
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
+from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
 from podling.kube import kinds
@@ -70,6 +71,7 @@ class PodDirectory:
         """The current pods. Do not modify it."""
         self._informers = informers
         self._informer: Informer | None = None
+        self._nodes: Informer | None = None
         self._by_key: dict[str, Pod] = {}
         self._claims: dict[str, dict[str, Pod]] = {}
         self._followers: list[Callable[[], None]] = []
@@ -79,6 +81,7 @@ class PodDirectory:
         """Watch all pods during the block, and call `changed` when `by_address` has changed."""
         self._followers.append(changed)
         if self._informer is None:
+            self._nodes = self._informers.informer(kinds.NODE, label_selector="!podling.io/hollow")
             self._informer = self._informers.informer(kinds.POD)
             self._informer.subscribe(self._note)
         try:
@@ -94,11 +97,15 @@ class PodDirectory:
     async def wait_synced(self) -> None:
         """Inside `following`, wait until every pod is known, which needs the grant."""
         assert self._informer is not None
+        assert self._nodes is not None
         await self._informer.wait_synced()
+        await self._nodes.wait_synced()
         # A long list is announced in slices, and `synced` is set before the first.
         for key in self._informer.keys():  # noqa: SIM118
             if key not in self._by_key:
                 self._informer.notify(self._note, key)
+        for address in self._claims:
+            self._choose(address)
 
     def _note(self, key: str) -> None:
         found = self._informer.view(key) if self._informer is not None else None
@@ -115,7 +122,19 @@ class PodDirectory:
             changed()
 
     def _choose(self, address: str) -> None:
-        if claims := self._claims[address]:
-            self.by_address[address] = max(claims.values(), key=lambda pod: (pod.rank, pod.key))
+        claims = list(self._claims[address].values())
+        if len(claims) > 1:  # A node writes its pods' addresses, and could name another node's.
+            claims = list(filter(self._is_in_range, claims)) or claims
+        if claims:
+            self.by_address[address] = max(claims, key=lambda pod: (pod.rank, pod.key))
         else:
             del self._claims[address], self.by_address[address]
+
+    def _is_in_range(self, pod: Pod) -> bool:
+        """Whether a pod's address is in the pod CIDR of its node."""
+        node = self._nodes.view(pod.node) if self._nodes is not None else None
+        ranges = ((node or {}).get("spec") or {}).get("podCIDRs") or ()
+        try:
+            return any(ip_address(pod.address) in ip_network(one) for one in ranges)
+        except ValueError:
+            return False

@@ -267,6 +267,14 @@ class Managers:
         self._standby = StandbyInformers(self._informers, STANDBY_SECONDS, stop.fail)
         self._scheduler_events = self._recorder(SCHEDULER, "default-scheduler")
         self._controller_events = self._recorder(CONTROLLERS, "kube-controller-manager")
+        self._routes = RoutesContext(
+            self._client(TRAFFIC),
+            self._informers,
+            self._controller_events,
+            system_wall_clock,
+            self._rng,
+        )
+        self._policy_grant = replica_traffic.in_every_replica(cluster, self._routes)
         self._controllers = self._controller_manager(layout, cluster)
 
     def components(self) -> list[Component]:
@@ -276,6 +284,7 @@ class Managers:
             self._standby,
             self._scheduler_events,
             self._controller_events,
+            self._policy_grant,
             self._elector("kube-scheduler", self._scheduler_client, self._schedule),
             self._elector(
                 "kube-controller-manager", self._controller_client, self._controllers.lead
@@ -315,10 +324,7 @@ class Managers:
             system_wall_clock,
             self._rng,
         )
-        routes = RoutesContext(
-            self._client(TRAFFIC), self._informers, context.recorder, context.clock, context.rng
-        )
-        others = partial(replica_traffic.controllers, layout, cluster, routes)
+        others = partial(replica_traffic.controllers, layout, cluster, self._routes)
         if cluster.machine is not None:
             folders = RemoteVolumes(layout, shared=bool(cluster.shared_volumes))
             return ControllerManager(config, context, folders=folders, others=others)

@@ -15,6 +15,11 @@ from podling.proxy.routes.context import RoutesContext
 
 CONTROLLER = "podling.proxy.mesh.controller"
 ROUTE_CRDS = ("httproutes.gateway.networking.k8s.io", "grpcroutes.gateway.networking.k8s.io")
+_BY_NAME = {
+    kinds.CUSTOM_RESOURCE_DEFINITION: ROUTE_CRDS,
+    # The previous leader may have lost its lease before it deleted this.
+    kinds.CLUSTER_ROLE_BINDING: ("podling:mesh",),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +41,7 @@ class MeshActivation(OnDemand):
         super().__init__("mesh-activation", self._controllers)
         self._context = context
         self._config = config
-        watched = (kinds.SERVICE, kinds.NAMESPACE, kinds.CUSTOM_RESOURCE_DEFINITION)
+        watched = (kinds.SERVICE, kinds.NAMESPACE, *_BY_NAME)
         self._informers = [context.informers.informer(kind) for kind in watched]
         self._subscriptions = contextlib.ExitStack()
 
@@ -50,8 +55,8 @@ class MeshActivation(OnDemand):
         await super().stop()
 
     def _note(self, informer: Informer, key: str) -> None:
-        if informer.kind == kinds.CUSTOM_RESOURCE_DEFINITION:
-            if key in ROUTE_CRDS:
+        if informer.kind in _BY_NAME:
+            if key in _BY_NAME[informer.kind]:
                 self.need()
         elif key == MARKER or PREFIX.encode() in (informer.encoded(key) or b""):
             self.need()

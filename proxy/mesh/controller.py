@@ -9,7 +9,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import meta
-from podling.kube.objects.errors import AlreadyExists, NotFound
+from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
 from podling.proxy.gateway import api, features, statuses
 from podling.proxy.gateway.sources import Sources
@@ -134,7 +134,7 @@ class MeshController:
         namespace, name = meta.split_key(names.MARKER)
         if current is None:
             if meshed and self._config.enabled:
-                await client.create(kinds.SERVICE, wanted)
+                await self._create_marker(wanted)
             return
         if not routed and (self._catalog.stale or not self._sources.synced):
             # A new leader must not turn off the routes that it has not read yet.
@@ -145,6 +145,15 @@ class MeshController:
         parts = meta.labels, meta.annotations
         if not all(part(wanted).items() <= part(current).items() for part in parts):
             await client.patch(kinds.SERVICE, name, {"metadata": wanted["metadata"]}, namespace)
+
+    async def _create_marker(self, marker: Object) -> None:
+        try:
+            await self._context.client.create(kinds.SERVICE, marker)
+        except ApiError as error:  # A quota or an admission policy may have refused it.
+            text = f"the mesh is off, because the Service {names.MARKER} was refused: {error}"
+            for key in () if isinstance(error, AlreadyExists) else self._catalog.services:
+                self._events.event(self._services.view(key) or {}, WARNING, "MeshFailed", text)
+            raise
 
     async def _write_status(self, queued: str) -> None:
         kind, _, key = queued.partition("/")

@@ -1,7 +1,8 @@
 """Turns NetworkPolicies, pods and namespaces into rules about addresses. Pure."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cached_property, reduce
+from functools import cached_property
 
 from podling.aiokit import address_sets
 from podling.aiokit.address_sets import EVERYTHING, AddressSet
@@ -11,6 +12,10 @@ from podling.proxy.policy.policies import EGRESS, INGRESS, NamedPort, PodPeer, P
 from podling.proxy.policy.restrictions import Restriction, limits, narrowed
 from podling.proxy.policy.topology import Topology
 
+ENTRIES_MAX = 2000
+"""The ports in all rules of one namespace, where a rule without ports counts as one. It keeps one
+namespace from stalling every node.
+"""
 FROM_NODES = "nodes may call every pod"
 
 
@@ -36,9 +41,11 @@ class World:
         for number, pod in self.pods.items():
             self._by_namespace.setdefault(pod.namespace, {})[number] = pod
         self._selected: dict[tuple[str, PodPeer], AddressSet] = {}
+        self.oversized: list[str] = []
+        """The keys of the policies that are beyond their namespace's limit, and allow nothing."""
         self._subjects = [
             (policy, self._select(policy.namespace, PodPeer(policy.pods, None)))
-            for policy in sorted(policies, key=lambda policy: policy.key)
+            for policy in self._within_limit(sorted(policies, key=lambda policy: policy.key))
         ]
         from_nodes = Permit(topology.nodes, EVERYTHING, Ports(), FROM_NODES)
         self._unknown = topology.pod_addresses - AddressSet.of(self.pods)
@@ -46,11 +53,23 @@ class World:
         self.policy_rules = Rules(egress, ingress, self._unknown)
         """The rules without `limits`, which the mesh checks itself at a Service's addresses."""
         self.limits = [one for each in restricted for one in limits(each, topology, self.pods)]
-        self.rules = Rules(egress, reduce(narrowed, self.limits, ingress), self._unknown)
+        self.rules = Rules(egress, narrowed(ingress, self.limits), self._unknown)
 
     def isolating(self, pod: int, direction: str) -> list[str]:
         """Return the keys of the policies that isolate a pod for INGRESS or EGRESS."""
         return [one.key for one, pods in self._subjects if direction in one.rules and pod in pods]
+
+    def _within_limit(self, policies: Iterable[Policy]) -> Iterator[Policy]:
+        used: Counter[str] = Counter()
+        for policy in policies:
+            rules = [rule for listed in policy.rules.values() for rule in listed]
+            entries = sum(len(rule.ports) for rule in rules)
+            if used[policy.namespace] + entries <= ENTRIES_MAX:
+                used[policy.namespace] += entries
+                yield policy
+            else:
+                self.oversized.append(policy.key)
+                yield policy._replace(rules=dict.fromkeys(policy.rules, ()))
 
     def _direction(self, direction: str, *always: Permit) -> Direction:
         isolated = list(self._unknown.ranges())

@@ -1,8 +1,7 @@
-"""The part of NetworkPolicies that runs in the leading replica."""
+"""The part of NetworkPolicies that runs in the replicas."""
 
 from collections.abc import Callable
 
-from podling.aiokit.components import Component
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.proxy.pod_grant import PodGrant
@@ -11,10 +10,10 @@ from podling.proxy.routes.context import RoutesContext
 DISABLED = "This policy has no effect, because the cluster runs with --disable network-policy."
 
 
-def controllers(context: RoutesContext, *, enforced: bool) -> list[Component]:
+def grant(context: RoutesContext, *, enforced: bool) -> PodGrant:
+    """Return the controller that lets nodes read pods while there are policies to enforce."""
     policies = context.informers.informer(kinds.NETWORK_POLICY)
-    grant = PodGrant(context, "network-policy", [policies], lambda: enforced and len(policies) > 0)
-    return [grant] if enforced else [grant, DisabledNotice(context)]
+    return PodGrant(context, "network-policy", [policies], lambda: enforced and len(policies) > 0)
 
 
 class DisabledNotice:

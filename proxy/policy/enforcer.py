@@ -18,7 +18,7 @@ from podling.proxy import guard
 from podling.proxy.guard import E
 from podling.proxy.pods import Pod, PodDirectory, read_pod
 from podling.proxy.policy import denials, explanations, frontends
-from podling.proxy.policy.compiler import World
+from podling.proxy.policy.compiler import ENTRIES_MAX, World
 from podling.proxy.policy.denials import Denials
 from podling.proxy.policy.policies import read_policy
 from podling.proxy.policy.restrictions import Restriction
@@ -37,6 +37,10 @@ PEER_SECONDS = 0.05
 time.
 """
 VERDICTS_MAX = 65536
+TOO_LARGE = (
+    f"This policy isolates its pods but allows nothing, because the rules of a namespace may have "
+    f"only {ENTRIES_MAX:,} ports together"
+)
 NOT_READ = (
     "the node has not read them and the pods; that needs the API server, and the "
     "ClusterRoleBinding podling:network-policy"
@@ -236,6 +240,10 @@ class Enforcer:
                 warned.add(key := f"{pod.uid} {self._failure}")
                 if key not in self._warned and (weakness := self._weakness(pod)):
                     self._context.events.event(denials.reference(pod), WARNING, *weakness)
+        for key in world.oversized:
+            warned.add(key)
+            if key not in self._warned and (policy := self._policies.view(key)) is not None:
+                self._context.events.event(policy, WARNING, "NetworkPolicyTooLarge", TOO_LARGE)
         self._warned = warned
 
     def _weakness(self, pod: Pod) -> tuple[str, str] | None:

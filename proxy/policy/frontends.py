@@ -55,11 +55,9 @@ def frontends(
         dns = ((CLUSTER_DNS, DNS_PORT),)
         yield Frontend("cluster DNS", topology.dns_servers, protocol, DNS_PORT, dns)
     for service, is_entrance in services:
-        # Whoever writes a Service chooses these, so they must not replace the cluster's own.
-        outside = (
-            ip for ip in service.external_ips if address_sets.parse(ip) not in topology.nodes
-        )
-        chosen = filter(is_local, (*service.load_balancer_ips, *outside))
+        # An external IP stays a plain address: whoever writes a Service could name any port of a
+        # machine, and would then decide who may call it.
+        chosen = filter(is_local, service.load_balancer_ips)
         numbers = map(address_sets.parse, (*service.cluster_ips, *chosen))
         addresses = AddressSet.of(one for one in numbers if one not in topology.pod_addresses)
         name = f"the Service {service.key}"

@@ -27,3 +27,12 @@ def test_only_selected_controllers_run_until_the_selection_changes(
     assert kubectl("get", "pods,serviceaccounts", "-o", "name").split() == ["pod/without-account"]
     podling_cluster.up(ClusterSpec(controllers="*"))
     kubectl("wait", "deployment/web", "--for=jsonpath={.status.replicas}=1", "--timeout=80s")
+
+
+@pytest.mark.slow
+@pytest.mark.podling(fresh=True, replicas=1, nodes=1, controllers="")
+def test_a_network_policy_does_not_keep_pods_from_starting_without_controllers(podling_cluster):
+    policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: closed}"
+    podling_cluster.kubectl("apply", "-f", "-", stdin=policy + "\nspec: {podSelector: {}}")
+    podling_cluster.kubectl("run", "web", "--image=host", "--command", "--", "sleep", "600")
+    podling_cluster.kubectl("wait", "pod/web", "--for=condition=Ready", "--timeout=80s")

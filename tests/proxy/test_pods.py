@@ -59,6 +59,18 @@ async def test_an_address_that_two_pods_report_stays_with_the_one_that_is_left(
         await until(lambda: directory.by_address["10.1.64.2"].name == "a", "the other pod")
 
 
+async def test_a_pod_of_another_node_cannot_take_over_an_address(api, informers):
+    directory = PodDirectory(informers)
+    await api.store(
+        kinds.NODE, {"metadata": {"name": "node-1"}, "spec": {"podCIDRs": ["10.1.64.0/24"]}}
+    )
+    await api.store(kinds.POD, pod("a", "10.1.64.2"))
+    await api.store(kinds.POD, pod("b", "10.1.64.2", nodeName="node-2"))
+    with directory.following():
+        await directory.wait_synced()
+        assert directory.by_address["10.1.64.2"].name == "a"
+
+
 async def test_pods_are_watched_until_the_last_follower_leaves(api, informers):
     directory, changes = PodDirectory(informers), []
     with directory.following(lambda: changes.append(len(directory.by_address))):

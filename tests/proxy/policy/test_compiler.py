@@ -10,8 +10,10 @@ from podling.aiokit import packet_rules
 from podling.aiokit.address_sets import AddressSet, parse
 from podling.aiokit.packet_rules import Call
 from podling.proxy.policy import explanations, frontends
+from podling.proxy.policy.compiler import ENTRIES_MAX
 from podling.proxy.policy.frontends import Frontend
-from tests.proxy.policy.objects import named, pod, policy, world
+from tests.proxy.objects import service
+from tests.proxy.policy.objects import TOPOLOGY, named, pod, policy, world
 
 OUTSIDE = ["192.0.2.1", "192.0.2.200", "2001:db8::1"]
 BLOCKS = [
@@ -232,3 +234,22 @@ def test_a_peer_that_cannot_be_parsed_allows_nothing_and_the_policy_still_isolat
     ]
     pods = [pod("a", "10.44.65.2"), pod("b", "10.44.65.3")]
     assert not allows(world(policies, pods, {}), "10.44.65.3", "10.44.65.2")
+
+
+def test_a_policy_beyond_its_namespaces_limit_allows_nothing_and_harms_no_other():
+    many = [{"ports": [{"port": port} for port in range(1, ENTRIES_MAX + 2)]}]
+    policies = [policy("large", {}, ingress=many), policy("small", {}, "other", ingress=[{}])]
+    found = world(policies, [pod("a", "10.44.64.2"), pod("b", "10.44.64.3", "other")], {})
+    a, b = parse("10.44.64.2"), parse("10.44.64.3")
+    assert found.oversized == ["default/large"]
+    assert [found.rules.allows(Call(*ends, "TCP", 80)) for ends in ((a, b), (b, a))] == [
+        True,
+        False,
+    ]
+
+
+def test_an_external_ip_does_not_decide_who_may_call_a_machine():
+    claiming = frontends.read_service(service(cluster_ip="10.44.0.9", externalIPs=["192.0.2.1"]))
+    found = list(frontends.frontends(TOPOLOGY, [claiming], {}, lambda _: True))
+    assert any(parse("10.44.0.9") in one.addresses for one in found)
+    assert not any(parse("192.0.2.1") in one.addresses for one in found)

@@ -29,12 +29,20 @@ PORTS = st.just(Ports()) | st.builds(
 )
 def test_narrowed_rules_deny_what_a_limit_denies_and_change_nothing_else(ingress, limits):
     before = Rules(ingress=ingress)
-    for limit in limits:
-        ingress = narrowed(ingress, limit)
+    ingress = narrowed(ingress, limits)
     for fields in itertools.product(range(3), range(3), ("TCP", "UDP"), range(5)):
         call = Call(*fields)
         denied = call.source != call.destination and any(one.denies(call) for one in limits)
         assert Rules(ingress=ingress).allows(call) == (before.allows(call) and not denied)
+
+
+def test_the_permits_grow_only_in_proportion_to_a_pods_limits():
+    callers, called = range(30), AddressSet.of([100])
+    limits = [
+        Limit(AddressSet.of(set(callers) - {one}), called, Ports("TCP", one + 1, one + 1), "")
+        for one in callers
+    ]
+    assert len(narrowed(Direction(), limits).permits) < 2 * len(limits)
 
 
 def test_the_ports_behind_a_service_are_closed_to_other_pods_and_to_the_ingress():
