@@ -1,7 +1,7 @@
 """cyclonus generates NetworkPolicies, and compares what 81 pairs of pods can do with its own model.
 
-Each of the four runs takes about ten minutes. Choose among them with `-k`, and among the cases with
-cyclonus's tags in CYCLONUS_TAGS, such as `named-port conflict`.
+Each of the four runs takes a quarter of an hour. Choose among them with `-k`, and among the cases
+with cyclonus's tags in CYCLONUS_TAGS, such as `named-port conflict`.
 """
 
 import os
