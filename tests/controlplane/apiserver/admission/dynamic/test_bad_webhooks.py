@@ -34,6 +34,8 @@ def endless(hooks: Hooks):
         with contextlib.suppress(ConnectionError):
             while True:
                 await response.write(b" " * (1 << 20))
+                # On a TLS connection that has just broken, `write` neither waits nor fails.
+                await asyncio.sleep(0)
         return response
 
     return stream
