@@ -78,6 +78,8 @@ def location(redirect: Redirect, match: Match, request: Request, peer: Peer, por
     if redirect.url:
         return redirect.url.encode()
     host, called_port = split_authority(request.authority)
+    if called_port == peer.port:  # Without root, the site's port 80 is really 10080.
+        port = called_port
     scheme = redirect.scheme or ("https" if peer.tls else "http")
     port = redirect.port or (0 if redirect.scheme else port or called_port)
     suffix = "" if port in (0, _DEFAULT_PORTS.get(scheme)) else f":{port}"

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from functools import partial
 
 import pytest
 
@@ -55,6 +56,9 @@ def test_a_cluster_directory_opens(podling, release):
     assert podling(*logs, "finished") == "result\n"
     podling("kubectl", "label", record.KINDS, "-n", "kept", "--all", "written=again")
     assert_whole(podling, release)
+    classes = partial(podling, "kubectl", "get", "ingressclasses")
+    eventually(lambda: "podling.io/ingress" in classes(), 60, classes)
+    assert "(default)" not in classes()
     offered = (RELEASES[release] / "surface.txt").read_text().splitlines()
     if "command podling image load" in offered:
         assert "example.com/loaded:1" in podling("image", "list")

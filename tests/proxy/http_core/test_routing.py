@@ -177,6 +177,11 @@ def test_a_redirect_keeps_what_it_does_not_replace(redirect, port, url):
     )
 
 
+def test_a_redirect_keeps_the_shifted_port_of_a_user_without_root():
+    asked, peer = request("/", "a:10080"), Peer("127.0.0.1", 10080)
+    assert rewriting.location(Redirect(host="b"), Match(), asked, peer, 80) == b"http://b:10080/"
+
+
 @pytest.mark.parametrize(
     "make",
     [
