@@ -80,6 +80,7 @@ def status_of_ingress(word: str) -> Json:
 
 BACKEND = {"service": {"name": "a", "port": {"number": 8080}}}
 INGRESS = {
+    "ingressClassName": "unserved",  # A controller would overwrite the status that the test sets.
     "defaultBackend": BACKEND,
     "rules": [
         {
