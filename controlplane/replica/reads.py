@@ -66,6 +66,8 @@ class Reads:
 
     def answered(self, request: int, index: int, applied: int) -> None:
         """Record that the leader has confirmed `request` at `index`."""
+        if request > self._request:  # It was made before this replica restarted.
+            return
         for read in self._sent:
             if read.request <= request:
                 heapq.heappush(self._confirmed, (index, next(self._order), read))

@@ -69,3 +69,14 @@ async def test_closing_answers_all_pending_reads() -> None:
 
     assert isinstance(waiting.future.exception(), ReplicaStopped)
     assert not reads.waiting
+
+
+async def test_an_answer_to_a_request_from_before_a_restart_confirms_nothing() -> None:
+    for former in (7, 5000):
+        reads, waiting = Reads(numbered_from=1000), read()
+        reads.add(waiting)
+        request = reads.next_request(now=0.0)
+        reads.answered(former, index=5, applied=9)
+        assert not waiting.future.done()
+        reads.answered(request, index=9, applied=9)
+        assert waiting.future.result() == 9
