@@ -53,6 +53,15 @@ def probe_when_idle(connection: socket.socket) -> None:
             connection.setsockopt(socket.IPPROTO_TCP, option, value)
 
 
+async def connected(opened: socket.socket, address: Address) -> socket.socket:
+    """Connect a socket and return it, or close it and raise OSError."""
+    with contextlib.ExitStack() as undo:
+        undo.enter_context(opened).setblocking(False)
+        await asyncio.get_running_loop().sock_connect(opened, address)
+        undo.pop_all()
+    return opened
+
+
 async def dial(
     protocol: asyncio.Protocol,
     endpoint: Address,
@@ -66,8 +75,4 @@ async def dial(
         if source is None:
             await loop.create_connection(lambda: protocol, host, port)
             return
-        with contextlib.ExitStack() as undo:
-            undo.enter_context(source).setblocking(False)
-            await loop.sock_connect(source, (host, port))
-            undo.pop_all()
-        await loop.create_connection(lambda: protocol, sock=source)
+        await loop.create_connection(lambda: protocol, sock=await connected(source, (host, port)))

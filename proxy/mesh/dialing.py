@@ -9,7 +9,7 @@ from pathlib import Path
 
 from podling.aiokit import addresses
 from podling.aiokit.relay.destinations import Address, Outbound
-from podling.aiokit.relay.tcp import keep_alive
+from podling.aiokit.relay.tcp import connected, keep_alive
 from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.table import Certificate
 from podling.proxy.mesh import callers, tunnel
@@ -21,15 +21,6 @@ from podling.proxy.mesh.tunnel import Claim, Opening
 CONNECT_SECONDS = 3.5
 GRACE_SECONDS = 3.0
 """Seconds after the mesh is turned on in which another node may not listen for tunnels yet."""
-
-
-async def connected(opened: socket.socket, address: Address) -> socket.socket:
-    """Connect a socket and return it, or close it and raise OSError."""
-    with contextlib.ExitStack() as undo:
-        undo.enter_context(opened).setblocking(False)
-        await asyncio.get_running_loop().sock_connect(opened, address)
-        undo.pop_all()
-    return opened
 
 
 async def dial(outbound: Outbound, client: str, called: str, endpoint: Address) -> socket.socket:

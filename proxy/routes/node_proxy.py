@@ -1,7 +1,6 @@
 """The HTTP proxy of one node, which serves the sites that its owners publish."""
 
 import asyncio
-import contextlib
 import logging
 import socket
 from collections.abc import Mapping
@@ -10,6 +9,7 @@ from dataclasses import dataclass
 from podling.aiokit import addresses
 from podling.aiokit.clock import WallClock
 from podling.aiokit.low_ports import actual_port, is_cluster_loopback, listening_port
+from podling.aiokit.relay.tcp import connected
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
@@ -141,12 +141,7 @@ class NodeProxy:
 
     async def _dial(self, endpoint: Address) -> socket.socket:
         host, port = endpoint[0], actual_port(*endpoint)
-        with contextlib.ExitStack() as undo:
-            opened = undo.enter_context(socket.socket(addresses.family_of(host)))
-            opened.setblocking(False)
-            if is_cluster_loopback(host):  # Otherwise it would be 127.0.0.1, which servers trust.
-                addresses.bind_source(opened, self._context.node.address)
-            moved = self._sockets.ports.get((host, port, "TCP"), port)
-            await asyncio.get_running_loop().sock_connect(opened, (host, moved))
-            undo.pop_all()
-        return opened
+        opened = socket.socket(addresses.family_of(host))
+        if is_cluster_loopback(host):  # Otherwise it would be 127.0.0.1, which servers trust.
+            addresses.bind_source(opened, self._context.node.address)
+        return await connected(opened, (host, self._sockets.ports.get((host, port, "TCP"), port)))
