@@ -36,3 +36,5 @@ def test_a_network_policy_does_not_keep_pods_from_starting_without_controllers(p
     podling_cluster.kubectl("apply", "-f", "-", stdin=policy + "\nspec: {podSelector: {}}")
     podling_cluster.kubectl("run", "web", "--image=host", "--command", "--", "sleep", "600")
     podling_cluster.kubectl("wait", "pod/web", "--for=condition=Ready", "--timeout=80s")
+    granted = podling_cluster.kubectl("get", "clusterrolebindings", "-o", "name")
+    assert "/podling:network-policy" in granted
