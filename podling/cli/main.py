@@ -10,6 +10,7 @@ from podling.cli.lazy_group import LazyGroup, load_command
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.compat import commands as old_commands
+from podling.kube.objects.errors import ApiError
 
 DEFAULT_DIR = "~/.podling"
 
@@ -76,7 +77,7 @@ class MainGroup(LazyGroup):
             return super().invoke(ctx)
         except BrokenPipeError:
             raise
-        except (LauncherError, OSError) as error:
+        except (LauncherError, ApiError, OSError) as error:
             raise click.ClickException(str(error)) from error
 
 

@@ -121,6 +121,12 @@ class CreationSettings:
 class Settings:
     """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
 
+    in_memory: bool = setting(
+        False,
+        Section.COMMON,
+        "Run the API server, scheduler and controllers in one process that stores nothing on disk, "
+        "with simulated nodes whose pods become Ready but run no process. This is for tests.",
+    )
     max_nodes: int = setting(
         0,
         Section.CAPACITY,

@@ -2,14 +2,12 @@
 
 import contextlib
 import json
-import os
 import random
-import subprocess
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.cluster import kubectl_program
+from podling.cluster.admin_client import AdminClient
 from podling.cluster.api_client import ApiProbe
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import ADMIN
@@ -21,9 +19,11 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.launcher.chaos.processes import Chaos
 from podling.launcher.local_cluster import LocalCluster
+from podling.testing.handle import KUBECTL_SECONDS as KUBECTL_SECONDS
+from podling.testing.handle import ClusterHandle
+from podling.testing.handle import KubectlError as KubectlError
 
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
-KUBECTL_SECONDS = 90.0
 UP_SECONDS = 180.0
 """The timeout of `up` in seconds, long enough for a busy machine. Exits are noticed immediately."""
 REQUEST_SECONDS = 60.0
@@ -33,11 +33,7 @@ skipped.
 """
 
 
-class KubectlError(Exception):
-    """kubectl failed. The message contains its arguments, exit code and output."""
-
-
-class TestCluster:
+class TestCluster(ClusterHandle):
     """A running cluster for tests, with access through a client and through kubectl."""
 
     __test__ = False  # not a test class, whatever its name
@@ -57,6 +53,14 @@ class TestCluster:
         """The path of the administrator's kubeconfig, which works with any client."""
         return self.launcher.layout.kubeconfig
 
+    @property
+    def api(self) -> AdminClient:
+        return AdminClient.of(self.launcher.layout)
+
+    @property
+    def directory(self) -> Path:
+        return self.launcher.layout.root / "run"
+
     @contextlib.asynccontextmanager
     async def client(self) -> AsyncIterator[Client]:
         """Yield Podling's own API client, authenticated as administrator."""
@@ -68,35 +72,6 @@ class TestCluster:
             yield Client(transport, user_agent="podling-test", request_timeout=timeout)
         finally:
             await transport.close()
-
-    def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
-        """Run the real kubectl and return its standard output. Raises KubectlError."""
-        done = subprocess.run(
-            self.kubectl_command(*arguments),
-            env=self.kubectl_environment(),
-            input=stdin,
-            capture_output=True,
-            text=True,
-            timeout=KUBECTL_SECONDS,
-            check=False,
-        )
-        if done.returncode:
-            raise KubectlError(
-                f"kubectl {' '.join(arguments)} ended with {done.returncode}:\n"
-                f"{done.stdout}{done.stderr}"
-            )
-        return done.stdout
-
-    def kubectl_command(self, *arguments: str) -> list[str]:
-        program = kubectl_program.find()
-        if program is None:
-            raise KubectlError(kubectl_program.MISSING)
-        return [program, *arguments]
-
-    def kubectl_environment(self) -> dict[str, str]:
-        # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
-        cache = self.launcher.layout.root / "run" / "kubectl-cache"
-        return os.environ | {"KUBECONFIG": str(self.kubeconfig), "KUBECACHEDIR": str(cache)}
 
     @contextlib.contextmanager
     def namespace(self) -> Iterator["ClusterNamespace"]:

@@ -29,7 +29,7 @@ from podling.controlplane.apiserver.request.messages import (
 )
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
-from podling.controlplane.apiserver.rest import serving
+from podling.controlplane.apiserver.rest import controls, serving
 from podling.controlplane.apiserver.rest.handlers import streams
 from podling.controlplane.apiserver.rest.handlers.subresources import RestSubresources
 from podling.controlplane.apiserver.rest.handlers.unstored import Handler
@@ -94,6 +94,7 @@ class RequestHandler:
         self._unstored = handlers.unstored
         self._paths = handlers.paths
         self._responses = responses
+        self.controls = controls.Controls(access)
         self._deadlines = Deadlines()
         self._verbs: dict[str, Callable[[ObjectRequest], Awaitable[ApiResponse]]] = {
             "get": objects.get,
@@ -179,6 +180,9 @@ class RequestHandler:
                         response = await server.forward(request, route, body)
                     else:
                         response = await self._resource(request, route, body)
+            elif route.path.startswith(controls.PREFIX):
+                self._seats.release(ticket)  # They may wait for the cluster's own requests.
+                response = await self.controls.handle(request, body)
             else:
                 response = await self._path(request, route, seconds)
             if ticket.is_paced_list and response.stream is not None:

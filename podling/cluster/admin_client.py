@@ -1,0 +1,74 @@
+"""A blocking client of the whole API, with the administrator's certificate."""
+
+import http.client
+import json
+import ssl
+from typing import Any, Self
+from urllib.parse import urlsplit
+
+from podling.cluster import cluster_file
+from podling.cluster.api_client import ApiProbe
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.kube.objects.errors import ApiError
+
+CONTROLS = "/podling/v1/"
+TIMEOUT = 60.0
+JSON = "application/json"
+
+
+class Unreachable(LauncherError):
+    """The cluster did not respond."""
+
+
+class AdminClient:
+    """Sends each request on a new connection, so it outlives any replica and suits any thread."""
+
+    def __init__(self, url: str, tls: ssl.SSLContext) -> None:
+        self.url = url
+        self.tls = tls
+
+    @classmethod
+    def of(cls, layout: Layout) -> Self:
+        """Return the client of the cluster in `layout`. Raises LauncherError if there is none."""
+        return cls(cluster_file.load(layout.cluster_file).api_url, ApiProbe.of(layout).tls)
+
+    def control(self, method: str, path: str, body: object = None, timeout: float = TIMEOUT) -> Any:
+        """Request one of Podling's own paths, such as `clock`. Raises as `request` does."""
+        return self.request(method, CONTROLS + path, body, timeout=timeout)
+
+    def request(
+        self,
+        method: str,
+        path: str,
+        body: object = None,
+        *,
+        content_type: str = JSON,
+        timeout: float = TIMEOUT,
+    ) -> Any:
+        """Send `body` as JSON, and return the decoded response, or its text if it is not JSON.
+
+        Raises ApiError for an error status, and Unreachable if there is no response.
+        """
+        connection = self.connect(timeout)
+        data = None if body is None else json.dumps(body, separators=(",", ":")).encode()
+        headers = {"Content-Type": content_type, "User-Agent": "podling"}
+        try:
+            connection.request(method, path, data, headers)
+            response = connection.getresponse()
+            text = response.read().decode(errors="replace")
+        except (OSError, http.client.HTTPException) as error:
+            raise Unreachable(f"the cluster at {self.url} does not respond: {error}") from error
+        finally:
+            connection.close()
+        is_json = bool(text) and response.getheader("Content-Type", "").startswith(JSON)
+        answer = json.loads(text) if is_json else text
+        if response.status >= http.HTTPStatus.BAD_REQUEST:
+            status = answer if isinstance(answer, dict) else {"message": text}
+            raise ApiError.from_status({"code": response.status, **status})
+        return answer
+
+    def connect(self, timeout: float = TIMEOUT) -> http.client.HTTPSConnection:
+        """Return a connection of the caller's own, for a stream or for many requests."""
+        server = urlsplit(self.url).netloc
+        return http.client.HTTPSConnection(server, timeout=timeout, context=self.tls)

@@ -1,0 +1,12 @@
+"""Connects the paths below `/podling/v1/`, with which tests control a cluster, to an API server."""
+
+from podling.aiokit.components import Component
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
+from podling.controlplane.apiserver.api_core import ApiCore
+
+
+def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[Component]:
+    """Register the controls of the replica `name`, and return the components that they need."""
+    components: list[Component] = []
+    return components
