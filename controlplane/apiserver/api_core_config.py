@@ -43,6 +43,8 @@ class ApiCoreConfig:
     """Whether requests are forwarded to the servers that APIServices name."""
     has_pod_network: bool = field(default=True, kw_only=True)
     """Whether this machine can connect to pods. If not, aggregation goes through their kubelets."""
+    elects_leaders: bool = field(default=True, kw_only=True)
+    """False if the scheduler and the controllers run in this process without Leases."""
     front_proxy: FrontProxy = field(default_factory=FrontProxy, kw_only=True)
     cluster_dns: str = field(default="", kw_only=True)
     """The cluster IP of the Service `kube-system/kube-dns`; if empty, the Service is not created.

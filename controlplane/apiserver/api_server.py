@@ -13,6 +13,7 @@ from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.frontends.http_server import HttpServer, HttpServerConfig
+from podling.controlplane.apiserver.heavy_work import HeavyWork
 from podling.controlplane.apiserver.rest.handlers.node_client import (
     KubeletClient,
     KubeletClientFiles,
@@ -44,6 +45,9 @@ class ApiServerDependencies:
     on_death: OnDeath
     store: StoreReports = field(default_factory=StoreReports)
     """Supplies the store's part of /debug/state and /metrics."""
+    kubelets: KubeletClient | None = field(default=None, kw_only=True)
+    """Replaces the client that `ApiServerConfig.kubelet_client` describes."""
+    heavy: HeavyWork = field(default_factory=HeavyWork, kw_only=True)
 
 
 class ApiServer:
@@ -58,7 +62,7 @@ class ApiServer:
     def __init__(
         self, config: ApiServerConfig, storage: Storage, dependencies: ApiServerDependencies
     ) -> None:
-        self._kubelets = KubeletClient(config.kubelet_client)
+        self._kubelets = dependencies.kubelets or KubeletClient(config.kubelet_client)
         world = ApiCoreDependencies(
             dependencies.clock,
             dependencies.ids,
@@ -67,6 +71,7 @@ class ApiServer:
             self._kubelets,
             dependencies.on_death,
             dependencies.store,
+            dependencies.heavy,
         )
         self.core = ApiCore(config.core, storage, world)
         self.http = HttpServer(

@@ -102,7 +102,8 @@ class RestAssembly:
             **Reviews(self.access).answers,
             TOKEN_REVIEW: TokenReviews(self.authentication.callers).create,
         }
-        components = ComponentStatuses(self.cache, self.catalogue.of(LEASE), dependencies.clock)
+        leases = self.catalogue.of(LEASE) if self.config.elects_leaders else None
+        components = ComponentStatuses(self.cache, leases, dependencies.clock)
         shown = self.config.components
         own = OwnUsage(shown.replica, dependencies.clock) if shown else None
         usage = ResourceMetrics(self.lists, self.catalogue, dependencies.nodes, own)

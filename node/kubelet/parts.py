@@ -1,9 +1,11 @@
 """The replaceable parts of a kubelet: those that touch the machine or real containers."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from podling.kube.client.client import Client
 from podling.node.kubelet.containers.node_facts import NodeFacts
+from podling.node.kubelet.cri.runtime_client import RuntimeClient
 from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
@@ -21,7 +23,7 @@ class KubeletParts:
 
     facts: type[NodeFacts] = NodeFacts
     tools: type[NodeTools] = NodeTools
-    prober: type[Prober] = Prober
+    prober: Callable[[RuntimeClient], Prober] = Prober
     log_directory: type[LogDirectory] = LogDirectory
     user_namespaces: type[UserNamespaces] = UserNamespaces
     node_api: type[NodeApi] = NodeApi

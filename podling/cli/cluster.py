@@ -108,6 +108,8 @@ def up(
     given = given_settings(context, options)
     defaults = settings.DEFAULTS_WITH_ADVERTISE if options["advertise"] else {}
     spec = ClusterSpec(**defaults | given)
+    if spec.in_memory and (restore or given.get("replicas", 1) > 1):
+        raise click.UsageError(f"--in-memory excludes {'--restore' if restore else '--replicas'}")
     if restore is not None:
         command = load_command("podling.cli.backup:restore")
         context.invoke(
@@ -184,6 +186,8 @@ def announce(layout: Layout, cluster: Cluster) -> None:
     """Print the limits of this machine, and how to reach the cluster."""
     for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
         say(line)
+    if cluster.in_memory:
+        say("the cluster is in memory: its pods are simulated, and `down` discards its objects")
     click.echo(f"the cluster is up at {cluster.api_url}")
     path = shlex.quote(str(layout.kubeconfig))
     # That variable is a list, and cannot hold a path with a colon.
@@ -209,6 +213,8 @@ def announce(layout: Layout, cluster: Cluster) -> None:
 @click.pass_obj
 def down(layout: Layout, purge: bool, keep_volumes: bool, grace_period: int | None) -> None:
     """Stop every process of the cluster. Its objects are kept for the next `up`.
+
+    Only a cluster from `up --in-memory` starts empty again.
 
     Pods are stopped first, as when they are deleted: with their preStop hooks and grace periods,
     and sidecars last. --purge does not wait for that, unless --keep-volumes or --grace-period is

@@ -103,7 +103,8 @@ def _text(seen: ClusterStatus) -> str:
     if hollow := seen.hollow_nodes:
         ready = f"{hollow.ready}/{hollow.count}"
         nodes.append((HOLLOW_NODES, ready, "-", str(hollow.pid or "-"), "-"))
-    title = f"cluster in {seen.directory}, API at {seen.api_url}, gRPC at {seen.grpc_target}"
+    title = f"cluster in {seen.directory}, API at {seen.api_url}"
+    title += f", gRPC at {seen.grpc_target}" if seen.grpc_target else ""
     return "\n".join([title, "", *aligned(replicas), "", *aligned(nodes)])
 
 

@@ -44,6 +44,7 @@ class AdminClient:
         body: object = None,
         *,
         content_type: str = JSON,
+        accept: str = "*/*",
         timeout: float = TIMEOUT,
     ) -> Any:
         """Send `body` as JSON, and return the decoded response, or its text if it is not JSON.
@@ -52,7 +53,7 @@ class AdminClient:
         """
         connection = self.connect(timeout)
         data = None if body is None else json.dumps(body, separators=(",", ":")).encode()
-        headers = {"Content-Type": content_type, "User-Agent": "podling"}
+        headers = {"Content-Type": content_type, "Accept": accept, "User-Agent": "podling"}
         try:
             connection.request(method, path, data, headers)
             response = connection.getresponse()

@@ -176,7 +176,7 @@ class Cluster(Settings):
     @property
     def stores(self) -> tuple[ReplicaEntry, ...]:
         """The replicas that have a store."""
-        return () if self.etcd_servers else self.replicas
+        return () if self.etcd_servers or self.in_memory else self.replicas
 
     @property
     def api_processes(self) -> tuple[str, ...]:
@@ -207,8 +207,13 @@ class Cluster(Settings):
             *([AGENT] if self.machine else []),
             *(shim_of(node.name) for node in self.nodes),
             *(node.name for node in self.nodes),
-            *([HOLLOW_NODES] if self.hollow_nodes else []),
+            *([HOLLOW_NODES] if self.hollow_nodes and not self.in_memory else []),
         )
+
+    @property
+    def hollow_process(self) -> str:
+        """The name of the process that runs the hollow nodes."""
+        return self.replicas[0].name if self.in_memory else HOLLOW_NODES
 
     @property
     def registries(self) -> RegistrySettings:

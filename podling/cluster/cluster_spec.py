@@ -13,6 +13,7 @@ from podling.cluster import (
     addresses,
     cluster_file,
     etcd_urls,
+    in_memory,
     membership,
     roster,
     secret_keys,
@@ -71,12 +72,14 @@ def design(
     `former` is the cluster of the backup, if one is being restored.
     """
     _validate(spec)
+    simulated = spec.nodes if spec.in_memory else 0
+    spec = in_memory.shape(spec) if spec.in_memory else spec
     chosen = network.choose(spec.network) if former is None else network.prove(former.network)
     cluster, listener = addresses.design(
         spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
     )
     fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
-    cluster = replace(cluster, **fixed)
+    cluster = replace(cluster, **fixed, hollow_nodes=simulated)
     with contextlib.ExitStack() as undo:
         undo.enter_context(listener)
         if spec.advertise:
@@ -96,7 +99,7 @@ def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
     if spec.encryption_provider_config:
         keys = security_files.read(spec.encryption_provider_config, security_files.ENCRYPTION)
         secret_keys.save(layout, keys)
-    elif spec.encrypt_secrets and not spec.etcd_servers:
+    elif spec.encrypt_secrets and cluster.stores:
         secret_keys.save(layout, secret_keys.first_file())
     if spec.shared_volumes:
         Path(spec.shared_volumes, own_volumes.SHARED).mkdir(exist_ok=True)
@@ -112,6 +115,8 @@ def _first_machine(spec: ClusterSpec, uid: str, member_id: int) -> Machine:
 
 
 def _validate(spec: ClusterSpec) -> None:
+    if spec.in_memory:
+        in_memory.check(spec)
     check_pool(spec.load_balancer_pool)
     if spec.advertise and (spec.replicas > 1 or spec.nodes > 1 or spec.max_nodes):
         raise LauncherError(

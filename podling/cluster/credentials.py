@@ -64,7 +64,7 @@ def ensure(layout: Layout, cluster: Cluster, clock: WallClock, say: Callable[[st
         _ensure_front_proxy(layout, clock)
     else:
         _check_unexpired(layout.certificate(AGENT), clock)
-    access = _administrator_access(layout, cluster)
+    access = administrator_access(layout, cluster)
     if not kubeconfigs.update(layout.kubeconfig, access):
         if layout.kubeconfig.exists():
             say(f"replacing {layout.kubeconfig}, which is damaged")
@@ -188,7 +188,8 @@ def _agent(machine: Machine | MachineEntry, *, registrar: bool) -> Subject:
     return Subject(f"podling:machine:{machine.name}", [MACHINES], [machine.address], names)
 
 
-def _administrator_access(layout: Layout, cluster: Cluster) -> kubeconfigs.Access:
+def administrator_access(layout: Layout, cluster: Cluster) -> kubeconfigs.Access:
+    """Return the TLS fields of the administrator's kubeconfig."""
     files = layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN)
     if cluster.machine is None:
         return kubeconfigs.Access.embedded(*(file.read_bytes() for file in files))

@@ -58,7 +58,7 @@ class CreationSettings:
         Section.COMMON,
         "Number of nodes, which run the pods.",
         limits=(0, 64),
-        current=lambda cluster: len(cluster.nodes),
+        current=lambda cluster: cluster.hollow_nodes if cluster.in_memory else len(cluster.nodes),
     )
     timings: str = setting(
         "local",

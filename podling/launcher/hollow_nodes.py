@@ -38,13 +38,13 @@ def observe(layout: Layout, cluster: Cluster) -> HollowNodesState | None:
     except ProbeError:
         nodes = []
     ready = sum(conditions.status_of(node, "Ready") == conditions.TRUE for node in nodes)
-    return HollowNodesState(cluster.hollow_nodes, ready, _pid(layout))
+    return HollowNodesState(cluster.hollow_nodes, ready, _pid(layout, cluster))
 
 
-def are_ready(layout: Layout) -> bool:
+def are_ready(layout: Layout, cluster: Cluster) -> bool:
     """Return whether the hollow nodes' process is running and has seen all of them Ready."""
     try:
-        return layout.ready(HOLLOW_NODES).read_text() == str(_pid(layout))
+        return layout.ready(HOLLOW_NODES).read_text() == str(_pid(layout, cluster))
     except FileNotFoundError:
         return False
 
@@ -66,6 +66,6 @@ def _list(session: ProbeSession, cluster: Cluster) -> Any:
     return session.get_json(cluster.api_address, cluster.api_port, HOLLOW)["items"]
 
 
-def _pid(layout: Layout) -> int | None:
-    holder = process_lock.holder(layout.lock(HOLLOW_NODES))
+def _pid(layout: Layout, cluster: Cluster) -> int | None:
+    holder = process_lock.holder(layout.lock(cluster.hollow_process))
     return None if holder is None else holder.pid

@@ -21,6 +21,7 @@ from podling.cluster import (
     cluster_file,
     cluster_network,
     cluster_spec,
+    in_memory,
     membership,
     reconfiguration,
 )
@@ -90,6 +91,7 @@ class LocalCluster:
             strays.check_none(self.layout)
         if self.layout.cluster_file.exists():
             self.layout.check_owner()
+            self._check_in_memory(spec, changes)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
@@ -113,6 +115,22 @@ class LocalCluster:
                 cluster = dataclasses.replace(cluster, established=True)
                 cluster_file.save(cluster, self.layout.cluster_file)
         return cluster
+
+    def _check_in_memory(self, spec: ClusterSpec, changes: Mapping[str, Any]) -> None:
+        """Refuse to pass a stored cluster off as an in-memory one, or to restart one of those."""
+        cluster = self.load()
+        if not cluster.in_memory:
+            if spec.in_memory:
+                raise ClusterError(
+                    f"the cluster in {self.layout.root} is not in memory: choose another --dir, or "
+                    "remove it with: podling down --purge"
+                )
+            return
+        in_memory.check(spec)
+        changed = reconfiguration.plan(cluster, changes)[0] != cluster
+        if self.pid(cluster.hollow_process) and (changed or outdated.find(self.layout, cluster)):
+            why = "changing settings" if changed else "another version of Podling"
+            raise ClusterError(f"{why} needs a restart, in which {in_memory.LOSES_OBJECTS}")
 
     def _stop_outdated(self, deadline: Deadline) -> bool:
         """Stop the processes that run an earlier version, and return whether there were any.

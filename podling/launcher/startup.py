@@ -64,7 +64,7 @@ class Startup:
             # Looked at again each time: what was just killed may still have been there before.
             self._start_missing()
             self._check_not_paused()
-            if cluster.hollow_nodes and not hollow_nodes.are_ready(self._layout):
+            if cluster.hollow_nodes and not hollow_nodes.are_ready(self._layout, cluster):
                 waiting_for = f"{cluster.hollow_nodes} hollow nodes to be Ready"
                 return False
             try:

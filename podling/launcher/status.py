@@ -91,6 +91,12 @@ def observe(layout: Layout) -> ClusterStatus:
     nodes = tuple(_node(processes, node, ready) for node in cluster.nodes)
     hollow = hollow_nodes.observe(layout, cluster)
     grpc_target = addresses.grpc_target(cluster)
+    if cluster.in_memory:
+        grpc_target = ""
+        replicas = tuple(
+            dataclasses.replace(each, role="in memory") if each.role == "on etcd" else each
+            for each in replicas
+        )
     return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow, grpc_target)
 
 

@@ -17,16 +17,14 @@ from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.control.informer import Informer
 from podling.kube.control.partitioned_informers import PartitionedInformers
-from podling.kube.objects import conditions, meta, pod_resources
-from podling.kube.objects.meta import Object
-from podling.node.cripb import api_pb2 as cri
+from podling.kube.objects import conditions
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.hollow import HOLLOW_PARTS
 from podling.node.kubelet.kubelet import Kubelet
-from podling.simulate.runtime import Context, MemoryRuntime
+from podling.simulate.hollow_runtime import HollowRuntime
+from podling.simulate.pod_rules import PodRules
 
 NETWORK: Final = IPv4Address("240.0.0.0")
 """Start of the pod addresses: node N gets the Nth /24. The block is reserved (RFC 1112) and
@@ -52,6 +50,8 @@ class HollowNodesConfig:
     """Each node has this label, with the value `true`."""
     lease_renew_interval: float = 10.0
     """The minimum interval between lease renewals. RENEWALS_PER_SECOND may lengthen it."""
+    port: int = 0
+    """The kubelet port that the Nodes report, though nothing listens on it; 0 for none."""
 
 
 def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
@@ -70,7 +70,7 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
             server_certificate=NOWHERE,
             server_key=NOWHERE,
             client_authority=NOWHERE,
-            port=0,
+            port=config.port,
             addresses=(str(NETWORK + (number << 8) + 1),),
             pod_cidr=f"{NETWORK + (number << 8)}/24",
             labels={config.label: "true"},
@@ -86,32 +86,6 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
         )
 
 
-class _HollowRuntime(MemoryRuntime):
-    """An in-memory runtime whose run-to-completion containers exit as soon as they have started."""
-
-    def __init__(self, clock: WallClock, pod_cidr: str, pods: Informer) -> None:
-        super().__init__(clock, pod_cidr=pod_cidr)
-        self._pods = pods
-
-    async def StartContainer(
-        self, request: cri.StartContainerRequest, context: Context
-    ) -> cri.StartContainerResponse:
-        response = await super().StartContainer(request, context)
-        sandbox, container = await self._find(request.container_id, context)
-        named = sandbox.config.metadata
-        pod = self._pods.view(meta.join_key(named.namespace, named.name))
-        if pod is not None and _completes(pod["spec"], container.config.metadata.name):
-            self._end(sandbox, container, 0)
-        return response
-
-
-def _completes(spec: Object, name: str) -> bool:
-    for container in spec.get("initContainers") or ():
-        if container["name"] == name:
-            return not pod_resources.is_sidecar(container)
-    return spec.get("restartPolicy") in ("Never", "OnFailure")
-
-
 class HollowNodes:
     """The component that runs the hollow nodes. `start` does not wait for an API server."""
 
@@ -124,8 +98,10 @@ class HollowNodes:
         clock: WallClock,
         rng: Random,
         on_death: OnDeath | None = None,
+        rules: PodRules | None = None,
     ) -> None:
-        """`client` needs the ClusterRole `system:node`."""
+        """`client` needs the ClusterRole `system:node`. With `rules`, probes have no effect."""
+        self._rules = rules
         self._client = client
         self._clock = clock
         self._rng = rng
@@ -137,7 +113,7 @@ class HollowNodes:
         self._tasks = TaskSet(self.name, on_death)
         self.ready = asyncio.Event()
         """Set when every node is Ready."""
-        self.runtimes: dict[str, MemoryRuntime] = {}
+        self.runtimes: dict[str, HollowRuntime] = {}
         """The runtime of each node by node name, which tests use to make containers exit or calls
         fail.
         """
@@ -160,8 +136,9 @@ class HollowNodes:
         for config in self._unstarted:
             bound = f"spec.nodeName={config.node_name}"
             pods = self._informers.informer(kinds.POD, field_selector=bound)
+            rules = self._rules or PodRules()
             # The calls that it lacks are answered with UNIMPLEMENTED.
-            runtime = _HollowRuntime(self._clock, config.pod_cidr, pods)  # type: ignore[abstract]
+            runtime = HollowRuntime(self._clock, config.pod_cidr, pods, rules)  # type: ignore[abstract]
             kubelet = Kubelet(
                 replace(config, runtime_socket=channel_to(runtime)),
                 self._client,
@@ -169,7 +146,7 @@ class HollowNodes:
                 self._clock,
                 self._rng,
                 self._on_death,
-                parts=HOLLOW_PARTS,
+                parts=runtime.kubelet_parts() if self._rules else HOLLOW_PARTS,
             )
             self.runtimes[config.node_name] = runtime
             self._kubelets.append(kubelet)

@@ -36,8 +36,7 @@ class Controls:
         )
         name, _, rest = request.path.removeprefix(PREFIX).strip("/").partition("/")
         if name not in self.handlers:
-            text = f"this cluster does not offer {PREFIX}{name}"
-            raise errors.ApiError(text, code=404, reason=errors.NotFound.REASON)
+            raise not_found(f"this cluster does not offer {PREFIX}{name}")
         if body is not None and request.method in ("POST", "PUT"):
             request = replace(request, body=await body.read())
         return await self.handlers[name](request, rest)
@@ -49,3 +48,8 @@ def decode(request: ApiRequest, expected: type[T]) -> T:
         return msgspec.json.decode(request.body or b"{}", type=expected)
     except msgspec.DecodeError as error:
         raise errors.BadRequest(f"the request body is not valid: {error}") from None
+
+
+def not_found(text: str) -> errors.ApiError:
+    """Return the error for a path that names no object of Kubernetes."""
+    return errors.ApiError(text, code=errors.NotFound.CODE, reason=errors.NotFound.REASON)

@@ -123,6 +123,8 @@ class _ContainerProbes:
 
     @property
     def health(self) -> Health:
+        if dictated := self._prober.dictated(self._target.container_id, self._changed):
+            return dictated
         startup = self._states.get(ProbeKind.STARTUP)
         readiness = self._states.get(ProbeKind.READINESS)
         started = startup is None or startup.succeeding

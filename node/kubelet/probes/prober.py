@@ -7,6 +7,7 @@ success or failure, with a message.
 import asyncio
 import os
 import ssl
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urljoin, urlsplit
@@ -20,6 +21,7 @@ from podling.aiokit.low_ports import actual_port
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning.pod_view import Health
 
 USER_AGENT: Final = "kube-probe/1.37"
 DEFAULT_HEADERS: Final = {"User-Agent": USER_AGENT, "Accept": "*/*", "Accept-Encoding": ""}
@@ -76,6 +78,13 @@ class Prober:
     async def stop(self) -> None:
         if self._session is not None:
             await self._session.close()
+
+    def dictated(self, container_id: str, changed: Callable[[], None]) -> Health | None:
+        """Return the health of a simulated container, and call `changed` when it changes.
+
+        The health of a real container is None, because its probes decide.
+        """
+        return None
 
     async def ask(self, question: Object, target: Target, timeout: float) -> Answer:
         """Run a probe or hook handler, `question`, against `target`. Never raises."""

@@ -86,6 +86,8 @@ def save(
     """
     cluster = cluster_file.load(layout.cluster_file)
     check_administers(layout, cluster)
+    if cluster.in_memory:
+        raise BackupError("an in-memory cluster has no store to back up: see `podling snapshot`")
     if cluster.etcd_servers:
         raise BackupError(f"the cluster uses an external etcd: back up that etcd, and {layout.pki}")
     if problem := secret_keys.problem(layout):  # This backup might replace the last useful one.

@@ -65,8 +65,10 @@ class Processes:
         """Return the processes that `name` needs: a replica's store or a node's shim. None if
         unknown.
         """
-        names = self._cluster().process_names
-        if name not in names:
+        cluster = self._cluster()
+        names = cluster.process_names
+        # An in-memory cluster that came back empty would hide the loss of its objects.
+        if name not in names or cluster.in_memory:
             return None
         return [each for each in (name + STORE_SUFFIX, name + SHIM_SUFFIX) if each in names]
 
@@ -123,7 +125,7 @@ def _program(cluster: Cluster, name: str) -> str:
     if name == HOLLOW_NODES:
         return "hollow_nodes"
     if any(replica.name == name for replica in cluster.replicas):
-        return "replica"
+        return "in_memory" if cluster.in_memory else "replica"
     cluster.node(name)
     return "node"
 

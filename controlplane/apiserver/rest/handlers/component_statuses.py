@@ -29,7 +29,8 @@ STORE = "etcd-0"
 class ComponentStatuses:
     """The `unstored.Handler` for ComponentStatus."""
 
-    def __init__(self, cache: WatchCache, leases: Resource, clock: WallClock) -> None:
+    def __init__(self, cache: WatchCache, leases: Resource | None, clock: WallClock) -> None:
+        """Without `leases`, the components run in this process, and are healthy while it is."""
         self._cache = cache
         self._leases = leases
         self._clock = clock
@@ -52,6 +53,8 @@ class ComponentStatuses:
         yield _status(STORE, self._cache.lost)
 
     def _lease_error(self, name: str) -> str:
+        if self._leases is None:
+            return ""
         entry = self._cache.of(self._leases).get(self._leases.storage_key("kube-system", name))
         if entry is None:
             return "no leader has been elected yet"

@@ -1,0 +1,71 @@
+"""Reads the objects of manifests: files, directories, YAML or JSON text, and dicts."""
+
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from podling.kube.encoding import strict_yaml
+from podling.kube.objects.meta import Object
+
+Source = str | Path | Mapping[str, Any]
+
+SUFFIXES = (".yaml", ".yml", ".json")
+FIRST = ("CustomResourceDefinition", "Namespace")
+"""The kinds that other objects of the same manifests may need."""
+_SEPARATOR = re.compile(r"^---(?=\s|$)", re.MULTILINE)
+
+
+class ManifestError(ValueError):
+    """A manifest cannot be read. The message names it."""
+
+
+def read(*sources: Source) -> list[Object]:
+    """Return all objects in their order, but CRDs and namespaces first. Raises ManifestError."""
+    objects = [obj for source in sources for obj in _objects(source)]
+    return sorted(objects, key=lambda obj: obj["kind"] not in FIRST)
+
+
+def _objects(source: Source) -> Iterator[Object]:
+    if isinstance(source, Mapping):
+        yield from _items(source, "the object")
+    elif isinstance(source, str) and ("\n" in source or source.lstrip().startswith("{")):
+        yield from _documents(source, "the text")
+    else:
+        for file in _files(Path(source)):
+            yield from _documents(file.read_text(), str(file))
+
+
+def _files(path: Path) -> list[Path]:
+    if path.is_file():
+        return [path]
+    if not path.is_dir():
+        raise ManifestError(f"{path} does not exist")
+    files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES)
+    if any(each.stem == "kustomization" for each in files):
+        raise ManifestError(f'{path} is a kustomization: use kubectl("apply", "-k", ...) for it')
+    if not files:
+        raise ManifestError(f"{path} has no YAML or JSON files")
+    return files
+
+
+def _documents(text: str, origin: str) -> Iterator[Object]:
+    for document in _SEPARATOR.split(text):
+        try:
+            value, _ = strict_yaml.loads(document.encode())
+        except strict_yaml.YamlError as error:
+            raise ManifestError(f"{origin} is not YAML: {error.brief}") from None
+        if value is not None:
+            yield from _items(value, origin)
+
+
+def _items(value: object, origin: str) -> Iterator[Object]:
+    if not isinstance(value, Mapping) or not (value.get("apiVersion") and value.get("kind")):
+        raise ManifestError(f"{origin} has a document without apiVersion or kind")
+    if str(value["kind"]).endswith("List") and "items" in value:
+        for item in value["items"] or ():
+            yield from _items(item, origin)
+    elif not {"name", "generateName"} & set(value.get("metadata") or ()):
+        raise ManifestError(f"{origin} has a {value['kind']} without metadata.name")
+    else:
+        yield dict(value)

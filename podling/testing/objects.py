@@ -1,0 +1,246 @@
+"""The blocking helpers that clusters and their namespaces both have."""
+
+import contextlib
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlencode
+
+from podling.cluster.admin_client import AdminClient
+from podling.cluster.private_files import write_private
+from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.kube import kinds
+from podling.kube.encoding import config_files
+from podling.kube.kinds import Kind
+from podling.kube.objects import conditions, errors, label_selectors, meta
+from podling.kube.objects.meta import Object
+from podling.testing import manifests, port_forward, reports, served_kinds
+
+WAIT_SECONDS = 30.0
+POLL_SECONDS = 0.02
+TOKEN_SECONDS = 365 * 24 * 3600
+MANAGER = "podling-test"
+
+#: A condition's type, such as `Ready` or `Ready=False`, or a function of the object.
+Condition = str | Callable[[Object], object]
+
+
+class WaitError(AssertionError):
+    """A condition did not come true in time. The message shows the object and its Events."""
+
+
+class ObjectHelpers(ABC):
+    """Reads and writes objects as the administrator. Failed requests raise ApiError.
+
+    A `reference` names an object as kubectl does, such as `deployment/web`.
+    """
+
+    __slots__ = ()
+
+    @property
+    @abstractmethod
+    def kubeconfig(self) -> Path:
+        """The path of the administrator's kubeconfig, which works with any client."""
+
+    @property
+    @abstractmethod
+    def api(self) -> AdminClient:
+        """A blocking client of the API, authenticated as administrator."""
+
+    @property
+    @abstractmethod
+    def directory(self) -> Path:
+        """A private directory for files that are removed together with the cluster."""
+
+    @property
+    def default_namespace(self) -> str:
+        """The namespace of the calls and manifests that name none."""
+        return "default"
+
+    def apply(self, *sources: manifests.Source, namespace: str = "") -> list[Object]:
+        """Apply files, directories, YAML text or dicts, and return the stored objects.
+
+        This is a server-side apply. It waits until CRDs are served and new namespaces are usable.
+        """
+        return [self._apply(obj, namespace) for obj in manifests.read(*sources)]
+
+    def get(self, reference: str, *, namespace: str = "") -> Object:
+        """Return an object."""
+        return self._get(self._path(reference, namespace))
+
+    def get_all(self, kind: str, *, selector: str = "", namespace: str = "") -> list[Object]:
+        """Return the objects of a kind, such as `pods`, that match a label selector."""
+        path = served_kinds.named(self.api, kind).path(namespace or self.default_namespace)
+        return list(self._get(f"{path}?{urlencode({'labelSelector': selector})}")["items"])
+
+    def patch(
+        self, reference: str, patch: Mapping[str, Any], *, subresource: str = "", namespace: str = ""
+    ) -> Object:
+        """Apply a JSON merge patch to an object or to a subresource, such as `status`."""
+        path = f"{self._path(reference, namespace)}/{subresource}".rstrip("/")
+        media_type = "application/merge-patch+json"
+        return dict(self.api.request("PATCH", path, patch, content_type=media_type))
+
+    def delete(self, reference: str, *, namespace: str = "") -> None:
+        """Ask for the deletion of an object and of its dependents, without waiting for it."""
+        options = {"propagationPolicy": "Background"}
+        self.api.request("DELETE", self._path(reference, namespace), options)
+
+    def wait_for(
+        self,
+        reference: str,
+        condition: Condition = bool,
+        *,
+        timeout: float = WAIT_SECONDS,
+        namespace: str = "",
+    ) -> Object:
+        """Wait until an object exists and meets `condition`, and return it. Raises WaitError.
+
+        A function that raises LookupError, as for a status that is still missing, counts as false.
+        """
+        wanted = "to exist" if condition is bool else "to meet the condition"
+        wanted = f"to be {condition}" if isinstance(condition, str) else wanted
+        path = self._path(reference, namespace)
+        found = self._wait(path, lambda obj: _meets(obj, condition), timeout, f"{reference} {wanted}")
+        assert found is not None
+        return found
+
+    def wait_for_deletion(
+        self, reference: str, *, timeout: float = WAIT_SECONDS, namespace: str = ""
+    ) -> None:
+        """Wait until an object does not exist. Raises WaitError."""
+        path = self._path(reference, namespace)
+        self._wait(path, lambda obj: obj is None, timeout, f"{reference} to be deleted")
+
+    def logs(
+        self, reference: str, *, container: str = "", previous: bool = False, namespace: str = ""
+    ) -> str:
+        """Return the log of a pod, or of one pod of a workload or Service."""
+        pod = self._pod(self.get(reference, namespace=namespace))
+        path = kinds.POD.path(meta.namespace(pod), meta.name(pod), "log")
+        query = urlencode({"container": container, "previous": str(previous).lower()})
+        return str(self.api.request("GET", f"{path}?{query}"))
+
+    def kubeconfig_for(self, service_account: str, *, namespace: str = "") -> Path:
+        """Return a kubeconfig with only the rights of a ServiceAccount, which must exist."""
+        namespace = namespace or self.default_namespace
+        path = kinds.SERVICE_ACCOUNT.path(namespace, service_account, "token")
+        request = {"spec": {"expirationSeconds": TOKEN_SECONDS}}
+        token = self.api.request("POST", path, request)["status"]["token"]
+        content = config_files.parse(self.kubeconfig.read_bytes())
+        content["users"] = [{"name": service_account, "user": {"token": token}}]
+        for entry in content["contexts"]:
+            entry["context"] |= {"user": service_account, "namespace": namespace}
+        file = self.directory / f"kubeconfig_{namespace}_{service_account}"
+        write_private(file, json.dumps(content))
+        return file
+
+    def port_forward(
+        self, reference: str, port: int, *, namespace: str = ""
+    ) -> contextlib.AbstractContextManager[int]:
+        """Return a context manager for a port on 127.0.0.1 that leads to `port` of a pod.
+
+        For a workload or Service it leads to one of its pods, and `port` is the Service's own.
+        """
+        target = self.get(reference, namespace=namespace)
+        pod = self._pod(target)
+        if target["kind"] == "Service":
+            port = _target_port(target, pod, port)
+        path = kinds.POD.path(meta.namespace(pod), meta.name(pod), "portforward")
+        return port_forward.forwarding(self.api, f"{path}?ports={port}")
+
+    def _get(self, path: str) -> Object:
+        return dict(self.api.request("GET", path))
+
+    def _path(self, reference: str, namespace: str) -> str:
+        kind, _, name = reference.partition("/")
+        if not name:
+            raise ValueError(f"expected KIND/NAME, such as pod/web, but got {reference!r}")
+        return served_kinds.named(self.api, kind).path(namespace or self.default_namespace, name)
+
+    def _apply(self, obj: Object, namespace: str) -> Object:
+        kind, name = served_kinds.of(self.api, obj), meta.name(obj)
+        path = kind.path(meta.namespace(obj) or namespace or self.default_namespace, name)
+        query = f"fieldManager={MANAGER}&fieldValidation=Strict"
+        if name:
+            media_type = "application/apply-patch+yaml"
+            url = f"{path}?{query}&force=true"
+            stored = self.api.request("PATCH", url, obj, content_type=media_type)
+        else:
+            stored = self.api.request("POST", f"{path}?{query}", obj)
+        self._wait_usable(kind, meta.name(stored))
+        return dict(stored)
+
+    def _wait_usable(self, kind: Kind, name: str) -> None:
+        if kind == kinds.CUSTOM_RESOURCE_DEFINITION:
+            what = f"the CRD {name} to be Established"
+            self._wait(kind.path("", name), lambda crd: _meets(crd, "Established"), WAIT_SECONDS, what)
+        elif kind == kinds.NAMESPACE and self._fills_namespaces():
+            for content, named in (kinds.SERVICE_ACCOUNT, "default"), (kinds.CONFIG_MAP, "kube-root-ca.crt"):
+                what = f"the controllers to fill the namespace {name}"
+                self._wait(content.path(name, named), bool, WAIT_SECONDS, what)
+
+    @abstractmethod
+    def _fills_namespaces(self) -> bool:
+        """Return whether a controller gives each namespace its ServiceAccount and CA bundle."""
+
+    def _wait(
+        self, path: str, is_done: Callable[[Object | None], object], seconds: float, what: str
+    ) -> Object | None:
+        last: Object | None = None
+
+        def look() -> object:
+            nonlocal last
+            try:
+                last = self._get(path)
+            except errors.NotFound:
+                last = None
+            return is_done(last)
+
+        try:
+            Deadline(seconds).wait_for(look, lambda: what, POLL_SECONDS)
+        except WaitTimeout:
+            state = "It does not exist." if last is None else reports.of_object(self.api, last)
+            raise WaitError(f"timed out after {seconds:g} s waiting for {what}\n\n{state}") from None
+        return last
+
+    def _pod(self, owner: Object) -> Object:
+        """Return `owner` if it is a pod, or else a pod that it selects, a Ready one if possible."""
+        if owner["kind"] == "Pod":
+            return owner
+        selects = owner.get("spec", {}).get("selector") or {}
+        is_map = not {"matchLabels", "matchExpressions"} & set(selects)
+        selector = (label_selectors.from_map if is_map else label_selectors.from_object)(selects)
+        pods = self.get_all("pods", namespace=meta.namespace(owner)) if selects else []
+        if not (selected := [pod for pod in pods if selector.matches(meta.labels(pod))]):
+            raise LookupError(f"{owner['kind']} {meta.name(owner)} has no pods")
+        return max(selected, key=lambda pod: (not meta.is_deleting(pod), _meets(pod, "Ready")))
+
+
+def _meets(obj: Object | None, condition: Condition) -> bool:
+    if obj is None:
+        return False
+    if not isinstance(condition, str):
+        try:
+            return bool(condition(obj))
+        except LookupError:
+            return False
+    name, _, status = condition.partition("=")
+    found = conditions.of(obj, name)
+    if found is None or str(found.get("status")).lower() != (status or "true").lower():
+        return False
+    # A condition from before the latest change of the spec says nothing about that change.
+    observed = found.get("observedGeneration", obj["status"].get("observedGeneration"))
+    return observed is None or observed >= obj["metadata"].get("generation", 0)
+
+
+def _target_port(service: Object, pod: Object, port: int) -> int:
+    targets = {each["port"]: each["targetPort"] for each in service["spec"].get("ports", ())}
+    ports = (each for container in pod["spec"]["containers"] for each in container.get("ports", ()))
+    numbers = {each.get("name", ""): each["containerPort"] for each in ports}
+    target = targets.get(port)
+    if not isinstance(number := numbers.get(target, target), int):
+        raise LookupError(f"Service {meta.name(service)} has no port {port} that leads to its pod")
+    return number
