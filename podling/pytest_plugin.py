@@ -7,8 +7,11 @@
         async with podling_namespace.client() as client:
             await client.create(kinds.CONFIG_MAP, {...}, podling_namespace.name)
 
-`podling_cluster` is one cluster for the whole run, or one per pytest-xdist worker.
-`podling_namespace` is a new namespace in it. A test that breaks its cluster asks for its own:
+`podling_api` is an in-memory cluster for one test alone, forked from one that `podling_prepare` has
+set up. `podling_cluster` has real pods, and is one cluster for the whole run, or one per
+pytest-xdist worker. `podling_namespace` is a new namespace in it.
+
+A test that breaks its cluster asks for its own:
 
     @pytest.mark.podling(fresh=True, replicas=3, nodes=2)
 
@@ -23,14 +26,18 @@ nothing but pytest until a fixture is used.
 """
 
 import importlib
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from collections.abc import Generator, Iterator
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 if TYPE_CHECKING:
     from podling.testing.cluster import ClusterNamespace, TestCluster
-    from podling.testing.clusters import Clusters
+    from podling.testing.clusters import Clusters, Prepare
+    from podling.testing.handle import ClusterFork
+
+REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
+"""A failed test's report describes the first of these fixtures that it has."""
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -67,7 +74,45 @@ def podling_cluster(
 
 
 @pytest.fixture
-def podling_namespace(podling_cluster: "TestCluster") -> "Iterator[ClusterNamespace]":
+def podling_namespace(podling_cluster: "TestCluster") -> "Iterator[ClusterNamespace[TestCluster]]":
     """A new namespace for this test, deleted afterwards."""
     with podling_cluster.namespace() as namespace:
         yield namespace
+
+
+@pytest.fixture(scope="session")
+def podling_prepare() -> "Prepare | None":
+    """Override this to return a function that installs CRDs, RBAC or a chart for `podling_api`.
+
+    The function is called once, with the cluster from which each test's own is forked.
+    """
+    return None
+
+
+@pytest.fixture
+def podling_api(
+    request: pytest.FixtureRequest, podling_clusters: "Clusters", podling_prepare: "Prepare | None"
+) -> "Iterator[ClusterFork]":
+    """An in-memory cluster for this test alone, with controllers and simulated nodes."""
+    mark = request.node.get_closest_marker("podling")
+    wanted = dict(mark.kwargs) if mark else {}
+    for implied in ("fresh", "replicas", "in_memory"):  # A test may use `podling_cluster` too.
+        wanted.pop(implied, None)
+    with podling_clusters.in_memory(podling_prepare, **wanted).fork() as cluster:
+        yield cluster
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+    """Add the Events, unready pods and logs of a failed test's namespace to its report."""
+    report = (yield).get_result()
+    if not report.failed or report.when == "teardown":
+        return
+    fixtures = getattr(item, "funcargs", None) or {}
+    name = next((each for each in REPORTED if fixtures.get(each) is not None), None)
+    if name is not None:
+        handle = fixtures[name]
+        namespace = "" if name == "podling_api" else handle.default_namespace
+        reports = importlib.import_module("podling.testing.reports")
+        for title, text in reports.of_namespace(handle.api, namespace):
+            report.sections.append((f"Podling: {title}", text))

@@ -3,7 +3,7 @@
 import contextlib
 import os
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,8 @@ from podling.cluster.layout import Layout
 from podling.launcher.local_cluster import LocalCluster
 from podling.testing.cluster import TestCluster
 
+Prepare = Callable[[TestCluster], object]
+
 
 class Clusters:
     """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
@@ -25,26 +27,15 @@ class Clusters:
         self._write: int | None = write
         # ... and children close their copy, so a worker that a test forked cannot keep it open.
         os.register_at_fork(after_in_child=self._cut_tether)
-        self._shared: dict[ClusterSpec, TestCluster] = {}
-        self._failed: dict[ClusterSpec, LauncherError] = {}
+        self._shared: dict[tuple[ClusterSpec, Prepare | None], TestCluster] = {}
+        self._failed: dict[tuple[ClusterSpec, Prepare | None], Exception] = {}
 
     def shared(self, replicas: int = 1, nodes: int = 1, **options: Any) -> TestCluster:
         """Return the cluster of this size that tests share. Raises LauncherError.
 
         `options` are further fields of `ClusterSpec`, such as `hollow_nodes`.
         """
-        size = ClusterSpec(replicas, nodes, **options)
-        if size in self._failed:  # the next test need not wait as long to hear the same
-            raise LauncherError(
-                f"the cluster failed to start for an earlier test: {self._failed[size]}"
-            )
-        if size not in self._shared:
-            try:
-                self._shared[size] = self._make(size)
-            except LauncherError as error:
-                self._failed[size] = error
-                raise
-        return self._shared[size]
+        return self._once(ClusterSpec(replicas, nodes, **options))
 
     @contextlib.contextmanager
     def fresh(self, replicas: int = 3, nodes: int = 3, **options: Any) -> Iterator[TestCluster]:
@@ -54,6 +45,15 @@ class Clusters:
             yield cluster
         finally:
             cluster.remove()
+
+    def in_memory(
+        self, prepare: Prepare | None = None, nodes: int = 1, **options: Any
+    ) -> TestCluster:
+        """Return the in-memory cluster from which tests `fork` their own. Raises LauncherError.
+
+        It is started once for equal arguments, and `prepare` then installs what all forks share.
+        """
+        return self._once(ClusterSpec(1, nodes, in_memory=True, **options), prepare)
 
     def close(self) -> None:
         """Stop the shared clusters. One that does not stop by itself is killed."""
@@ -69,7 +69,21 @@ class Clusters:
             os.close(self._write)
             self._write = None
 
-    def _make(self, spec: ClusterSpec) -> TestCluster:
+    def _once(self, spec: ClusterSpec, prepare: Prepare | None = None) -> TestCluster:
+        key = spec, prepare
+        if key in self._failed:  # the next test need not wait as long to hear the same
+            raise LauncherError(
+                f"the cluster failed to start for an earlier test: {self._failed[key]}"
+            )
+        if key not in self._shared:
+            try:
+                self._shared[key] = self._make(spec, prepare)
+            except Exception as error:
+                self._failed[key] = error
+                raise
+        return self._shared[key]
+
+    def _make(self, spec: ClusterSpec, prepare: Prepare | None = None) -> TestCluster:
         # In a checkout this runs git. Do it first: if we were killed then, the directory would
         # leak.
         version.current()
@@ -79,6 +93,8 @@ class Clusters:
         cluster = TestCluster(launcher, self._read, ids.system_rng())
         try:
             cluster.up(spec)
+            if prepare is not None:
+                prepare(cluster)
         except BaseException:
             cluster.remove()
             raise

@@ -1,37 +1,77 @@
 """What tests can do with every kind of cluster."""
 
+import contextlib
+import json
 import os
 import subprocess
-from abc import ABC, abstractmethod
+from abc import abstractmethod
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Generic, Self, TypeVar
 
+from podling.aiokit import ids
+from podling.aiokit.file_trees import remove_tree
 from podling.cluster import kubectl_program
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.admin_client import TIMEOUT, AdminClient
+from podling.cluster.private_files import write_private
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransport
+from podling.kube.objects import errors
+from podling.testing.objects import ObjectHelpers
+from podling.testing.pods import Pods
 
+NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 KUBECTL_SECONDS = 90.0
+
+Handle = TypeVar("Handle", bound="ClusterHandle")
 
 
 class KubectlError(Exception):
     """kubectl failed. The message contains its arguments, exit code and output."""
 
 
-class ClusterHandle(ABC):
+class ClusterHandle(ObjectHelpers):
     """A running cluster, either of real processes or in memory."""
 
     @property
-    @abstractmethod
-    def kubeconfig(self) -> Path:
-        """The path of the administrator's kubeconfig, which works with any client."""
+    def pods(self) -> Pods:
+        """Makes the simulated pods of an in-memory cluster fail, finish, or stay unready."""
+        return Pods(self.api)
 
-    @property
     @abstractmethod
-    def api(self) -> AdminClient:
-        """A blocking client of the API, authenticated as administrator."""
+    def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
+        """Yield Podling's own API client, authenticated as administrator."""
 
-    @property
-    @abstractmethod
-    def directory(self) -> Path:
-        """A private directory for files that are removed together with the cluster."""
+    @contextlib.contextmanager
+    def fork(self) -> Iterator["ClusterFork"]:
+        """Yield a copy of this in-memory cluster as it is now, and end the copy afterwards."""
+        created = self.api.control("POST", "forks")
+        fork = ClusterFork(self, created["id"], created["server"])
+        try:
+            fork.directory.mkdir(mode=0o700)
+            write_private(fork.kubeconfig, json.dumps(created["kubeconfig"]))
+            yield fork
+        finally:
+            with contextlib.suppress(errors.NotFound):  # The test may have ended it.
+                self.api.control("DELETE", f"forks/{created['id']}")
+            remove_tree(fork.directory)
+
+    @contextlib.contextmanager
+    def namespace(self) -> Iterator["ClusterNamespace[Self]"]:
+        """Yield a new namespace, and delete it afterwards without waiting for the deletion to
+        finish.
+
+        It has its ServiceAccount and `kube-root-ca.crt`, unless their controller is turned off.
+        """
+        name = "test-" + "".join(ids.system_rng().choices(NAME_LETTERS, k=8))
+        self.api.request("POST", kinds.NAMESPACE.path(), {"metadata": {"name": name}})
+        self._wait_usable(kinds.NAMESPACE, name)
+        try:
+            yield ClusterNamespace(self, name)
+        finally:
+            self.api.request("DELETE", kinds.NAMESPACE.path("", name))
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         """Run the real kubectl and return its standard output. Raises KubectlError."""
@@ -61,3 +101,68 @@ class ClusterHandle(ABC):
         # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
         cache = self.directory / "kubectl-cache"
         return os.environ | {"KUBECONFIG": str(self.kubeconfig), "KUBECACHEDIR": str(cache)}
+
+
+class ClusterFork(ClusterHandle):
+    """A copy of an in-memory cluster, in a process and at a port of its own."""
+
+    def __init__(self, parent: ClusterHandle, identifier: str, server: str) -> None:
+        self._parent = parent
+        self._api = AdminClient(server, parent.api.tls)
+        self._directory = parent.directory / f"fork-{identifier}"
+
+    @property
+    def kubeconfig(self) -> Path:
+        return self._directory / "kubeconfig"
+
+    @property
+    def api(self) -> AdminClient:
+        return self._api
+
+    @property
+    def directory(self) -> Path:
+        return self._directory
+
+    @contextlib.asynccontextmanager
+    async def client(self) -> AsyncIterator[Client]:
+        transport = HttpTransport([self._api.url], self._api.tls)
+        try:
+            yield Client(transport, user_agent="podling-test", request_timeout=TIMEOUT)
+        finally:
+            await transport.close()
+
+    def _fills_namespaces(self) -> bool:
+        return self._parent._fills_namespaces()
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterNamespace(ObjectHelpers, Generic[Handle]):
+    """A namespace that belongs to one test. Its helpers default to this namespace."""
+
+    cluster: Handle
+    name: str
+
+    @property
+    def kubeconfig(self) -> Path:
+        return self.cluster.kubeconfig
+
+    @property
+    def api(self) -> AdminClient:
+        return self.cluster.api
+
+    @property
+    def directory(self) -> Path:
+        return self.cluster.directory
+
+    @property
+    def default_namespace(self) -> str:
+        return self.name
+
+    def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
+        return self.cluster.client()
+
+    def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
+        return self.cluster.kubectl("--namespace", self.name, *arguments, stdin=stdin)
+
+    def _fills_namespaces(self) -> bool:
+        return self.cluster._fills_namespaces()

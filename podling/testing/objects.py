@@ -76,7 +76,12 @@ class ObjectHelpers(ABC):
         return list(self._get(f"{path}?{urlencode({'labelSelector': selector})}")["items"])
 
     def patch(
-        self, reference: str, patch: Mapping[str, Any], *, subresource: str = "", namespace: str = ""
+        self,
+        reference: str,
+        patch: Mapping[str, Any],
+        *,
+        subresource: str = "",
+        namespace: str = "",
     ) -> Object:
         """Apply a JSON merge patch to an object or to a subresource, such as `status`."""
         path = f"{self._path(reference, namespace)}/{subresource}".rstrip("/")
@@ -103,7 +108,9 @@ class ObjectHelpers(ABC):
         wanted = "to exist" if condition is bool else "to meet the condition"
         wanted = f"to be {condition}" if isinstance(condition, str) else wanted
         path = self._path(reference, namespace)
-        found = self._wait(path, lambda obj: _meets(obj, condition), timeout, f"{reference} {wanted}")
+        found = self._wait(
+            path, lambda obj: _meets(obj, condition), timeout, f"{reference} {wanted}"
+        )
         assert found is not None
         return found
 
@@ -176,9 +183,14 @@ class ObjectHelpers(ABC):
     def _wait_usable(self, kind: Kind, name: str) -> None:
         if kind == kinds.CUSTOM_RESOURCE_DEFINITION:
             what = f"the CRD {name} to be Established"
-            self._wait(kind.path("", name), lambda crd: _meets(crd, "Established"), WAIT_SECONDS, what)
+            self._wait(
+                kind.path("", name), lambda crd: _meets(crd, "Established"), WAIT_SECONDS, what
+            )
         elif kind == kinds.NAMESPACE and self._fills_namespaces():
-            for content, named in (kinds.SERVICE_ACCOUNT, "default"), (kinds.CONFIG_MAP, "kube-root-ca.crt"):
+            for content, named in (
+                (kinds.SERVICE_ACCOUNT, "default"),
+                (kinds.CONFIG_MAP, "kube-root-ca.crt"),
+            ):
                 what = f"the controllers to fill the namespace {name}"
                 self._wait(content.path(name, named), bool, WAIT_SECONDS, what)
 
@@ -203,7 +215,9 @@ class ObjectHelpers(ABC):
             Deadline(seconds).wait_for(look, lambda: what, POLL_SECONDS)
         except WaitTimeout:
             state = "It does not exist." if last is None else reports.of_object(self.api, last)
-            raise WaitError(f"timed out after {seconds:g} s waiting for {what}\n\n{state}") from None
+            raise WaitError(
+                f"timed out after {seconds:g} s waiting for {what}\n\n{state}"
+            ) from None
         return last
 
     def _pod(self, owner: Object) -> Object:

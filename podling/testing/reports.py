@@ -28,7 +28,7 @@ def of_object(api: AdminClient, obj: Object) -> str:
 
 
 def of_namespace(api: AdminClient, namespace: str) -> Iterator[tuple[str, str]]:
-    """Yield the titles and texts of a report on a namespace, or on all but the system's if empty."""
+    """Yield the titles and texts of a report on a namespace, or on all but `kube-system`."""
     try:
         events = _list(api, kinds.EVENT, namespace)
         pods = sorted(_list(api, kinds.POD, namespace), key=_is_well)

@@ -20,6 +20,8 @@ from podling.node.runtime.shim.linux import die_with_parent
 
 FORKS_MAX: Final = 128
 """The most forks that one cluster may have at a time."""
+CANCEL_ITERATIONS: Final = 10
+"""More iterations of the event loop than it takes to cancel a closed connection's request."""
 
 
 class Forks:
@@ -43,6 +45,7 @@ class Forks:
 
     async def handle(self, request: ApiRequest, identifier: str) -> ApiResponse:
         if request.method == "POST" and not identifier:
+            await self._one_at_a_time.acquire()
             # A client that leaves must not cancel this between the fork and its registration.
             return await asyncio.shield(self._create())
         if request.method == "GET" and not identifier:
@@ -56,13 +59,19 @@ class Forks:
         return json_response({"id": identifier})
 
     async def _create(self) -> ApiResponse:
+        """Fork, and release the lock that the caller has taken."""
         parent = os.getpid()
-        async with self._one_at_a_time:
-            # A new fork inherits the requests that were waiting here, but they are the parent's.
-            if os.getpid() != parent or len(self._children) >= FORKS_MAX:
+        try:
+            if len(self._children) >= FORKS_MAX:
                 text = f"this cluster has {FORKS_MAX} forks already: delete one first"
                 return json_response(errors.ApiError(text, code=409).to_status(), 409)
-            return json_response(await self._fork(parent), 201)
+            created = await self._fork(parent)
+            # A fork inherits the parent's waiting requests. They must be canceled, not served.
+            for _ in range(CANCEL_ITERATIONS if os.getpid() != parent else 0):
+                await asyncio.sleep(0)
+            return json_response(created, 201)
+        finally:
+            self._one_at_a_time.release()
 
     async def _fork(self, parent: int) -> dict[str, object]:
         identifier = ids.random_word(12)

@@ -69,5 +69,3 @@ class _Text:
     async def pieces(self) -> AsyncIterator[bytes]:
         if self.content:
             yield self.content
-
-

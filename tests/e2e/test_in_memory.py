@@ -1,0 +1,184 @@
+"""The fixture `podling_api`: an in-memory cluster for each test, forked from a prepared one."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from podling.cluster.admin_client import AdminClient, Unreachable
+from podling.cluster.waiting import wait_for
+from podling.kube import kinds
+from podling.kube.objects import errors, meta
+from podling.testing.cluster import KubectlError
+
+pytestmark = pytest.mark.e2e
+
+CRD = """
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: greetings.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Greeting, plural: greetings, shortNames: [hi]}
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+"""
+GREETING = {"apiVersion": "example.com/v1", "kind": "Greeting", "metadata": {"name": "ada"}}
+PROBE = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 600}
+
+
+def template(restart, **spec):
+    containers = [{"name": "app", "image": "example.invalid/app", "readinessProbe": PROBE}]
+    spec = {"containers": containers, "restartPolicy": restart, **spec}
+    return {"metadata": {"labels": {"app": "web"}}, "spec": spec}
+
+
+def workload(kind, restart="Always", **spec):
+    group = "batch" if kind == "Job" else "apps"
+    selector = {} if kind == "Job" else {"selector": {"matchLabels": {"app": "web"}}}
+    spec = {"template": template(restart), **selector, **spec}
+    return {"apiVersion": f"{group}/v1", "kind": kind, "metadata": {"name": "web"}, "spec": spec}
+
+
+def pod(restart="Always", **spec):
+    named = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}}
+    return template(restart, **spec) | named
+
+
+def config_map(**metadata):
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
+
+
+@pytest.fixture(scope="session")
+def podling_prepare():
+    return lambda cluster: cluster.apply(CRD)
+
+
+@pytest.mark.parametrize("turn", [1, 2])
+def test_each_test_has_the_prepared_crd_and_nothing_from_other_tests(podling_api, turn):
+    assert podling_api.get_all("greetings") == []
+    podling_api.apply(GREETING)
+    assert meta.name(podling_api.get("hi/ada")) == "ada"
+
+
+async def test_an_async_client_watches_its_own_cluster(podling_api):
+    async with podling_api.client() as client:
+        since = (await client.list(kinds.SECRET, "default")).resource_version
+        await client.create(kinds.SECRET, {"metadata": {"name": "new"}}, "default")
+        async with client.watch(kinds.SECRET, "default", resource_version=since) as events:
+            assert meta.name((await anext(events)).object) == "new"
+
+
+def test_pods_become_ready_whatever_their_probes_and_are_collected(podling_api):
+    podling_api.apply(workload("Deployment", replicas=2))
+    podling_api.wait_for("deployment/web", "Available")
+    first = meta.name(podling_api.get_all("pods", selector="app=web")[0])
+    podling_api.delete("deployment/web")
+    podling_api.wait_for_deletion(f"pod/{first}")
+    assert podling_api.get_all("replicasets") == []
+
+
+def test_a_claim_is_bound_without_a_directory(podling_api):
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    claim = config_map(name="data") | {"kind": "PersistentVolumeClaim", "spec": spec}
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+    podling_api.apply(claim, pod(volumes=[volume]))
+    podling_api.wait_for("pod/web", "Ready")
+    assert podling_api.get("pvc/data")["status"]["phase"] == "Bound"
+    assert not list(podling_api.directory.parents[1].glob("data/volumes/*"))
+
+
+def test_a_pod_stays_unready_while_its_rule_lasts(podling_api):
+    podling_api.apply(workload("StatefulSet"))
+    podling_api.wait_for("pod/web-0", "Ready")
+    with podling_api.pods.unready(selector="app=web"):
+        assert podling_api.wait_for("pod/web-0", "Ready=False")["status"]["phase"] == "Running"
+    podling_api.wait_for("pod/web-0", "Ready")
+
+
+def test_a_job_fails_with_the_exit_code_and_log_of_its_rule(podling_api):
+    podling_api.pods.fail("web-*", exit_code=3, logs="starting\nno database\n")
+    podling_api.apply(workload("Job", "Never", backoffLimit=0))
+    podling_api.wait_for("job/web", "Failed")
+    [failed] = podling_api.get_all("pods")
+    assert failed["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 3
+    assert podling_api.logs("job/web") == "starting\nno database\n"
+
+
+def test_a_job_runs_until_the_test_finishes_it(podling_api):
+    podling_api.pods.run()
+    podling_api.apply(workload("Job", "Never"))
+    podling_api.wait_for("job/web", lambda job: job["status"]["ready"] == 1)
+    podling_api.pods.finish()
+    assert podling_api.wait_for("job/web", "Complete")["status"]["succeeded"] == 1
+
+
+def test_only_a_rule_that_names_an_init_container_fails_it(podling_api):
+    podling_api.pods.unready()
+    podling_api.pods.fail(container="migrate")
+    inits = [{"name": name, "image": "example.invalid/app"} for name in ("wait", "migrate")]
+    podling_api.apply(pod("Never", initContainers=inits))
+    status = podling_api.wait_for("pod/web", lambda p: p["status"]["phase"] == "Failed")["status"]
+    codes = [each["state"]["terminated"]["exitCode"] for each in status["initContainerStatuses"]]
+    assert codes == [0, 1]
+
+
+@pytest.mark.parametrize(
+    "rule", [{"outcome": "explode"}, {"outcome": "fail", "selector": "a in"}, {"pod": "web"}]
+)
+def test_a_wrong_rule_is_refused(podling_api, rule):
+    with pytest.raises(errors.BadRequest):
+        podling_api.api.control("POST", "pods", rule)
+    assert podling_api.api.control("GET", "pods") == {}
+
+
+def test_only_administrators_may_fork(podling_api):
+    podling_api.kubectl("create", "clusterrole", "urls", "--verb=*", "--non-resource-url=*")
+    podling_api.kubectl("create", "clusterrolebinding", "urls", "--clusterrole=urls", "--user=jane")
+    with pytest.raises(KubectlError, match="Forbidden"):
+        podling_api.kubectl("--as=jane", "create", "--raw=/podling/v1/forks", "-f-", stdin="{}")
+    assert podling_api.api.control("GET", "forks") == {"ids": []}
+
+
+def test_forks_do_not_repeat_each_others_random_names(podling_api):
+    with podling_api.fork() as one, podling_api.fork() as other:
+        names = {meta.name(each.apply(config_map(generateName="x-"))[0]) for each in (one, other)}
+    assert len(names) == 2
+
+
+def test_a_watch_on_the_parent_sees_nothing_of_a_fork(podling_api):
+    watch = podling_api.api.connect()
+    watch.request("GET", kinds.SECRET.path("default") + "?watch=1")
+    events = watch.getresponse()
+    with podling_api.fork() as fork:
+        fork.apply(config_map(name="forked") | {"kind": "Secret"})
+    podling_api.apply(config_map(name="own") | {"kind": "Secret"})
+    assert b'"name":"own"' in events.readline()
+    watch.close()
+
+
+def test_simultaneous_forks_are_separate_and_end_with_their_parent(podling_api):
+    with podling_api.fork() as parent, ThreadPoolExecutor(4) as pool:
+        made = list(pool.map(lambda _: parent.api.control("POST", "forks"), range(4)))
+        forks = [AdminClient(each["server"], parent.api.tls) for each in made]
+        assert [each.control("GET", "forks")["ids"] for each in forks] == [[]] * 4
+        assert len(parent.api.control("GET", "forks")["ids"]) == 4
+
+    def is_gone(fork):
+        try:
+            return not fork.request("GET", "/livez")
+        except Unreachable:
+            return True
+
+    wait_for(lambda: all(map(is_gone, forks)), 30, lambda: "the forks to end")
+
+
+@pytest.mark.podling(nodes=0, controllers="")
+def test_the_marker_chooses_the_settings_of_the_prepared_cluster(podling_api):
+    podling_api.apply(GREETING, workload("Deployment"))
+    podling_api.patch("deploy/web", {"status": {"replicas": 7}}, subresource="status")
+    assert podling_api.get("deploy/web")["status"] == {"replicas": 7}
+    assert podling_api.get_all("nodes") == []
