@@ -1,4 +1,4 @@
-"""Parses durations in Go's flag syntax, such as 1h30m or 500ms. Pure."""
+"""Parses and shows durations in Go's flag syntax, such as 1h30m or 500ms. Pure."""
 
 import re
 
@@ -18,3 +18,10 @@ def parse(text: str) -> float:
     if not parts or "".join(number + unit for number, unit in parts) != text:
         raise ValueError(f"{text!r} is not a duration such as 30m, 1h or 1h30m")
     return sum(float(number) * UNITS[unit] for number, unit in parts)
+
+
+def show(seconds: float) -> str:
+    """Return a duration to the millisecond, in the syntax that `parse` reads: 25h or 1m30.5s."""
+    minutes, millis = divmod(round(seconds * 1000), 60_000)
+    parts = zip((*divmod(minutes, 60), millis / 1000), "hms", strict=True)
+    return "".join(f"{number:g}{unit}" for number, unit in parts if number) or "0s"

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 from random import Random
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.kube.client.client import Client
@@ -27,6 +28,11 @@ class ControllerContext:
     def named(self, component: str) -> "ControllerContext":
         """Return a copy of the context whose Events name `component` as their source."""
         return replace(self, recorder=self.recorder.named(component))
+
+    @property
+    def time(self) -> cluster_clock.ClusterClock:
+        """`clock` with its timers, for delays that an advance of the cluster's time ends."""
+        return cluster_clock.of(self.clock)
 
     def backoff(self) -> Backoff:
         return Backoff(first=FIRST_RETRY, cap=LAST_RETRY, rng=self.rng)

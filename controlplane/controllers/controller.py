@@ -59,7 +59,11 @@ class Controller(ABC):
         self._superseded: dict[str, str] = {}
         """By key, the stale resourceVersion that `write_status` has replaced."""
         self._reconciler = Reconciler(
-            self.name, self._reconcile_current, context.backoff(), workers=workers
+            self.name,
+            self._reconcile_current,
+            context.backoff(),
+            workers=workers,
+            clock=context.time,
         )
         self._subscriptions = Subscriptions()
 

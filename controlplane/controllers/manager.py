@@ -180,6 +180,7 @@ class ControllerManager:
         owner.
         """
         self._build()
+        self._context.time.activity.roles[self.name] = False
         await self._served.start()
 
     async def stop(self) -> None:
@@ -198,16 +199,19 @@ class ControllerManager:
                 controller.clock_jumped()
 
         period = self._config.clock_check_period
-        controllers.insert(0, clock_jumps.ClockJumps(self._context.clock, jumped, period))
+        controllers.insert(0, clock_jumps.ClockJumps(self._context.time.real, jumped, period))
         # Secrets cannot be listed while their key or its KMS plugin is away.
         await self._context.informers.wait_synced(skip=(kinds.SECRET,))
         started: list[Component] = []
+        roles = self._context.time.activity.roles
         try:
             for controller in controllers:
                 started.append(controller)
                 await controller.start()
+            roles[self.name] = True
             await asyncio.get_running_loop().create_future()
         finally:
+            roles[self.name] = False
             for controller in reversed(started):
                 await controller.stop()
 

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.kube import kinds
@@ -28,7 +29,13 @@ class PodConditions:
         self._wall_clock = wall_clock
         #: Key -> reason and message.
         self._verdicts: dict[str, tuple[str, str]] = {}
-        self._reconciler = Reconciler("scheduler/conditions", self._write, backoff, workers=4)
+        self._reconciler = Reconciler(
+            "scheduler/conditions",
+            self._write,
+            backoff,
+            workers=4,
+            clock=cluster_clock.of(wall_clock),
+        )
 
     async def start(self) -> None:
         await self._reconciler.start()

@@ -9,17 +9,19 @@ limit. Everything is driven by informer notifications; nothing polls.
 """
 
 import asyncio
-import contextlib
 import itertools
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 from random import Random
-from typing import Final
+from typing import Any, Final
 
+from podling.aiokit import cluster_clock
+from podling.aiokit.activity import PATIENCE
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
+from podling.aiokit.cluster_clock import ClusterTimer, Wait
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.scheduler import pod_conditions
 from podling.controlplane.scheduler.batch import Batch
@@ -58,6 +60,8 @@ SCHEDULED: Final = "Scheduled"
 FAILED_SCHEDULING: Final = "FailedScheduling"
 DECISIONS_IN_A_ROW: Final = 16
 """Decisions made before yielding to the event loop. Their bindings reach the store together."""
+PRE_BIND_PATIENCE = 2.0
+"""Seconds after which a binding that waits for volumes or devices no longer counts as work."""
 
 
 class Scheduler:
@@ -76,6 +80,7 @@ class Scheduler:
         wall_clock: WallClock,
     ) -> None:
         self._events = events
+        self._clock = cluster_clock.of(wall_clock)
         self._pods = informers.informer(kinds.POD)
         self._nodes = informers.informer(kinds.NODE)
         self._namespaces = informers.informer(kinds.NAMESPACE)
@@ -97,6 +102,7 @@ class Scheduler:
         #: The waiting pods, by key: exactly the keys in `_pending`.
         self._waiting: dict[str, PodInfo] = {}
         self._news = asyncio.Event()
+        self._timer = ClusterTimer(self._clock, self.name, Wait.REPEATING, self._news.set)
         self._slots = asyncio.Semaphore(config.bindings_in_flight)
         self._unsubscribe: list[Callable[[], None]] = []
         self._tasks = TaskSet(self.name)
@@ -119,6 +125,7 @@ class Scheduler:
         for unsubscribe in self._unsubscribe:
             unsubscribe()
         await self._tasks.close()
+        self._timer.cancel()
         await self._conditions.stop()
 
     def _namespace_changed(self, name: str) -> None:
@@ -247,7 +254,8 @@ class Scheduler:
             await self._slots.acquire()
             pod = self._waiting[await self._next()]
             try:
-                self._schedule(pod)
+                with self._clock.activity.doing(f"scheduler {pod.key}"):
+                    self._schedule(pod)
             except Exception as error:
                 # One malformed pod must not keep all others waiting.
                 log.exception("cannot schedule %s", pod.key)
@@ -266,10 +274,10 @@ class Scheduler:
             if key is not None:
                 return key
             self._news.clear()
-            due = self._pending.next_due()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout_at(None if due == FOREVER else due):
-                    await self._news.wait()
+            self._timer.cancel()
+            if (due := self._pending.next_due()) != FOREVER:
+                self._timer.schedule(due)
+            await self._news.wait()
 
     def _schedule(self, pod: PodInfo) -> None:
         """Choose a node for the pod and act on the result. The caller has taken one binding slot
@@ -288,7 +296,7 @@ class Scheduler:
         if profile.preempts and verdict.rejected_by:
             message += self._preempt(pod, profile)
         if pod.resource_claims:
-            self._tasks.spawn(self._binder.devices.deallocate(pod), name=f"deallocate {pod.key}")
+            self._spawn(self._binder.devices.deallocate(pod), name=f"deallocate {pod.key}")
         self._pending.unfit(pod.key, self._now())
         pod = replace(pod, nominated_node=self._cluster.nominated_node(pod.key))
         self._hints.record(pod, profile, verdict.rejected_by)
@@ -301,7 +309,8 @@ class Scheduler:
         steps = self._binder.reserve(pod, node, profile, partial(self._cluster.is_assumed, pod))
         self._hints.forget(pod.key)
         self._notify(PodChange(self._cluster.assume(pod, node_name)))
-        self._tasks.spawn(self._bind(pod, node_name, steps), name=f"bind {pod.key}")
+        patience = PRE_BIND_PATIENCE if steps else PATIENCE
+        self._spawn(self._bind(pod, node_name, steps), f"bind {pod.key}", patience)
 
     def _preempt(self, pod: PodInfo, profile: Profile) -> str:
         """Start a preemption for the pod if possible; otherwise return the reason to report."""
@@ -311,11 +320,11 @@ class Scheduler:
             displaced = self._cluster.nominate(pod, found.node_name)
             if displaced:
                 self._wake([other.key for other in displaced])
-            self._tasks.spawn(self._make_room(pod, found, displaced), name=f"preempt {pod.key}")
+            self._spawn(self._make_room(pod, found, displaced), name=f"preempt {pod.key}")
             return ""
         if found != WAITING and pod.nominated_node:
             self._withdraw(pod.key)
-            self._tasks.spawn(self._preemptor.withdraw(pod), name=f"withdraw {pod.key}")
+            self._spawn(self._preemptor.withdraw(pod), name=f"withdraw {pod.key}")
         return f" preemption: {found}"
 
     async def _make_room(self, pod: PodInfo, found: Preemption, displaced: list[PodInfo]) -> None:
@@ -363,6 +372,10 @@ class Scheduler:
         )
         self._conditions.say(pod.key, reason, message)
 
-    @staticmethod
-    def _now() -> float:
-        return asyncio.get_running_loop().time()
+    def _spawn(
+        self, work: Coroutine[Any, Any, None], name: str, patience: float = PATIENCE
+    ) -> None:
+        self._clock.activity.track(self._tasks.spawn(work, name=name), patience)
+
+    def _now(self) -> float:
+        return self._clock.steady()

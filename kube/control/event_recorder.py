@@ -12,6 +12,7 @@ from collections import Counter, OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -70,6 +71,7 @@ class EventRecorder:
         self._client = client
         self._component = component
         self._clock = clock
+        self._activity = cluster_clock.of(clock).activity
         self._host = host
         self._memory = SeriesMemory(MAX_SERIES)
         #: By name of the Event; a series that happens again while it waits is written once.
@@ -130,12 +132,13 @@ class EventRecorder:
 
     async def _write_all(self) -> None:
         while True:
-            while self._waiting:
-                await self._write_next()
-            self._news.clear()
             await self._news.wait()
-            if self._delay:
-                await asyncio.sleep(self._delay)
+            with self._activity.doing(self.name):
+                if self._delay:
+                    await asyncio.sleep(self._delay)
+                while self._waiting:
+                    await self._write_next()
+            self._news.clear()
 
     async def _write_next(self) -> None:
         for component, count in self._dropped.items():

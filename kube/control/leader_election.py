@@ -20,6 +20,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock, next_beat
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -97,7 +98,7 @@ class LeaderElector:
         self._leases = leases
         self._config = config
         self._lead = lead
-        self._wall_clock = wall_clock
+        self._wall_clock = cluster_clock.of(wall_clock).real
         self._observed = Observed()
         self._leading = asyncio.Event()
         #: Whether the last attempt failed without showing who leads, and whether that was logged.

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from podling.aiokit.backoff import Backoff
+from podling.aiokit.cluster_clock import ClusterClock, Wait
 from podling.aiokit.tasks import TaskSet
 from podling.kube.client.transport import TransportError
 from podling.kube.control.async_workqueue import AsyncWorkQueue
@@ -31,6 +32,8 @@ class RequeueAfter:
     """The result of a successful reconcile that should run again after `seconds`."""
 
     seconds: float
+    repeats: bool = False
+    """Whether this is a poll that may go on forever, and not a schedule or a deadline."""
 
 
 Result = Done | RequeueAfter
@@ -56,11 +59,14 @@ class Reconciler:
         reconcile: Callable[[str], Awaitable[Result]],
         backoff: Backoff,
         workers: int = 1,
+        clock: ClusterClock | None = None,
     ) -> None:
+        """Delays pass on `clock`, which also records the work; without one, in real time."""
         self._name = name
         self._reconcile = reconcile
         self._workers = workers
-        self._queue = AsyncWorkQueue(backoff)
+        self._queue = AsyncWorkQueue(backoff, clock, name)
+        self._activity = self._queue.clock.activity
         self._rests: dict[str, float] = {}
         self._tasks = TaskSet(name)
 
@@ -80,6 +86,10 @@ class Reconciler:
     def enqueue_after(self, key: str, seconds: float) -> None:
         """Reconcile `key` in `seconds`, unless it is already scheduled earlier."""
         self._queue.add_after(key, seconds)
+
+    def enqueue_soon(self, key: str, seconds: float) -> None:
+        """Like `enqueue_after`, for a delay that only serves to gather more changes."""
+        self._queue.add_after(key, seconds, Wait.BRIEF)
 
     def expedite(self) -> None:
         """Reconcile all delayed keys now, because their delays may be wrong after a clock jump."""
@@ -105,13 +115,18 @@ class Reconciler:
     async def _work(self) -> None:
         while True:
             key = await self._queue.get()
+            work = self._activity.begin(f"{self._name} {key}")
             try:
                 await self._work_on(key)
             finally:
                 if rest := self._rests.pop(key, 0):
-                    asyncio.get_running_loop().call_later(rest, self._queue.done, key)
+                    asyncio.get_running_loop().call_later(rest, self._done, key, work)
                 else:
-                    self._queue.done(key)
+                    self._done(key, work)
+
+    def _done(self, key: str, work: int) -> None:
+        self._queue.done(key)
+        self._activity.end(work)
 
     async def _work_on(self, key: str) -> None:
         try:
@@ -127,7 +142,8 @@ class Reconciler:
         else:
             self._queue.forget(key)
             if isinstance(result, RequeueAfter):
-                self._queue.add_after(key, result.seconds)
+                wait = Wait.REPEATING if result.repeats else Wait.EXACT
+                self._queue.add_after(key, result.seconds, wait)
 
     def _retry(self, key: str, level: int, error: Exception) -> None:
         seconds = self._queue.retry(key)

@@ -15,6 +15,7 @@ In this example, `dirty` holds the keys that need work, `processing` those being
 
 import heapq
 from collections import deque
+from collections.abc import Mapping
 from dataclasses import replace
 
 from podling.aiokit.backoff import Backoff
@@ -70,13 +71,24 @@ class WorkQueue:
         """Reset the backoff of a key that succeeded."""
         self._backoffs.pop(key, None)
 
-    def advance(self, now: float) -> None:
-        """Move the delayed keys that are due to the ready queue."""
+    def advance(self, now: float) -> list[str]:
+        """Move the delayed keys that are due to the ready queue, and return them."""
+        moved = []
         while self._delayed and self._delayed[0][0] <= now:
             due, key = heapq.heappop(self._delayed)
             if self._due.get(key) == due:
-                del self._due[key]
-                self.add(key)
+                self.hurry(key)
+                moved.append(key)
+        return moved
+
+    def delayed(self) -> Mapping[str, float]:
+        """Return the time at which each delayed key is due."""
+        return self._due
+
+    def hurry(self, key: str) -> None:
+        """Make a delayed key ready now."""
+        del self._due[key]
+        self.add(key)
 
     def expedite(self) -> None:
         """Make all delayed keys ready now, and requeue the keys that are being processed."""

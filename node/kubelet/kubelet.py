@@ -17,7 +17,7 @@ from random import Random
 
 from prometheus_client import CollectorRegistry
 
-from podling.aiokit import clock_jumps
+from podling.aiokit import clock_jumps, cluster_clock
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.aiokit.low_ports import actual_port
@@ -101,7 +101,7 @@ class Kubelet:
         self._config = config
         self._parts = parts
         self._client = client
-        self._clock = clock
+        self._clock = cluster_clock.of(clock)
         self._rng = rng
         self._tasks = TaskSet("kubelet", on_death)
         self._machine = machine.read(config.root_directory)
@@ -121,7 +121,7 @@ class Kubelet:
         self._recorder = EventRecorder(
             client, "kubelet", clock, host=config.node_name, delay=config.event_delay
         )
-        self._status = StatusManager(client, rng)
+        self._status = StatusManager(client, rng, self._clock)
         self._prober = parts.prober(self._runtime)
         mounted = parts.watch_client
         turns = OwnConnections(rng) if mounted else SharedConnections(WATCHES)
@@ -143,7 +143,7 @@ class Kubelet:
         self.shutdown = NodeShutdown(config.shutdown, self._pods, settings, self._node.changed)
         self.halt = NodeHalt(self._pods, settings)
         period = config.clock_check_interval
-        self._jumps = clock_jumps.ClockJumps(clock, self._pods.clock_jumped, period)
+        self._jumps = clock_jumps.ClockJumps(self._clock.real, self._pods.clock_jumped, period)
         self.ready = asyncio.Event()
         """Set when the node is Ready and works on pods."""
 
@@ -376,12 +376,12 @@ class Kubelet:
                 ),
             ),
             messages=TerminationMessages(self._config.root_directory),
-            images=ImagePuller(self._runtime, self._objects, self._clock),
+            images=ImagePuller(self._runtime, self._objects, self._clock.real),
             objects=self._objects,
             claims=ClaimedVolumes(self._client),
-            tokens=lambda: PodTokens(self._client, self._clock, self._rng, token_requests),
+            tokens=lambda: PodTokens(self._client, self._clock.real, self._rng, token_requests),
             certificates=lambda: PodCertificates(
-                self._client, self._clock, self._rng, self._config.node_name
+                self._client, self._clock.real, self._rng, self._config.node_name
             ),
             user_namespaces=self._parts.user_namespaces(self._config.root_directory),
             admissions=Admissions(
@@ -418,7 +418,7 @@ class Kubelet:
         return NodeLease(
             self._client,
             self._config.node_name,
-            self._clock,
+            self._clock.real,
             duration=self._config.lease_duration,
             interval=self._config.lease_renew_interval,
             offset=self._config.lease_renew_offset,

@@ -10,9 +10,10 @@ import podling
 from podling.admin.backups import schedule
 from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
+from podling.aiokit import durations
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory, output_format
-from podling.cluster import cluster_file, optional_parts, roster, secret_keys
+from podling.cluster import clock_file, cluster_file, optional_parts, roster, secret_keys
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
 from podling.launcher import blocking_webhooks, health, machine_limits, strays
@@ -38,6 +39,9 @@ def status(layout: Layout, output: str, check: bool) -> None:
         http, https = cluster.local_ingress_ports
         urls = content["ingress_urls"] = [f"http://localhost:{http}", f"https://localhost:{https}"]
         lines += [f"Ingresses at {' and '.join(urls)}, also as NAME.localhost", ""]
+    content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
+    if offset:
+        lines += [f"the cluster's clock is {durations.show(offset)} ahead of real time", ""]
     if cluster.machine is None:
         problems += health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
         if schedule.is_overdue(layout, system_wall_clock()):
@@ -63,6 +67,10 @@ def status(layout: Layout, output: str, check: bool) -> None:
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:
         raise click.exceptions.Exit(1)
+
+
+def _clock_offset(layout: Layout, cluster: Cluster) -> float:
+    return 0.0 if cluster.machine else clock_file.load(layout)
 
 
 def _resilience(cluster: Cluster, machines: list[MachineState]) -> str:

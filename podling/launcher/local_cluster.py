@@ -18,6 +18,7 @@ from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
 from podling.cluster import (
     addresses,
+    clock_file,
     cluster_file,
     cluster_network,
     cluster_spec,
@@ -403,6 +404,7 @@ class LocalCluster:
             if not remove_tree(folder):
                 self._say(f"kept in {folder}: mounts, and what this user may not remove")
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
+        files += [self.layout.root / clock_file.NAME]
         files += [self.layout.backup_schedule, self.layout.service, self.layout.service_environment]
         files += [self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):

@@ -4,6 +4,8 @@ import os
 import sys
 from pathlib import Path
 
+from podling.aiokit.clock import system_wall_clock
+from podling.cluster.clock_file import FileClock
 from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
 from podling.cluster.layout import Layout
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
@@ -18,6 +20,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
         state_dir=layout.shim_state(node.name),
         socket_path=layout.socket(name),
         node_files=node_files(layout.root),
+        wall_clock=system_wall_clock if cluster.machine else FileClock(layout, system_wall_clock),
     )
     migrate_launcher_state(config.state_dir)
     return run_shim(config)

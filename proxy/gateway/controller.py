@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import NoReturn
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import Informer, Subscriber
@@ -59,9 +60,24 @@ class GatewayController:
         """The objects to reconcile after the next translation."""
         self._busy_until = 0.0
         # Routes have their own queue, so that thousands of them never delay a Gateway.
-        self._routes = Reconciler("gateway-routes", self._reconcile, context.backoff())
-        self._others = Reconciler(self.name, self._reconcile, context.backoff())
-        self._granting = Reconciler("gateway-grants", self._grant, context.backoff())
+        self._routes = Reconciler(
+            "gateway-routes",
+            self._reconcile,
+            context.backoff(),
+            clock=cluster_clock.of(context.clock).real,
+        )
+        self._others = Reconciler(
+            self.name,
+            self._reconcile,
+            context.backoff(),
+            clock=cluster_clock.of(context.clock).real,
+        )
+        self._granting = Reconciler(
+            "gateway-grants",
+            self._grant,
+            context.backoff(),
+            clock=cluster_clock.of(context.clock).real,
+        )
         self._unsubscribes: list[Callable[[], None]] = []
         self._tasks = TaskSet(self.name)
 

@@ -4,6 +4,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
@@ -70,7 +71,12 @@ class IngressController:
         self._reported: set[tuple[str, Problem]] = set()
         self._backend_problems: dict[str, tuple[Ingress, list[Problem]]] = {}
         self._settling = Settling(self._plan)
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name,
+            self._reconcile,
+            context.backoff(),
+            clock=cluster_clock.of(context.clock).real,
+        )
         self._subscriptions = contextlib.ExitStack()
         self._tasks = TaskSet(self.name)
 

@@ -3,6 +3,7 @@
 import contextlib
 from collections.abc import Iterator
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.components import Component
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -73,7 +74,12 @@ class MeshController:
         self._catalog = Catalog(context.informers, self._settling.changed)
         self._sources = Sources(context.informers, self._catalog.put_route, self._settling.changed)
         self._served = api.preferred_kinds(())
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name,
+            self._reconcile,
+            context.backoff(),
+            clock=cluster_clock.of(context.clock).real,
+        )
         self._subscriptions = contextlib.ExitStack()
         self._tasks = TaskSet(self.name)
 

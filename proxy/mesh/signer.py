@@ -4,6 +4,7 @@ import base64
 from collections.abc import Callable
 from functools import cached_property
 
+from podling.aiokit import cluster_clock
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Reconciler, Result
 from podling.kube.objects import pod_state, timestamps
@@ -34,7 +35,12 @@ class Signer:
         self._secret = secret
         self._requests = context.informers.informer(_KIND)
         self._pods = context.informers.informer(kinds.POD)
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name,
+            self._reconcile,
+            context.backoff(),
+            clock=cluster_clock.of(context.clock).real,
+        )
         self._unsubscribe: Callable[[], None] = lambda: None
 
     async def start(self) -> None:
@@ -85,7 +91,7 @@ class Signer:
             _BY_IDENTITY, f"{node} {caller}"
         ):
             raise ValueError(f"no pod on node {node} has the identity {name[:400]}")
-        return self._authority.sign(name, node, key, self._context.clock())
+        return self._authority.sign(name, node, key, cluster_clock.of(self._context.clock).real())
 
     async def _decide(self, request: Object, verdict: str, reason: str, message: str) -> Object:
         now = timestamps.format_time(self._context.clock())

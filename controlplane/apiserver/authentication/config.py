@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable, Mapping, Set
 from dataclasses import dataclass, field
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
 from podling.controlplane.apiserver.authentication.authenticators import (
@@ -55,6 +56,7 @@ class Authentication:
         """`objects` may be a moment behind the store until `catch_up` has returned."""
         self.tokens: ServiceAccountTokens | None = None
         found: list[TokenAuthenticator] = []
+        real = cluster_clock.of(clock).real
         if config.service_accounts is not None:
             self.tokens = ServiceAccountTokens(
                 config.service_accounts, objects, catch_up, clock, ids
@@ -65,9 +67,9 @@ class Authentication:
         if self.tokens is not None:
             found.append(self.tokens)
         if config.bootstrap_tokens:
-            found.append(BootstrapTokens(objects, audiences, clock))
+            found.append(BootstrapTokens(objects, audiences, real))
         if config.oidc.issuer_url:
-            found.append(OidcTokens(config.oidc, audiences, clock))
+            found.append(OidcTokens(config.oidc, audiences, real))
         self.callers = Authenticators(
             found, audiences, config.revoked_groups, anonymous=config.anonymous
         )

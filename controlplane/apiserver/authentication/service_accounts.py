@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
 from podling.controlplane.apiserver.authentication import service_account_claims
@@ -61,6 +62,8 @@ class ServiceAccountTokens:
         self._objects = objects
         self._catch_up = catch_up
         self._clock = clock
+        # The holder of a token renews it by its own clock, which an advance does not move.
+        self._real = cluster_clock.of(clock).real
         self._ids = ids
         self.audiences = config.audiences or config.issuers
         self.max_expiration = config.max_expiration
@@ -72,7 +75,7 @@ class ServiceAccountTokens:
 
         Returns the token and the Unix time by which to renew it.
         """
-        now, seconds = int(self._clock()), int(spec["expirationSeconds"])
+        now, seconds = int(self._real()), int(spec["expirationSeconds"])
         audiences = spec["audiences"]
         claims = service_account_claims.claims(account, bound, node, audiences=audiences)
         renewal = expires = now + seconds
@@ -96,7 +99,7 @@ class ServiceAccountTokens:
             return Authenticated(await self._user(user_of, claims), common)
         if claims.get("iss") not in self._config.issuers:
             return None
-        service_account_claims.check_time(claims, self._clock())
+        service_account_claims.check_time(claims, self._real())
         given = claims.get("aud") or []
         meant = given if isinstance(given, list) else [given]
         common = tuple(each for each in audiences if each in meant)

@@ -9,6 +9,7 @@ from functools import partial
 
 from cryptography import x509
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.aggregation.registration import AUTOMANAGED
@@ -58,7 +59,7 @@ def client_ca(pem: str, proxy: FrontProxy, clock: WallClock) -> list[FirstObject
     if bundle := _certificates(proxy.client_ca):
         data |= {"requestheader-client-ca-file": bundle, **proxy.published()}
     obj = {"metadata": {"name": AUTHENTICATION, "namespace": "kube-system"}, "data": data}
-    same = partial(_is_same, clock)
+    same = partial(_is_same, cluster_clock.of(clock).real)
     published = FirstObject(kinds.CONFIG_MAP, obj, awaited=False, keeps_data=True, is_same=same)
     return [published] if data else []
 

@@ -28,7 +28,7 @@ class DaemonSetController(Controller):
         self._pods = PodControl(context, kinds.DAEMON_SET)
         self._history = History(context, kinds.DAEMON_SET, POD_HASH_LABEL)
         self._nodes = context.informers.informer(kinds.NODE)
-        self._failures = FailedPods(context.rng, daemon_pods.target)
+        self._failures = FailedPods(context, daemon_pods.target)
         self.observe(self._pods.pods, self._pods.writes.observe)
         self.also(self._nodes, self._concerned)
 

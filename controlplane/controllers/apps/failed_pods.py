@@ -3,12 +3,11 @@
 Upstream does so for DaemonSets only.
 """
 
-import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from random import Random
 
 from podling.aiokit.backoff import Backoff
+from podling.controlplane.controllers.context import ControllerContext
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 
@@ -23,15 +22,16 @@ class _Retry:
     generation: int
     backoff: Backoff
     due: float
-    """The event loop time from which the next failed pod may be replaced."""
+    """The steady time from which the next failed pod may be replaced."""
 
 
 class FailedPods:
     """Backoff for owners that delete a failed pod before they create its replacement."""
 
-    def __init__(self, rng: Random, place_of: Callable[[Object], str]) -> None:
+    def __init__(self, context: ControllerContext, place_of: Callable[[Object], str]) -> None:
         """`place_of` returns what a pod shares with its replacements, such as their node."""
-        self._rng = rng
+        self._rng = context.rng
+        self._clock = context.time
         self._place_of = place_of
         self._retries: dict[str, dict[str, _Retry]] = {}
         """The backoff state, by the owner's key and then by the result of `place_of`."""
@@ -40,7 +40,7 @@ class FailedPods:
         """Remove failed pods that are still in backoff from `delete`; return the seconds until one
         is due.
         """
-        now, waits = asyncio.get_running_loop().time(), []
+        now, waits = self._clock.steady(), []
         retries = self._retries.setdefault(meta.key(owner), {})
         for pod in [one for one in delete if pod_state.phase(one) == "Failed"]:
             place, generation = self._place_of(pod), meta.generation(owner)

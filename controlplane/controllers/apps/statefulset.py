@@ -46,7 +46,7 @@ class StatefulSetController(Controller):
         )
         self._pods = PodControl(context, kinds.STATEFUL_SET, TEXTS)
         self._history = History(context, kinds.STATEFUL_SET, REVISION_HASH_LABEL)
-        self._failures = FailedPods(context.rng, meta.name)
+        self._failures = FailedPods(context, meta.name)
         self._claims = context.informers.informer(kinds.PERSISTENT_VOLUME_CLAIM)
         self.observe(self._pods.pods, self._pods.writes.observe)
         self.also(self._claims, self._claimants)

@@ -7,7 +7,6 @@ Source: the page "Horizontal Pod Autoscaling" and pkg/controller/podautoscaler, 
 messages.
 """
 
-import asyncio
 from contextlib import suppress
 from typing import Any
 
@@ -37,6 +36,9 @@ from podling.kube.objects.errors import ApiError, Conflict, NotFound
 from podling.kube.objects.label_selectors import LabelSelector, SelectorError
 from podling.kube.objects.meta import Object
 
+HELD_BACK = ("ScaleUpStabilized", "ScaleDownStabilized", "ScaleUpLimit", "ScaleDownLimit")
+"""The reasons of conditions that pass with time."""
+
 
 class CannotScale(Exception):
     """The HPA cannot scale in this sync. Its status and an Event already report why."""
@@ -49,7 +51,7 @@ class Report:
         self.autoscaler = autoscaler
         self.spec: Object = autoscaler["spec"]
         self.now = context.clock()
-        self.monotonic = asyncio.get_running_loop().time()
+        self.monotonic = context.time.steady()
         """The time for stabilization windows and policies, which a wall clock jump must not
         affect.
         """
@@ -59,6 +61,14 @@ class Report:
             "observedGeneration": meta.generation(autoscaler),
         }
         self.status.setdefault("desiredReplicas", 0)
+
+    @property
+    def is_held_back(self) -> bool:
+        """Whether only a stabilization window or a policy keeps the target from being scaled."""
+        found = self.status.get("conditions") or ()
+        return conditions.is_true(found, "ScalingActive") and any(
+            each.get("reason") in HELD_BACK for each in found
+        )
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition."""
@@ -104,7 +114,7 @@ class HorizontalPodAutoscalerController:
         self._selectors: dict[str, LabelSelector] = {}
         """The selector of the pods that each HPA scales, by the HPA's key."""
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 
@@ -137,7 +147,7 @@ class HorizontalPodAutoscalerController:
             updated = {**autoscaler, "status": report.status}
             with suppress(Conflict, NotFound):  # the next look will see what has changed
                 await self._context.client.update(self._autoscalers.kind, updated, "status")
-        return RequeueAfter(self._config.sync_period)
+        return RequeueAfter(self._config.sync_period, repeats=not report.is_held_back)
 
     async def _scale(self, report: Report, history: History) -> None:
         """Compute the desired replicas and scale the target. Raises CannotScale."""

@@ -71,7 +71,7 @@ class GarbageCollector:
         self._graph = OwnerGraph()
         self._owners = OwnerLookup(context, self._graph, served)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
 
     async def start(self) -> None:
@@ -118,7 +118,7 @@ class GarbageCollector:
             await self._delete(node, plan.delete, obj)
         # An owner may come and go before its kind is discovered, and then no event will show it.
         unresolved = any(state is Owner.UNRESOLVED for _, state in owners)
-        return RequeueAfter(PERIOD) if unresolved else DONE
+        return RequeueAfter(PERIOD, repeats=True) if unresolved else DONE
 
     async def _finish_foreground(self, node: Node) -> None:
         """Enqueue the owner's remaining dependents, and remove its finalizer once none blocks

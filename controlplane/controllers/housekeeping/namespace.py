@@ -58,7 +58,7 @@ class NamespaceController:
         self._served = served
         self._namespaces = context.informers.informer(kinds.NAMESPACE)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 
@@ -101,8 +101,8 @@ class NamespaceController:
         if failures:
             raise failures[0]
         if stale:
-            return RequeueAfter(REDISCOVER)
-        return RequeueAfter(RECHECK) if remaining else DONE
+            return RequeueAfter(REDISCOVER, repeats=True)
+        return RequeueAfter(RECHECK, repeats=True) if remaining else DONE
 
     async def _delete_contents(
         self, namespace: str, stale: Sequence[str]

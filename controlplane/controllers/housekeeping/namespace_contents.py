@@ -64,7 +64,7 @@ class NamespaceContentsController:
         self._accounts = context.informers.informer(kinds.SERVICE_ACCOUNT)
         self._config_maps = context.informers.informer(kinds.CONFIG_MAP)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 

@@ -37,7 +37,7 @@ class PodGcController:
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(NODE_INDEX, by_node)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 

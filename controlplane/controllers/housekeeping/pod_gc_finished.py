@@ -34,7 +34,9 @@ class FinishedPodsController:
         self._threshold = threshold
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(FINISHED_INDEX, by_end)
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time
+        )
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:
@@ -46,7 +48,7 @@ class FinishedPodsController:
         await self._reconciler.stop()
 
     def _count_soon(self, key: str) -> None:
-        self._reconciler.enqueue_after(key, SETTLE_SECONDS)
+        self._reconciler.enqueue_soon(key, SETTLE_SECONDS)
 
     async def _reconcile(self, key: str) -> Result:
         count = len(self._pods.keys_by_index(FINISHED_INDEX, key))

@@ -43,7 +43,7 @@ class ResourceQuotaController:
         self._quotas = context.informers.informer(kinds.RESOURCE_QUOTA)
         self._quotas.add_index(NAMESPACE_INDEX, by_namespace)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 
@@ -65,7 +65,7 @@ class ResourceQuotaController:
         if quota is not None and _hard(quota) != (quota.get("status") or {}).get("hard"):
             self._reconciler.enqueue(key)
         else:  # what was charged to it may be gone already
-            self._reconciler.enqueue_after(key, SETTLE_SECONDS)
+            self._reconciler.enqueue_soon(key, SETTLE_SECONDS)
 
     def _object_changed(self, kind: Kind, informer: Informer, key: str) -> None:
         namespace, _ = meta.split_key(key)
@@ -75,7 +75,7 @@ class ResourceQuotaController:
             return
         for quota in quotas:
             if evaluator.matching(_hard(quota)):
-                self._reconciler.enqueue_after(meta.key(quota), SETTLE_SECONDS)
+                self._reconciler.enqueue_soon(meta.key(quota), SETTLE_SECONDS)
 
     async def _reconcile(self, key: str) -> Result:
         quota = self._quotas.get(key)
@@ -90,7 +90,7 @@ class ResourceQuotaController:
         known = ((each, self._cached(kind, quota)) for kind, each in counted.items())
         used = self._sum(quota, known)
         if status.get("hard") == hard and resource_lists.parse(status.get("used")) == used:
-            return RequeueAfter(RESYNC_SECONDS)
+            return RequeueAfter(RESYNC_SECONDS, repeats=True)
         # The caches may be behind, so the usage that is written is counted from fresh lists.
         newest = [(each, await self._listed(kind, quota)) for kind, each in counted.items()]
         used = self._sum(quota, newest)
@@ -101,7 +101,7 @@ class ResourceQuotaController:
             )
         except NotFound:
             return DONE
-        return RequeueAfter(RESYNC_SECONDS)
+        return RequeueAfter(RESYNC_SECONDS, repeats=True)
 
     def _cached(self, kind: Kind, quota: Object) -> list[Object]:
         informer, prefix = self._served.informer(kind), f"{meta.namespace(quota)}/"

@@ -76,13 +76,15 @@ class ClusterInfoController:
     def __init__(self, context: ControllerContext, server: str, ca: str) -> None:
         """`server` is the API server's URL, and `ca` is its root CA certificate in PEM."""
         self._client = context.client
-        self._clock = context.clock
+        self._clock = context.time.real
         self._content = kubeconfig(server, ca)
         self._config_maps = context.informers.informer(kinds.CONFIG_MAP)
         self._tokens = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
         )
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time.real
+        )
         self._subscriptions = Subscriptions()
         self._key = meta.join_key(NAMESPACE, NAME)
 

@@ -21,7 +21,9 @@ class ClusterRoleAggregationController:
         self._client = context.client
         self._roles = context.informers.informer(kinds.CLUSTER_ROLE)
         self._aggregated: set[str] = set()
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time
+        )
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:

@@ -83,7 +83,9 @@ class TokenSecretsController:
         self._secrets = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
         )
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time
+        )
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:

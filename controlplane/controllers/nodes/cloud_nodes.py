@@ -35,7 +35,7 @@ class CloudNodeController(Controller):
         if provider_id != own or conditions.status_of(node, "Ready") == conditions.TRUE:
             return DONE
         if key in await self._provider.instances():
-            return RequeueAfter(RECHECK)
+            return RequeueAfter(RECHECK, repeats=True)
         text = f"Deleting node {key} because it does not exist in the cloud provider"
         self.context.recorder.event(node, NORMAL, "DeletingNode", text)
         await self._delete(key, meta.uid(node))

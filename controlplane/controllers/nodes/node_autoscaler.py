@@ -67,7 +67,9 @@ class NodeAutoscaler:
         self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
         self._unneeded_since: dict[str, float] = {}
         self._starting_since: dict[str, float] = {}
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time.real
+        )
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:

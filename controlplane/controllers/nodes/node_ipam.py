@@ -125,7 +125,9 @@ class NodeIpamController:
         self._allocator = Allocator(range_)
         self._waiting: dict[str, None] = {}
         """Nodes for which no subnet was left, in order of arrival."""
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time
+        )
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:

@@ -118,7 +118,7 @@ class NodeLifecycleController:
         #: Silent nodes whose Ready=Unknown was seen: any later change is their kubelet's.
         self._declared: set[str] = set()
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time.real
         )
         self._subscriptions = Subscriptions()
 

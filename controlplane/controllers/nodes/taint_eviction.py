@@ -7,7 +7,6 @@ never come back. If the node does come back, its kubelet stops the pods that it 
 Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 """
 
-import asyncio
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import pod_disruption
@@ -85,7 +84,7 @@ class TaintEvictionController:
         #: The monotonic time at which each pod to be evicted was first seen on a tainted node.
         self._noticed: dict[str, float] = {}
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 
@@ -125,7 +124,7 @@ class TaintEvictionController:
         now = self._context.clock()
         eviction = None
         if pod is not None and node is not None:
-            steady = asyncio.get_running_loop().time()
+            steady = self._context.time.steady()
             noticed = now - (steady - self._noticed.setdefault(key, steady))
             eviction = plan_eviction(pod, node, now, noticed, partitions=self._partitions)
         if pod is None or eviction is None:

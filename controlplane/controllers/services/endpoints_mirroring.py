@@ -123,7 +123,7 @@ class EndpointsMirroringController:
         self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
         self._slices.add_index(MIRROR_INDEX, by_mirrored_service)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 

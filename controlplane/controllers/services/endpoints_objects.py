@@ -104,7 +104,7 @@ class EndpointsController:
         self._abandoned: dict[str, str] = {}
         """The UID of the Endpoints that a Service had when it was deleted, by the Service's key."""
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 

@@ -181,7 +181,7 @@ class EndpointSliceController:
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._writes = ExpectedWrites(context, kinds.ENDPOINT_SLICE)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
         self._zones: dict[str, str] = {}

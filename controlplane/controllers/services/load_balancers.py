@@ -64,7 +64,9 @@ class LoadBalancerController:
         self._given: dict[str, str] = {}
         #: Services without an address, and why.
         self._waiting: dict[str, str] = {}
-        self._reconciler = Reconciler(self.name, self._reconcile, context.backoff())
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), clock=context.time
+        )
         self._subscriptions = Subscriptions()
 
     async def start(self) -> None:

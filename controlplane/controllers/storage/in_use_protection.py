@@ -85,7 +85,7 @@ class InUseProtectionController:
         for informer, relate in self._users:
             informer.add_index(self._index, relate)
         self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers
+            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
         )
         self._subscriptions = Subscriptions()
 
@@ -112,7 +112,7 @@ class InUseProtectionController:
         if obj is None or not self._waits(obj) or used:
             return DONE
         if await self._has_uncached_user(obj):
-            return RequeueAfter(RECHECK)
+            return RequeueAfter(RECHECK, repeats=True)
         rest = [each for each in meta.finalizers(obj) if each != self._finalizer]
         metadata = {**meta.metadata(obj), "finalizers": rest}
         with contextlib.suppress(NotFound, Conflict):  # another state is on its way here

@@ -118,7 +118,7 @@ class VolumeProvisioner(Controller):
             if node is None:
                 self._failed(claim, f"there is no node {selected or 'that takes pods'}")
                 await self._reschedule(claim)
-                return RequeueAfter(RETRY)
+                return RequeueAfter(RETRY, repeats=True)
         return await self._provision(claim, new_volume(claim, storage_class, node))
 
     def _node(self, selected: str | None) -> Object | None:
@@ -140,7 +140,7 @@ class VolumeProvisioner(Controller):
             await self._folders.make(volume["spec"]["csi"])
         except OSError as error:
             self._failed(claim, str(error))
-            return RequeueAfter(RETRY)
+            return RequeueAfter(RETRY, repeats=True)
         await self.context.client.create(kinds.PERSISTENT_VOLUME, volume)
         text = f"Successfully provisioned volume {meta.name(volume)}"
         self.context.recorder.event(claim, NORMAL, "ProvisioningSucceeded", text)
@@ -185,7 +185,7 @@ class VolumeDeleter(Controller):
                 await self._folders.remove(csi)
             except (OSError, ValueError) as error:
                 self.context.recorder.event(volume, WARNING, "VolumeFailedDelete", str(error))
-                return RequeueAfter(RETRY)
+                return RequeueAfter(RETRY, repeats=True)
             await self._let_go(volume)
         return DONE
 

@@ -69,10 +69,15 @@ class RestartHistory:
             return 0.0
         return entry.delay
 
-    def restarted(self, name: str, now: float, attempt: int = 0) -> None:
-        """Record a restart of container `name`, which doubles its next delay."""
+    def restarted(
+        self, name: str, now: float, attempt: int = 0, ended_at: float = math.inf
+    ) -> None:
+        """Record a restart of container `name`, which doubles its next delay.
+
+        A late restart does not make the run that ended at `ended_at` a long one.
+        """
         entry = self._entries.get(name)
-        if entry is None or self._backoff_expired(entry, now):
+        if entry is None or self._backoff_expired(entry, min(now, ended_at)):
             self._entries[name] = _Entry(self.delays.initial, now, attempt)
             return
         entry.delay = min(entry.delay * 2, self.delays.cap)

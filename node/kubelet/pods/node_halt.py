@@ -3,7 +3,6 @@
 Unlike a node shutdown, this fails no pod and removes no volume.
 """
 
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 
@@ -62,6 +61,6 @@ class NodeHalt:
         """Stop a pod that this kubelet has not read from an API server yet."""
         history = RestartHistory(self._settings.crash_loop)
         view = PodView(stop_record.pod_of(runtime), runtime, history, halt=halt)
-        kills = PodKills(self._settings.tools, lambda work, name: tasks.spawn(work, name=name))
-        for kill in pod_plan.plan(view, asyncio.get_running_loop().time()).kill:
+        kills = PodKills(self._settings.tools, lambda work, name, _: tasks.spawn(work, name=name))
+        for kill in pod_plan.plan(view, self._settings.tools.clock.steady()).kill:
             kills.begin(view, kill)

@@ -4,7 +4,7 @@ import logging
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
-from podling.aiokit.clock import WallClock
+from podling.aiokit.cluster_clock import ClusterClock
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
@@ -77,7 +77,7 @@ class NodeTools:
     """Returns the Service environment variables of a pod."""
     recorder: Recorder
     facts: NodeFacts
-    clock: WallClock
+    clock: ClusterClock
     logs: LogDirectory
     user_namespaces: UserNamespaces
     reread_dns: Callable[[], None]

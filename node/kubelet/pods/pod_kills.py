@@ -4,10 +4,12 @@ Each has a task of its own, so that a long grace period keeps nothing else waiti
 """
 
 import asyncio
+import contextlib
 import logging
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from podling.aiokit.cluster_clock import ClusterTimer, Wait
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
@@ -20,8 +22,11 @@ from podling.node.kubelet.pods.pod_actions import PodActions
 
 log = logging.getLogger(__name__)
 
-#: Starts a task with the given name.
-Spawn = Callable[[Coroutine[Any, Any, None], str], asyncio.Task[None]]
+#: Starts a task with the given name, which counts as work for at most the given seconds.
+Spawn = Callable[[Coroutine[Any, Any, None], str, float], asyncio.Task[None]]
+
+PATIENCE = 1.0
+"""Real seconds that a container has to end before an advance may use up its grace period."""
 
 
 class PodKills:
@@ -52,7 +57,8 @@ class PodKills:
         sandbox_id = container.sandbox_id if container is not None else ""
         addresses = pod_status.pod_ips(view, self._tools.facts.host_ips)
         work = self._kill(view.pod, kill, sandbox_id, next(iter(addresses), ""))
-        self._killing[kill.container_id] = (self._spawn(work, f"kill-{kill.name}"), kill.grace)
+        task = self._spawn(work, f"kill-{kill.name}", PATIENCE)
+        self._killing[kill.container_id] = (task, kill.grace)
 
     def hurry(self, view: PodView) -> None:
         """Cancel the kills whose container has ended, or whose grace period has since been
@@ -64,8 +70,26 @@ class PodKills:
                 del self._killing[container_id]
                 task.cancel()
 
+    def _grace_timer(self, kill: Kill) -> ClusterTimer:
+        """End the grace period early if the cluster's time is advanced, which no runtime knows."""
+        clock = self._tools.clock
+        offset = clock.offset
+
+        async def force() -> None:
+            with contextlib.suppress(RuntimeCallError):  # The first call still ends in real time.
+                await self._tools.runtime.stop_container(kill.container_id, 0)
+
+        def over() -> None:
+            if clock.offset > offset:
+                self._spawn(force(), f"force-{kill.name}", PATIENCE)
+
+        timer = ClusterTimer(clock, f"grace {kill.container_id}", Wait.EXACT, over)
+        timer.schedule(clock.steady() + kill.grace)
+        return timer
+
     async def _kill(self, pod: Object, kill: Kill, sandbox_id: str, address: str) -> None:
         task = asyncio.current_task()
+        timer = self._grace_timer(kill)
         try:
             earlier = [self._killing[each][0] for each in kill.after if each in self._killing]
             await PodActions(self._tools).kill(pod, kill, sandbox_id, address, earlier)
@@ -73,6 +97,7 @@ class PodKills:
             log.warning("pod %s: cannot stop container %s: %s", meta.key(pod), kill.name, error)
             await asyncio.sleep(RETRY.initial)
         finally:
+            timer.cancel()
             # A kill with a shorter grace may have taken this one's place.
             if self._killing.get(kill.container_id, (None, 0))[0] is task:
                 del self._killing[kill.container_id]

@@ -63,14 +63,14 @@ class PodVolumes:
         if self._inputs != _inputs(pod):
             self.is_current = False
 
-    def check_expiry(self, now: float) -> float | None:
+    def check_expiry(self) -> float | None:
         """Mark the volumes as out of date if a retry or the renewal of a credential is due.
 
-        Returns the seconds until one will be due, or None. `now` is the event-loop time.
+        Returns the seconds until one will be due, or None. They are real seconds.
         """
-        left = min(self._tokens.renewal, self._certificates.renewal) - self._tools.clock()
+        left = min(self._tokens.renewal, self._certificates.renewal) - self._tools.clock.real()
         if self.update_failed:
-            left = self._retry_at - now
+            left = self._retry_at - asyncio.get_running_loop().time()
         if left <= 0:
             self.is_current = False
         return left if 0 < left < math.inf else None

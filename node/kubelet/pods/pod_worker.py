@@ -12,12 +12,12 @@ Each action triggers another turn when it ends. Repeated notifications cost noth
 
 import asyncio
 import logging
+import math
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from podling.aiokit.earliest_timer import EarliestTimer
 from podling.aiokit.tasks import TaskSet
 from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
@@ -37,6 +37,7 @@ from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedEr
 from podling.node.kubelet.pods.pod_actions import PodActions
 from podling.node.kubelet.pods.pod_kills import PodKills
 from podling.node.kubelet.pods.pod_resizer import PodResizer
+from podling.node.kubelet.pods.pod_timers import PodTimers
 from podling.node.kubelet.pods.pod_volumes import PodVolumes
 from podling.node.kubelet.pods.status_manager import StatusManager
 from podling.node.kubelet.probes.pod_probes import PodProbes
@@ -44,6 +45,9 @@ from podling.node.kubelet.probes.probe_state import ProbeKind
 from podling.node.kubelet.probes.prober import Answer
 
 log = logging.getLogger(__name__)
+
+ACTION_PATIENCE = 10.0
+"""Seconds after which an action, such as a slow pull, no longer keeps the node from being idle."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,8 +78,10 @@ class PodWorker:
         self._tools = settings.tools
         self._actions = PodActions(settings.tools)
         self._ended = ended
+        self._clock = settings.tools.clock
+        self._timers = PodTimers(self._clock, self.key, self.poke)
         self._volumes = PodVolumes(pod, settings.tools, self._actions.mountable, self.poke)
-        self._resizer = PodResizer(settings.tools, self._wake_after, self._volumes.invalidate)
+        self._resizer = PodResizer(settings.tools, self._timers.real, self._volumes.invalidate)
         self._timeline = Timeline()
         self._history = RestartHistory(settings.crash_loop)
         self._failures = StartFailures(settings.crash_loop)
@@ -98,7 +104,6 @@ class PodWorker:
         self._rejection: Rejection | None = None
         self._backing_off: set[tuple[str, int]] = set()
         self._wake = asyncio.Event()
-        self._timer = EarliestTimer(lambda _: self.poke())
         self._tasks = TaskSet(f"pod/{self.key}")
         self._probes = PodProbes(
             self._tools.prober,
@@ -107,6 +112,7 @@ class PodWorker:
             self._probe_failed,
             f"pod/{self.key}",
             settle_time=settings.settle_time,
+            activity=self._clock.activity,
         )
         self._reported: Object = pod.get("status") or {}
 
@@ -121,7 +127,7 @@ class PodWorker:
 
     async def stop(self) -> None:
         """Stop the worker, leaving the pod's containers running."""
-        self._timer.cancel()
+        self._timers.cancel()
         self._volumes.close()
         await self._probes.close()
         await self._tasks.close()
@@ -168,16 +174,17 @@ class PodWorker:
             await self._wake.wait()
             self._wake.clear()
             try:
-                self._sync_once()
+                with self._clock.activity.doing(f"pod/{self.key}"):
+                    self._sync_once()
             except Exception as error:
                 log.exception("pod %s: sync failed", self.key)
                 self._report_sync_failure(error)
-                self._wake_after(RETRY.cap)
+                self._timers.back_off(RETRY.cap)
 
     def _sync_once(self) -> None:
-        now = _monotonic()
-        if (left := self._volumes.check_expiry(now)) is not None:
-            self._wake_after(left)
+        now = self._clock.steady()
+        if (left := self._volumes.check_expiry()) is not None:
+            self._timers.real(left)
         runtime = self._settings.cache.pod(self.uid) or PodRuntime(self.uid, "", "")
         view = self._view(self._tools.messages.add_to(self._pod, runtime), now)
         plan = pod_plan.plan(view, now)
@@ -185,7 +192,7 @@ class PodWorker:
         self._execute_plan(view, plan)
         self._report(view, plan, now)
         if plan.wake_after is not None:
-            self._wake_after(plan.wake_after)
+            self._timers.back_off(plan.wake_after)
 
     def _view(self, runtime: PodRuntime, now: float) -> PodView:
         self._pod = self._settings.status.newest(self._pod)
@@ -230,7 +237,7 @@ class PodWorker:
             return False
         remaining = timestamps.parse_time(began) + limit - self._tools.clock()
         if remaining > 0:
-            self._wake_after(remaining)
+            self._timers.deadline(remaining)
         return bool(remaining <= 0)
 
     def _execute_plan(self, view: PodView, plan: PodPlan) -> None:
@@ -264,8 +271,8 @@ class PodWorker:
         if plan.finished:
             return False
         held = self._failures.holds.get("")
-        if held is not None and held.until > _monotonic():
-            self._wake_after(held.until - _monotonic())
+        if held is not None and held.until > self._clock.steady():
+            self._timers.back_off(held.until - self._clock.steady())
             return False
         makes = (
             plan.create_sandbox is not None or plan.start or plan.remove or plan.remove_sandboxes
@@ -301,7 +308,7 @@ class PodWorker:
         """Whether a container has just started, or has just ended to get another image."""
         remaining = view.replaced_at + self._settings.settle_time - now
         if remaining > 0:
-            self._wake_after(remaining)
+            self._timers.real(remaining)
         return remaining > 0 or self._probes.settling
 
     # What the actions are.
@@ -355,7 +362,9 @@ class PodWorker:
             self._failed(start.name, Waiting("ContainerCreating"))
             return
         if start.restart:
-            self._history.restarted(start.name, _monotonic(), start.attempt)
+            last = view.runtime.newest(start.name)
+            ended_at = view.timeline.finished(last) if last and last.ended else math.inf
+            self._history.restarted(start.name, self._clock.steady(), start.attempt, ended_at)
         if pod_spec.has_post_start_hook(view.pod, start.name):
             self._starting = start.name
         try:
@@ -395,8 +404,11 @@ class PodWorker:
             self._settings.status.forget(meta.uid(self._mirror or self._pod))
             self._ended(self)
 
-    def _spawn(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
+    def _spawn(
+        self, work: Coroutine[Any, Any, None], name: str, patience: float = ACTION_PATIENCE
+    ) -> asyncio.Task[None]:
         task = self._tasks.spawn(work, name=name)
+        self._clock.activity.track(task, patience)
         task.add_done_callback(lambda _: self.poke())
         return task
 
@@ -407,7 +419,7 @@ class PodWorker:
         self._tools.event(self._pod, WARNING, "FailedSync", f"error syncing pod: {error!r}")
 
     def _failed(self, name: str, waiting: Waiting) -> None:
-        shown = self._failures.failed(self._pod, name, waiting, _monotonic())
+        shown = self._failures.failed(self._pod, name, waiting, self._clock.steady())
         if shown.reason == PULL_BACK_OFF:
             event = partial(self._tools.event, self._pod, container=name)
             event(NORMAL, "BackOff", shown.message.partition(": ")[0])
@@ -430,11 +442,3 @@ class PodWorker:
         message = f"{kind.value.capitalize()} probe {verb}: {answer.output}"
         reason = "ProbeWarning" if answer.warning else "Unhealthy"
         self._tools.event(self._pod, WARNING, reason, message, container=name)
-
-    def _wake_after(self, seconds: float) -> None:
-        """Schedule a sync after `seconds`, unless an earlier one is already scheduled."""
-        self._timer.schedule(_monotonic() + max(seconds, 0.0) + 0.001)
-
-
-def _monotonic() -> float:
-    return asyncio.get_running_loop().time()

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from random import Random
 
 from podling.aiokit.backoff import Backoff
+from podling.aiokit.cluster_clock import ClusterClock
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.reconciler import DONE, Reconciler, Result
@@ -61,12 +62,12 @@ class StatusManager:
 
     name = "status"
 
-    def __init__(self, client: Client, rng: Random) -> None:
+    def __init__(self, client: Client, rng: Random, clock: ClusterClock | None = None) -> None:
         self._client = client
         self._reports: dict[str, _Report] = {}
         self._unhurried: set[str] = set()
         self._reconciler = Reconciler(
-            "status", self._report, Backoff(first=0.05, cap=5.0, rng=rng), WORKERS
+            "status", self._report, Backoff(first=0.05, cap=5.0, rng=rng), WORKERS, clock
         )
 
     @property
@@ -97,7 +98,7 @@ class StatusManager:
         else:
             self._unhurried.add(uid)
             delay = min(UNHURRIED * len(self._unhurried), UNHURRIED_MAX)
-            self._reconciler.enqueue_after(uid, delay)
+            self._reconciler.enqueue_soon(uid, delay)
 
     def newest(self, pod: Object) -> Object:
         """Return `pod`, or a newer state of it from the response to a status write."""

@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 
+from podling.aiokit.activity import Activity
 from podling.aiokit.tasks import TaskSet
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import expansion
@@ -38,6 +39,7 @@ class PodProbes:
         owner: str,
         *,
         settle_time: float,
+        activity: Activity | None = None,
     ) -> None:
         """`settle_time` is the seconds from a container's start until it can first be ready."""
         self._prober = prober
@@ -46,6 +48,7 @@ class PodProbes:
         self._failed = failed
         self._owner = owner
         self._settle_time = settle_time
+        self._activity = activity or Activity()
         self._containers: dict[str, _ContainerProbes] = {}
 
     @property
@@ -93,7 +96,9 @@ class PodProbes:
         recorded = _recorded(pod, container.id)
         probes.begin(recorded)
         if self._settle_time and not recorded.get("ready"):
-            probes.settle(partial(self._refresh, container.sandbox_id), self._settle_time)
+            refresh = partial(self._refresh, container.sandbox_id)
+            # As work, so that a short command ends before an advance takes its next step.
+            self._activity.track(probes.settle(refresh, self._settle_time))
         return probes
 
 
@@ -151,10 +156,11 @@ class _ContainerProbes:
         else:
             self._after_startup()
 
-    def settle(self, refresh: Callable[[], Awaitable[None]], after: float) -> None:
+    def settle(self, refresh: Callable[[], Awaitable[None]], after: float) -> asyncio.Task[None]:
         """Stay unready until the runtime's status is read, `after` seconds from now."""
         self._settling = self.tasks.spawn(self._refresh_status(refresh, after), name="settle")
         self._settling.add_done_callback(lambda _: self._changed())
+        return self._settling
 
     def close(self) -> None:
         for task in self._running.values():

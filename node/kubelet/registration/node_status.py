@@ -9,6 +9,7 @@ import math
 from collections.abc import Callable
 from random import Random
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.kube import kinds
@@ -64,7 +65,10 @@ class NodeStatus:
         self.addressed = asyncio.Event()
         self.registered = asyncio.Event()
         self._reconciler = Reconciler(
-            self.name, self._reconcile, Backoff(first=0.02, cap=RETRY_CAP, rng=rng)
+            self.name,
+            self._reconcile,
+            Backoff(first=0.02, cap=RETRY_CAP, rng=rng),
+            clock=cluster_clock.of(clock).real,
         )
         self._unsubscribe: Callable[[], None] | None = None
 

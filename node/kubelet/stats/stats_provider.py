@@ -49,7 +49,7 @@ class StatsProvider:
     async def summary(self) -> Object:
         """Return a recent Summary. The first one after a pause takes a second to measure."""
         async with self._measuring:
-            age = self._tools.clock() - self._rates.time
+            age = self._tools.clock.real() - self._rates.time
             if self._summary and 0 <= age < FRESH_SECONDS:
                 return self._summary
             if not (self._summary and 0 <= age < WINDOW_MAX):
@@ -146,8 +146,9 @@ class StatsProvider:
         return await asyncio.get_running_loop().run_in_executor(None, measure)
 
     async def _measure(self) -> Object:
-        now = self._tools.clock()
-        pods, time = list((await self.of_pods(self._active())).values()), format_time(now)
+        # CPU is used in real time, whatever the cluster's clock says.
+        now, time = self._tools.clock.real(), format_time(self._tools.clock())
+        pods = list((await self.of_pods(self._active())).values())
         claims = await self._claims(self._active())
         for stats in pods:
             stats["volume"] += claims.get(stats["podRef"]["uid"], ())

@@ -4,6 +4,7 @@
     snapshot       the store at one revision, as `etcdctl snapshot save` writes it
     cluster.yaml   settings and address ranges, which the stored objects refer to
     images.yaml    image names that are mapped to commands, if there are any
+    clock.json     how far the cluster's time is ahead, if it was ever advanced
     backups.json   the machine's backup schedule, if it has one
     pki/           the CA, the signing key of service account tokens, and the keys of Secrets
 
@@ -31,7 +32,7 @@ from podling.admin.backups import inheritance, passphrases, schedule, snapshot_d
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
-from podling.cluster import cluster_file, cluster_spec, secret_keys
+from podling.cluster import clock_file, cluster_file, cluster_spec, secret_keys
 from podling.cluster.cluster_file import Cluster, store_of
 from podling.cluster.cluster_network import ClusterNetwork
 from podling.cluster.cluster_spec import ClusterSpec
@@ -54,7 +55,7 @@ VERSION = "version"
 SNAPSHOT = "snapshot"
 SETTINGS = "cluster.yaml"
 KEYS = ("pki/ca.crt", "pki/ca.key", "pki/sa.key")
-OPTIONAL = ("images.yaml",)
+OPTIONAL = ("images.yaml", clock_file.NAME)
 SCHEDULE = "backups.json"
 ENCRYPTION = "pki/encryption.yaml"
 MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, ENCRYPTION, *KEYS, *OPTIONAL)

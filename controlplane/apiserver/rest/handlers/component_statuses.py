@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 import orjson
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.resources.record import Resource
@@ -33,7 +34,7 @@ class ComponentStatuses:
         """Without `leases`, the components run in this process, and are healthy while it is."""
         self._cache = cache
         self._leases = leases
-        self._clock = clock
+        self._clock = cluster_clock.of(clock).real  # Leases are renewed in real time.
 
     async def handle(self, request: ObjectRequest) -> ApiResponse:
         found = {meta.name(obj): orjson.dumps(obj) for obj in self._statuses()}

@@ -1,0 +1,106 @@
+"""One process's part in an advance: move the clock, do what is due, and say what comes next."""
+
+import asyncio
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from msgspec import Struct
+
+from podling.aiokit.cluster_clock import ClusterClock, Wait
+from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.programs.clock.wiring import CatchUp
+
+TURNS = 10
+"""Turns of the event loop in which an event that has arrived reaches the work that it causes."""
+POLL_SECONDS = 0.002
+REPORT_SECONDS = 0.5
+"""Seconds after which a process reports, even if it is still busy."""
+CATCH_UP_SECONDS = 3.0
+EXACT_REPEATS = 10
+"""How often a repeating timer gets a step of its own. Then the time between its steps doubles."""
+MARGIN = 0.001
+"""Seconds by which a step goes beyond a timer's time."""
+
+
+class Report(Struct, frozen=True):
+    """The state of one process."""
+
+    begun: int = 0
+    """`Activity.begun`."""
+    latest: str = ""
+    busy: tuple[str, ...] = ()
+    roles: tuple[tuple[str, bool], ...] = ()
+    stop: float | None = None
+    """The offset at which the process next has something to do."""
+
+
+@dataclass(slots=True)
+class _Repeats:
+    first: float
+    last: float
+    count: int = 0
+
+
+class Member:
+    """Follows one advance, or one wait for an idle cluster."""
+
+    def __init__(self, clock: ClusterClock, catch_up: CatchUp | None) -> None:
+        self._clock = clock
+        self._catch_up = catch_up
+        self._repeats: dict[str, _Repeats] = {}
+
+    def move(self, offset: float) -> None:
+        """Raise the offset. Timers wait for `settle`, by which time all processes have moved."""
+        self._clock.offset = max(self._clock.offset, offset)
+        now = self._clock.steady()
+        for name, due, wait in self._timers():
+            if wait is Wait.REPEATING and due <= now:
+                repeats = self._repeats.setdefault(name, _Repeats(now, now))
+                repeats.last = now
+                repeats.count += 1
+
+    async def settle(self) -> Report:
+        """Fire the timers that are due, and report once this process is idle or after a while."""
+        loop, activity = asyncio.get_running_loop(), self._clock.activity
+        self._clock.move_to(self._clock.offset)
+        await self._follow_store()
+        until = loop.time() + REPORT_SECONDS
+        while True:
+            begun = activity.begun
+            for _ in range(TURNS):
+                await asyncio.sleep(0)
+            busy = activity.busy()
+            if not busy and any(wait is Wait.BRIEF for _, _, wait in self._timers()):
+                self._clock.move_to(self._clock.offset)
+                busy = [activity.latest]
+            if (not busy and activity.begun == begun) or loop.time() >= until:
+                break
+            if busy:
+                await asyncio.sleep(POLL_SECONDS)
+        roles = tuple(activity.roles.items())
+        return Report(activity.begun, activity.latest, tuple(busy[:3]), roles, self._stop())
+
+    async def _follow_store(self) -> None:
+        if self._catch_up is None:
+            return
+        try:
+            await self._catch_up(CATCH_UP_SECONDS)
+        except (TimeoutError, StorageError):
+            # A replica without a store leads nothing for long, and must not slow every step.
+            self._catch_up = None
+
+    def _timers(self) -> Iterator[tuple[str, float, Wait]]:
+        for timers in self._clock.timers:
+            yield from timers.pending()
+
+    def _stop(self) -> float | None:
+        first = math.inf
+        for name, due, wait in self._timers():
+            repeats = self._repeats.get(name) if wait is Wait.REPEATING else None
+            is_thinned = repeats is not None and repeats.count >= EXACT_REPEATS
+            earliest = 2 * repeats.last - repeats.first if repeats and is_thinned else due
+            first = min(first, max(due, earliest))
+        if first == math.inf:
+            return None
+        return self._clock.offset + first - self._clock.steady() + MARGIN
