@@ -9,8 +9,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver import event_expiry
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission import built_in as admission
 from podling.controlplane.apiserver.admission.dynamic import configured
@@ -114,13 +116,13 @@ class ApiCore:
         self._dependencies = dependencies
         self._tasks = TaskSet(self.name, dependencies.on_death)
         self._stopping = False
-        self.heavy = dependencies.heavy
+        self.heavy, self.clock = dependencies.heavy, cluster_clock.of(dependencies.clock)
         self.catalogue = Catalogue(built_in(StrategyConfig(config.allow_loopback_endpoints)))
         self._keys = config.encryption and Keyring(
             config.encryption, self.catalogue, dependencies.entropy
         )
         self._storage = storage = EncryptedStorage(storage, self._keys) if self._keys else storage
-        self._audit = AuditLog(config.audit, dependencies.clock, dependencies.metrics)
+        self._audit = AuditLog(config.audit, self.clock.real, dependencies.metrics)
         self.cache = WatchCache(
             storage, self.catalogue, config.watch_cache, self._backoff(), dependencies.on_death
         )
@@ -211,6 +213,11 @@ class ApiCore:
         await self.cache.stop()
         await self._audit.stop()
         self.heavy.close()
+
+    async def expire_events(self) -> None:
+        """Delete the Events that an advance of the cluster's clock has outdated."""
+        before = self.clock() - self._config.event_ttl_seconds
+        await event_expiry.expire(self._storage, self.cache.of(self.catalogue.of(EVENT)), before)
 
     def event_batches(self) -> EventBatches:
         """Return a batch writer of Events for the event recorders in this process."""

@@ -29,6 +29,7 @@ SECTIONS = {
     },
     "Test and inject faults": {
         "chaos": "podling.cli.chaos:chaos",
+        "clock": "podling.cli.clock:clock",
         "conformance": "podling.cli.conformance:conformance",
         "simulate": "podling.cli.simulate:simulate",
     },

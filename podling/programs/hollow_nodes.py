@@ -7,7 +7,6 @@ import os
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit import components, ids
-from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Shutdown
 from podling.aiokit.tasks import TaskSet
@@ -21,6 +20,7 @@ from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.client.transport import Transport
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
+from podling.programs.clock import wiring as clock_wiring
 from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
 
 log = logging.getLogger(__name__)
@@ -60,7 +60,9 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL)
     transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
     client = _EventsLast(transport, user_agent=f"kubelet/{name}")
-    nodes = HollowNodes(config, client, system_wall_clock, ids.system_rng(), stop.fail)
+    clock = clock_wiring.process_clock(layout, cluster)
+    nodes = HollowNodes(config, client, clock, ids.system_rng(), stop.fail)
+    parts = [*clock_wiring.listeners(layout, cluster, name, clock), nodes]
 
     async def report_ready() -> None:
         await nodes.ready.wait()
@@ -70,6 +72,6 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     try:
         async with TaskSet(name, stop.fail) as tasks:
             tasks.spawn(report_ready(), name="report-ready")
-            return await components.run([nodes, ScheduledCollector(CollectorRegistry())], stop)
+            return await components.run([*parts, ScheduledCollector(CollectorRegistry())], stop)
     finally:
         await transport.close()

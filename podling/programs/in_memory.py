@@ -8,6 +8,7 @@ from prometheus_client import CollectorRegistry, ProcessCollector
 
 from podling.aiokit import components, ids
 from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.cluster_clock import ClusterClock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.forkable_loop import ForkableLoop
@@ -70,7 +71,7 @@ async def _serve(
     ProcessCollector(registry=metrics)
     # A worker thread would keep nothing responsive that matters here, and forks would lose it.
     pods, heavy = SimulatedPods(), HeavyWork(light=WAITS - 1)
-    clock = system_wall_clock
+    clock = ClusterClock(system_wall_clock)
     dependencies = ApiServerDependencies(
         clock, ids.random_uuid, rng, metrics, stop.fail, kubelets=pods, heavy=heavy
     )

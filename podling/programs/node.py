@@ -9,7 +9,7 @@ from pathlib import Path
 from prometheus_client import CollectorRegistry, ProcessCollector
 
 from podling.aiokit import components, ids, log_limits
-from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.clock import WallClock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
@@ -36,6 +36,7 @@ from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.programs.adapters.halt_server import HaltServer
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.shared_watches import SharedWatches, replicas_channel
+from podling.programs.clock import wiring as clock_wiring
 from podling.programs.node_network import NodeNetwork, internal_address, machine_address
 
 HTTPS = 443
@@ -66,25 +67,25 @@ def _migrate_pod_logs(data: Path) -> None:
 
 async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     stop = Shutdown()
-    rng = ids.system_rng()
+    rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
     number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
     timeout = PROFILES[cluster.timings].node_request_timeout
     transport = tls.replicas_transport(layout, cluster, node.name, number)
     client = Client(transport, user_agent=agent, request_timeout=timeout)
     channel = replicas_channel(layout, cluster, node.name, number)
     informers = InformerFactory(client, rng, on_death=stop.fail)
-    events = EventRecorder(client, "service-proxy", system_wall_clock, host=node.name)
+    events = EventRecorder(client, "service-proxy", clock, host=node.name)
     machines = RosterWatch(layout, stop.fail)
     network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
-    runtime = _runtime(layout, cluster, node, network.pods)
+    runtime = _runtime(layout, cluster, node, network.pods, clock)
     watches = SharedWatches(transport, channel, user_agent=agent, request_timeout=timeout)
     kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines),
         client,
         informers,
-        system_wall_clock,
+        clock,
         rng,
         stop.fail,
         metrics,
@@ -92,6 +93,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     )
     parts: list[Component] = [
         LoopLag(metrics),
+        *clock_wiring.listeners(layout, cluster, node.name, clock),
         machines,
         runtime,
         informers,
@@ -110,7 +112,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
 
 
 def _runtime(
-    layout: Layout, cluster: Cluster, node: NodeEntry, network: PodNetwork
+    layout: Layout, cluster: Cluster, node: NodeEntry, network: PodNetwork, clock: WallClock
 ) -> RuntimeServer:
     return RuntimeServer(
         RuntimeConfig(
@@ -124,7 +126,7 @@ def _runtime(
             registries=cluster.registries,
         ),
         network,
-        system_wall_clock,
+        clock,
         ids.random_uuid,
         ids.system_rng(),
     )

@@ -38,6 +38,7 @@ from podling.programs.adapters import cluster_report
 from podling.programs.adapters.external_etcd import ExternalEtcd
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.storage_socket.storage_client import StorageClient
+from podling.programs.clock import wiring as clock_wiring
 from podling.programs.managers import Election, Managers, ManagersConfig
 
 # Have the tables of all types read and cached once, in the fork server, for every replica.
@@ -53,12 +54,13 @@ def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> in
 async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
     stop = Shutdown()
     entry = cluster.replica(name)
+    clock = clock_wiring.process_clock(layout, cluster)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     store = _storage(layout, cluster, name, stop)
     machines = RosterWatch(layout, stop.fail)
     dependencies = ApiServerDependencies(
-        system_wall_clock,
+        clock,
         ids.random_uuid,
         ids.system_rng(),
         metrics,
@@ -72,7 +74,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     managers = Managers(
         _managers_config(layout, cluster, name),
         server.core,
-        system_wall_clock,
+        clock,
         ids.system_rng(),
         stop.fail,
     )

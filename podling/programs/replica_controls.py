@@ -4,9 +4,14 @@ from podling.aiokit.components import Component
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.programs.clock import wiring as clock_wiring
 
 
 def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[Component]:
     """Register the controls of the replica `name`, and return the components that they need."""
     components: list[Component] = []
+    if cluster.in_memory:
+        clock_wiring.serve_alone(core)
+    else:
+        components += clock_wiring.of_replica(layout, cluster, name, core)
     return components

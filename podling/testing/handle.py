@@ -19,6 +19,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
+from podling.testing.clock import Clock
 from podling.testing.objects import ObjectHelpers
 from podling.testing.pods import Pods
 
@@ -72,6 +73,11 @@ class ClusterHandle(ObjectHelpers):
             yield ClusterNamespace(self, name)
         finally:
             self.api.request("DELETE", kinds.NAMESPACE.path("", name))
+
+    @property
+    def clock(self) -> Clock:
+        """The cluster's own time, which can be advanced."""
+        return Clock(self.api)
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         """Run the real kubectl and return its standard output. Raises KubectlError."""
@@ -160,6 +166,11 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
 
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
         return self.cluster.client()
+
+    @property
+    def clock(self) -> Clock:
+        """The cluster's own time, which can be advanced."""
+        return Clock(self.api)
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         return self.cluster.kubectl("--namespace", self.name, *arguments, stdin=stdin)
