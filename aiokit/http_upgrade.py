@@ -10,13 +10,15 @@
 
 import asyncio
 import ssl
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from http import HTTPStatus
 from urllib.parse import urlsplit
 
 from aiohttp import web
 
+from podling.aiokit.links import HERE, INTACT, Links
 from podling.aiokit.tasks import TaskSet
 
 HEAD_SECONDS = 30.0
@@ -47,6 +49,9 @@ class Connection:
 
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
+    links: Links = INTACT
+    peer: str = HERE
+    """The other end in `links`, whose faults `relay` obeys for its second connection."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,20 +178,23 @@ class Finished(web.StreamResponse):
 
 async def relay(one: Connection, other: Connection) -> None:
     """Copy bytes in both directions until either connection ends, then close both."""
+    to_other = partial(other.links.cross, HERE, other.peer)
+    from_other = partial(other.links.cross, other.peer, HERE)
     try:
         async with TaskSet("relay") as copies:
-            there = copies.spawn(_copy(one.reader, other.writer), name="there")
-            back = copies.spawn(_copy(other.reader, one.writer), name="back")
+            there = copies.spawn(_copy(one.reader, other.writer, to_other), name="there")
+            back = copies.spawn(_copy(other.reader, one.writer, from_other), name="back")
             await asyncio.wait((there, back), return_when=asyncio.FIRST_COMPLETED)
     finally:
         one.writer.close()
         other.writer.close()
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, cross: Callable[[], Awaitable[None]]) -> None:
     """Copy bytes until the end of file, or until either connection breaks."""
     try:
         while piece := await reader.read(PIECE):
+            await cross()
             await send(writer, piece)
     except OSError:
         return

@@ -45,6 +45,8 @@ class Connection:
         self._server: socket.socket | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._sides: tuple[Side, ...] = ()
+        self._waited = 0.0
+        """Seconds spent on endpoints behind a cut link."""
 
     def start(self) -> None:
         self._endpoints = self._shared.destinations.order(self._source, self._shared.loop.time())
@@ -76,7 +78,11 @@ class Connection:
 
     def _connect(self, endpoint: Address) -> bool:
         """Return True if the endpoint has accepted, or else start waiting. Raises OSError."""
-        shared = self._shared
+        shared, links = self._shared, self._shared.outbound.links
+        ends = self._source, endpoint[0]
+        if links.rules and (links.is_cut(*ends) or links.is_cut(*reversed(ends))):
+            self._timer = shared.loop.call_later(tcp.DIAL_SECONDS, self._unanswered)
+            return False
         address = shared.outbound.address(endpoint, "TCP")
         server = shared.outbound.source(socket.SOCK_STREAM, self._source, self._called, endpoint[0])
         self._server = server = server or socket.socket(family_of(endpoint[0]))
@@ -102,6 +108,13 @@ class Connection:
         else:
             self._relay()
 
+    def _unanswered(self) -> None:
+        """Move an endpoint behind a cut link to the end. Other clients may well reach it."""
+        self._waited += tcp.DIAL_SECONDS
+        first, *others = self._endpoints
+        self._endpoints = (*others, first) if self._waited < tcp.LAST_DIAL_SECONDS else ()
+        self._dial()
+
     def _redial(self, code: int) -> None:
         self._give_up(code)
         self._dial()
@@ -126,8 +139,9 @@ class Connection:
         assert server is not None
         endpoint = self._endpoints[0]
         shared.destinations.connected(self._source, endpoint, shared.loop.time())
-        near = Side(client, shared.poller, shared.pipe, self.end)
-        far = Side(server, shared.poller, shared.pipe, self.end)
+        links, ends = shared.outbound.links, (self._source, endpoint[0])
+        near = Side(client, shared.poller, shared.pipe, self.end, links, ends)
+        far = Side(server, shared.poller, shared.pipe, self.end, links, ends[::-1])
         self._sides = (near, far)
         try:
             client.setblocking(False)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from podling.aiokit.addresses import bind_source
+from podling.aiokit.links import INTACT, Links
 from podling.aiokit.low_ports import actual_port, is_cluster_loopback
 
 #: An IP address and a port.
@@ -25,6 +26,8 @@ class Outbound:
 
     sources: SourceSockets
     ports: PortMap = field(default_factory=dict)
+    links: Links = INTACT
+    """The injected faults between clients and endpoints."""
 
     def address(self, endpoint: Address, protocol: str) -> Address:
         host, port = endpoint[0], actual_port(*endpoint)

@@ -9,6 +9,7 @@ import socket
 from collections.abc import Callable
 from select import EPOLLERR, EPOLLET, EPOLLIN, EPOLLOUT
 
+from podling.aiokit.links import INTACT, Links
 from podling.aiokit.relay.pipe import Pipe
 from podling.aiokit.relay.poller import Poller
 
@@ -22,9 +23,14 @@ OnEnd = Callable[[bool], None]
 class Side:
     """One of the two sockets of a relayed connection."""
 
-    __slots__ = ("_bulk", "_ended", "_on_end", "_peer", "_pipe", "_poller", "_socket", "_unsent")
+    __slots__ = ("_bulk", "_ended", "_ends", "_held", "_links", "_on_end", "_peer", "_pipe", "_poller", "_socket", "_unsent")
 
-    def __init__(self, own: socket.socket, poller: Poller, pipe: Pipe, on_end: OnEnd) -> None:
+    def __init__(self, own: socket.socket, poller: Poller, pipe: Pipe, on_end: OnEnd, links: Links = INTACT, ends: tuple[str, str] = ("", "")) -> None:
+        """`ends` are the source and destination, in `links`, of the bytes that `own` receives."""
+        self._links = links
+        self._ends = ends
+        self._held = False
+        """Whether this side's next bytes are kept waiting by a fault of the link."""
         self._socket = own
         self._poller = poller
         self._pipe = pipe
@@ -50,7 +56,7 @@ class Side:
 
     def _watch(self, peer: "Side") -> None:
         events = EPOLLOUT if self._unsent else 0
-        if not self._ended and not peer._unsent:
+        if not self._ended and not peer._unsent and not self._held:
             events |= EPOLLIN
         # A hangup is always reported. While there is nothing to do about it, once is enough.
         self._poller.watch(self._socket.fileno(), events or EPOLLET, self._ready)
@@ -64,9 +70,30 @@ class Side:
                 if events & EPOLLERR:
                     raise ConnectionResetError
             elif events != EPOLLOUT:  # After a reset, this still gets the bytes that preceded it.
-                self._read(peer)
+                if self._held or (self._links.rules and self._links.effect(*self._ends)):
+                    self._hold(peer)
+                else:
+                    self._read(peer)
             if self._unsent and events & EPOLLOUT:
                 self._flush(peer)
+        except BlockingIOError:
+            pass
+        except OSError:
+            self._on_end(False)
+
+    def _hold(self, peer: "Side") -> None:
+        if not self._held:
+            self._held = True
+            self._watch(peer)
+            self._links.stream(*self._ends, self._release)
+
+    def _release(self) -> None:
+        self._held = False
+        if (peer := self._peer) is None:
+            return
+        try:
+            self._watch(peer)
+            self._read(peer)
         except BlockingIOError:
             pass
         except OSError:

@@ -7,9 +7,12 @@ immediately is dropped.
 
 import asyncio
 import contextlib
+import math
 import socket
 from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from podling.aiokit.addresses import family_of
 from podling.aiokit.relay.destinations import Address, Destinations, Outbound
@@ -67,7 +70,9 @@ class UdpRelay:
             for _ in range(BATCH):
                 data, called, _, client = self._listener.recvmsg(DATAGRAM_MAX, 64)
                 flow = self._current(client) or self._begin(client, called)
-                if flow is not None:
+                if flow is not None and self._outbound.links.rules:
+                    self._cross(client[0], flow.endpoint[0], partial(flow.upstream.send, data))
+                elif flow is not None:
                     try:
                         flow.upstream.send(data)
                     except ConnectionRefusedError:
@@ -78,11 +83,25 @@ class UdpRelay:
         try:
             for _ in range(BATCH):
                 data = flow.upstream.recv(DATAGRAM_MAX)
-                self._listener.sendmsg([data], flow.reply_from, 0, flow.client)
+                if self._outbound.links.rules:
+                    reply = partial(self._listener.sendmsg, [data], flow.reply_from, 0, flow.client)
+                    self._cross(flow.endpoint[0], flow.client[0], reply)
+                else:
+                    self._listener.sendmsg([data], flow.reply_from, 0, flow.client)
         except BlockingIOError:
             pass
         except OSError:
             self._end(flow)
+
+    def _cross(self, source: str, destination: str, send: Callable[[], int]) -> None:
+        """Send a datagram late or not at all, as the faults of its link demand."""
+
+        def arrive() -> None:
+            with contextlib.suppress(OSError):  # The flow may have ended meanwhile.
+                send()
+
+        if not math.isinf(seconds := self._outbound.links.transit(source, destination)):
+            self._loop.call_later(seconds, arrive)
 
     def _current(self, client: Address) -> _Flow | None:
         flow = self._flows.get(client)

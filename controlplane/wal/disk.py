@@ -19,6 +19,9 @@ from typing import Protocol
 OnDone = Callable[[BaseException | None], None]
 #: Called in the writing thread with the seconds that a durable write took.
 OnSynced = Callable[[float], None]
+#: Called in the writing thread before each write, with whether it is durable. It injects faults by
+#: blocking, or by raising OSError.
+BeforeWrite = Callable[[bool], None]
 
 
 class File(Protocol):
@@ -96,7 +99,10 @@ class Disk(Protocol):
 class OsFile:
     """A real file, whose errors include its path."""
 
-    def __init__(self, path: Path, on_synced: OnSynced | None = None) -> None:
+    def __init__(
+        self, path: Path, on_synced: OnSynced | None = None, before: BeforeWrite | None = None
+    ) -> None:
+        self._before = before
         self._handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self._on_synced = on_synced
 
@@ -107,6 +113,8 @@ class OsFile:
         began = time.perf_counter()
         view = memoryview(data)
         with self._named():
+            if self._before is not None:
+                self._before(sync)
             while view:
                 written = os.pwritev(self._handle, [view], offset, flags)
                 view, offset = view[written:], offset + written
@@ -122,6 +130,8 @@ class OsFile:
 
     def sync(self) -> None:
         with self._named():
+            if self._before is not None:
+                self._before(True)
             os.fdatasync(self._handle)
 
     def close(self) -> None:
@@ -187,7 +197,10 @@ class OsDisk:
     log.
     """
 
-    def __init__(self, on_synced: OnSynced | None = None) -> None:
+    def __init__(
+        self, on_synced: OnSynced | None = None, before_write: BeforeWrite | None = None
+    ) -> None:
+        self._before_write = before_write
         self._on_synced = on_synced
 
     def make_directory(self, path: Path) -> None:
@@ -215,7 +228,7 @@ class OsDisk:
                 yield chunk
 
     def open(self, path: Path) -> File:
-        return OsFile(path, self._on_synced)
+        return OsFile(path, self._on_synced, self._before_write)
 
     def rename(self, source: Path, target: Path) -> None:
         os.replace(source, target)

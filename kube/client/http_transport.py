@@ -35,6 +35,7 @@ import aiohttp
 from aiohttp.client_proto import ResponseHandler
 from yarl import URL
 
+from podling.aiokit.links import HERE, INTACT, Links
 from podling.aiokit.tasks import TaskSet
 from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError
 
@@ -82,6 +83,8 @@ class HttpTransportConfig:
     """The name expected in the server's certificate (default: the endpoint's host)."""
     token: str = field(default="", repr=False)
     """Bearer token, for authentication without a client certificate."""
+    links: Links = INTACT
+    """The injected faults between this client and the servers."""
 
 
 class _Connection(ResponseHandler):
@@ -117,6 +120,8 @@ class _Server:
 
     def __init__(self, endpoint: str, connector: _Connector, config: HttpTransportConfig) -> None:
         self.endpoint = endpoint
+        self.host = URL(endpoint).host or ""
+        self.links = config.links
         self._server_name = config.server_name or None
         self._connector = connector
         connection = partial(_Connection, loop=asyncio.get_running_loop())
@@ -134,9 +139,12 @@ class _Server:
         self.heard = asyncio.get_running_loop().time()
         """The event loop time at which the last byte was received."""
         self.answered = False
+        self._abandoned: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     async def send(self, request: HttpRequest, connect_timeout: float) -> aiohttp.ClientResponse:
         query = f"?{urlencode(request.query)}" if request.query else ""
+        if self.links.rules:
+            await self.cross(HERE, self.host)
         return await self._session.request(
             request.method,
             URL(f"{self.endpoint}{request.path}{query}", encoded=True),
@@ -146,6 +154,12 @@ class _Server:
             allow_redirects=False,
             timeout=aiohttp.ClientTimeout(total=None, sock_connect=connect_timeout),
         )
+
+    async def cross(self, source: str, destination: str) -> None:
+        """Wait for a faulty link. Raises ConnectionAbortedError if the server is left first."""
+        await self.links.cross(source, destination, self._abandoned)
+        if self._abandoned.done():
+            raise ConnectionAbortedError("the client failed over to another server")
 
     def alive(self) -> None:
         self.answered = True
@@ -158,6 +172,8 @@ class _Server:
 
     async def close(self) -> None:
         """Abort every connection."""
+        if not self._abandoned.done():
+            self._abandoned.set_result(None)
         await self._connector.close()
         await self._session.close()
 
@@ -185,6 +201,8 @@ class _Stream:
     async def __anext__(self) -> bytes:
         try:
             piece = await self._response.content.readany()
+            if self._server.links.rules:
+                await self._server.cross(self._server.host, HERE)
         except _BROKEN as error:
             raise self._broke(_text(error)) from error
         if piece:
@@ -407,12 +425,20 @@ class HttpTransport:
         self._left.discard(server)
 
 
-async def _read(_: _Server, response: aiohttp.ClientResponse) -> HttpResponse:
+async def _read(server: _Server, response: aiohttp.ClientResponse) -> HttpResponse:
     async with response:
+        if server.links.rules:
+            await server.cross(server.host, HERE)
         return HttpResponse(response.status, _headers(response), await response.read())
 
 
 async def _open_stream(server: _Server, response: aiohttp.ClientResponse) -> _Stream:
+    try:
+        if server.links.rules:
+            await server.cross(server.host, HERE)
+    except BaseException:
+        response.close()
+        raise
     return _Stream(server, response)
 
 

@@ -1,90 +1,137 @@
 """The command `podling chaos`, which injects faults."""
 
+import contextlib
+import dataclasses
+import importlib
+import json
+import signal
 from collections.abc import Callable
 
 import click
 
 from podling.aiokit import ids
+from podling.aiokit.clock import system_wall_clock
 from podling.cli.cluster import local_cluster
-from podling.cli.options import completing, directory, duration
+from podling.cli.options import completing, directory, duration, output_format
 from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
-from podling.launcher.chaos import links
-from podling.launcher.chaos.links import Fault
-from podling.launcher.chaos.processes import Chaos
+from podling.launcher.chaos import injector, targets
+from podling.launcher.chaos.injector import Chaos
+
+BUGS = ("stale-read", "commit-without-quorum")
+"""The names in `podling.programs.injected_bugs`, which takes long to import."""
+
+_complete = completing(lambda layout: targets.names(cluster_file.load(layout.cluster_file)))
+_target = click.argument("target", shell_complete=_complete)
+_ends = click.argument("names", nargs=-1, required=True, shell_complete=_complete)
+_namespace = click.option(
+    "-n",
+    "--namespace",
+    default="default",
+    show_default=True,
+    metavar="NAME",
+    help="Namespace of the pod, if TARGET is pod/NAME.",
+)
+_lasting = click.option(
+    "--for",
+    "seconds",
+    type=duration,
+    metavar="DURATION",
+    help="End the fault after this time, such as 30s (default: when it is healed).",
+)
+_one_way = click.option(
+    "--one-way",
+    is_flag=True,
+    help="Affect only what the first of NAMES sends, or with machines, what this one sends.",
+)
 
 
 @click.group()
 def chaos() -> None:
     """Inject faults into the cluster.
 
-    kill, pause, resume and restart take a TARGET: `leader`, `follower`, a replica such as
-    replica-2, a node such as node-1 (including its pods), or pod/NAME. cut, delay and heal act on
-    the links between machines.
+    A TARGET is a replica such as replica-2, its store (replica-2-store), a node such as node-1
+    (including its pods), pod/NAME, or a role: `leader` or `follower` in Raft, or the replica that
+    runs the `scheduler` or the `controllers`.
     """
 
 
-def _targets(layout: Layout) -> list[str]:
-    processes = cluster_file.load(layout.cluster_file).process_names
-    return ["leader", "follower", *dict.fromkeys(map(cluster_file.member_of, processes))]
+def _chaos(layout: Layout) -> Chaos:
+    return Chaos(local_cluster(layout), ids.system_rng())
 
 
-def _command(verb: str, done: str, help_text: str) -> None:
-    @chaos.command(verb, help=help_text)
-    @directory
-    @click.option(
-        "-n",
-        "--namespace",
-        default="default",
-        show_default=True,
-        metavar="NAME",
-        help="Namespace of the pod, if TARGET is pod/NAME.",
-    )
-    @click.argument("target", shell_complete=completing(_targets))
-    @click.pass_obj
-    def act(layout: Layout, target: str, namespace: str) -> None:
-        breaker = Chaos(local_cluster(layout), ids.system_rng())
-        action: Callable[[str, str], str] = getattr(breaker, verb)
-        hit = action(target, namespace)
-        click.echo(f"{done} {hit}" if hit else f"nothing to {verb}: {target} is not paused")
+def _say(done: str, seconds: float | None) -> None:
+    click.echo(done if seconds is None else f"{done} for {seconds:g}s")
 
 
-_command(
-    "kill",
-    "killed",
-    "Kill TARGET with SIGKILL. A replica or node stays down until `podling up`, unless the cluster "
-    "is supervised. A pod's containers are restarted according to its restartPolicy.",
-)
-_command(
-    "pause",
-    "paused",
-    "Freeze TARGET with SIGSTOP. Its sockets stay open, but it responds to nothing.",
-)
-_command("resume", "resumed", "Resume a paused TARGET; `leader` is the one that was paused.")
-_command("restart", "restarted", "Kill TARGET and start it again.")
+def _by(what: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    return click.option("--by", type=duration, default="100ms", show_default=True, help=what)
 
 
 @chaos.command()
 @directory
-@click.argument("machines", nargs=-1, required=True)
-@click.option("--one-way", is_flag=True, help="Drop only the packets that this machine sends.")
+@_namespace
+@_lasting
+@_target
 @click.pass_obj
-def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
-    """Drop all packets between this machine and MACHINES, until `heal`. Needs root."""
-    links.inject(local_cluster(layout), machines, Fault(loss=1.0, one_way=one_way))
-    click.echo(f"cut the link to {', '.join(machines)}")
+def kill(layout: Layout, target: str, namespace: str, seconds: float | None) -> None:
+    """Kill TARGET with SIGKILL. A replica or node stays down until `heal` or `podling up`, unless
+    the cluster is supervised. A pod's containers are restarted according to its restartPolicy.
+    """
+    _say(f"killed {_chaos(layout).kill(target, namespace, seconds=seconds)}", seconds)
 
 
 @chaos.command()
 @directory
-@click.argument("machines", nargs=-1, required=True)
-@click.option(
-    "--by",
-    type=duration,
-    default="100ms",
-    show_default=True,
-    help="Delay to add in each direction.",
-)
+@_namespace
+@_lasting
+@_target
+@click.pass_obj
+def pause(layout: Layout, target: str, namespace: str, seconds: float | None) -> None:
+    """Freeze TARGET with SIGSTOP. Its sockets stay open, but it responds to nothing."""
+    _say(f"paused {_chaos(layout).pause(target, namespace, seconds=seconds)}", seconds)
+
+
+@chaos.command()
+@directory
+@_namespace
+@_target
+@click.pass_obj
+def resume(layout: Layout, target: str, namespace: str) -> None:
+    """Resume a paused TARGET; `leader` is the one that was paused."""
+    hit = _chaos(layout).resume(target, namespace)
+    click.echo(f"resumed {hit}" if hit else f"nothing to resume: {target} is not paused")
+
+
+@chaos.command()
+@directory
+@_namespace
+@_target
+@click.pass_obj
+def restart(layout: Layout, target: str, namespace: str) -> None:
+    """Kill TARGET and start it again."""
+    click.echo(f"restarted {_chaos(layout).restart(target, namespace)}")
+
+
+@chaos.command()
+@directory
+@_one_way
+@_lasting
+@_ends
+@click.pass_obj
+def cut(layout: Layout, names: tuple[str, ...], one_way: bool, seconds: float | None) -> None:
+    """Silence the links between the first of NAMES and the others, or else everybody.
+
+    NAMES are replicas, nodes or roles. In a cluster of several machines they are other machines,
+    whose links to this one are cut; that needs root.
+    """
+    done = _chaos(layout).cut(*names, one_way=one_way, seconds=seconds)
+    _say(f"cut the link to {', '.join(names)}" if _has_machines(layout) else done, seconds)
+
+
+@chaos.command()
+@directory
+@_by("Delay to add in each direction.")
 @click.option(
     "--loss",
     type=click.FloatRange(0, 100),
@@ -92,17 +139,115 @@ def cut(layout: Layout, machines: tuple[str, ...], one_way: bool) -> None:
     metavar="PERCENT",
     help="Percentage of packets to drop in each direction; --by delays the rest (default: 0).",
 )
+@_one_way
+@_lasting
+@_ends
 @click.pass_obj
-def delay(layout: Layout, machines: tuple[str, ...], by: float, loss: float) -> None:
-    """Delay or drop packets between this machine and MACHINES, until `heal`. Needs root."""
-    links.inject(local_cluster(layout), machines, Fault(by, loss / 100))
-    click.echo(f"slowed the link to {', '.join(machines)}")
+def delay(
+    layout: Layout,
+    names: tuple[str, ...],
+    by: float,
+    loss: float,
+    one_way: bool,
+    seconds: float | None,
+) -> None:
+    """Delay or drop packets on the links that `cut` would cut."""
+    done = _chaos(layout).delay(*names, by=by, loss=loss, one_way=one_way, seconds=seconds)
+    _say(f"slowed the link to {', '.join(names)}" if _has_machines(layout) else done, seconds)
+
+
+def _has_machines(layout: Layout) -> bool:
+    return cluster_file.load(layout.cluster_file).machine is not None
+
+
+@chaos.command("slow-disk")
+@directory
+@_by("Time to add to each sync.")
+@_lasting
+@_target
+@click.pass_obj
+def slow_disk(layout: Layout, target: str, by: float, seconds: float | None) -> None:
+    """Slow down the disk of the replica TARGET."""
+    _say(_chaos(layout).slow_disk(target, by=by, seconds=seconds), seconds)
+
+
+@chaos.command("full-disk")
+@directory
+@_lasting
+@_target
+@click.pass_obj
+def full_disk(layout: Layout, target: str, seconds: float | None) -> None:
+    """Make the writes of the replica TARGET fail as on a full disk. No space is used."""
+    _say(_chaos(layout).full_disk(target, seconds=seconds), seconds)
 
 
 @chaos.command()
 @directory
+@click.argument("names", nargs=-1, shell_complete=_complete)
 @click.pass_obj
-def heal(layout: Layout) -> None:
-    """Remove the faults that `cut` and `delay` injected on this machine."""
-    healed = links.heal(local_cluster(layout))
-    click.echo(f"healed the link to {', '.join(healed)}" if healed else "no link was broken here")
+def heal(layout: Layout, names: tuple[str, ...]) -> None:
+    """End all faults of this machine, those of one target, or those between NAMES.
+
+    Paused processes continue, and killed ones are started.
+    """
+    ended = _chaos(layout).heal(*names)
+    click.echo("\n".join(f"healed: {fault}" for fault in ended) or "nothing to heal")
+
+
+@chaos.command("list")
+@directory
+@output_format
+@click.pass_obj
+def list_faults(layout: Layout, output: str) -> None:
+    """Show the faults in force."""
+    found, now = _chaos(layout).list(), system_wall_clock()
+    if output == "json":
+        described = [dataclasses.asdict(each) | {"description": str(each)} for each in found]
+        click.echo(json.dumps({"faults": described}, indent=2))
+        return
+    for fault in found:
+        left = "" if fault.until is None else f" ({max(0, fault.until - now):.0f}s left)"
+        click.echo(f"{fault}{left}")
+    if not found:
+        click.echo("no fault is in force")
+
+
+@chaos.command()
+@directory
+@click.option(
+    "--seconds",
+    type=click.IntRange(1, 3600),
+    default=60,
+    show_default=True,
+    metavar="SECONDS",
+    help="How long to inject faults.",
+)
+@click.option(
+    "--seed", type=int, metavar="N", help="Seed of the schedule of faults (default: a random one)."
+)
+@click.option(
+    "--inject",
+    type=click.Choice(BUGS),
+    help="Run on a new, temporary cluster whose stores have this bug, to see a run fail. The "
+    "cluster in --dir is not touched (default: no bug).",
+)
+@output_format
+@click.pass_obj
+def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, output: str) -> None:
+    """Inject random faults under a workload, and judge what its clients saw.
+
+    The exit status is 1 if an acknowledged write was lost, if the history is not linearizable, or
+    if the cluster does not recover. The faults also hit whatever else runs in the cluster.
+    """
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Clean up, as after Ctrl-C.
+    with contextlib.ExitStack() as stack:
+        launcher = local_cluster(layout)
+        if inject:
+            runner = importlib.import_module(injector.RUNNER)
+            launcher = stack.enter_context(runner.cluster_with_bug(inject))
+        verdict = Chaos(launcher, ids.system_rng()).run(
+            seconds, seed, lambda text: click.echo(text, err=output == "json")
+        )
+    click.echo(json.dumps(verdict.to_json(), indent=2) if output == "json" else f"\n{verdict}")
+    if not verdict:
+        raise click.exceptions.Exit(1)

@@ -73,6 +73,7 @@ _MOVES = {
     ),
     ("launcher.backups", "admin.backups"): "archive inheritance schedule",
     ("launcher.kubelet", "node.kubelet.shutdown"): "logind power_signal",
+    ("launcher.chaos", "launcher.chaos"): "processes:injector",
     ("launcher.kubelet", "programs.adapters"): "halt_server",
     ("launcher.kubelet", "programs.standalone.kubelet"): (
         "configuration_file kubelet_process kubelet_settings"

@@ -27,7 +27,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
 """Module -> old name -> current `module:name`, which is imported on first use."""
 
 KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
-    "podling.launcher.chaos.processes": {"Chaos.__init__": {"dice": "rng"}},
+    "podling.launcher.chaos.injector": {"Chaos.__init__": {"dice": "rng"}},
     "podling.launcher.local_cluster": {
         "LocalCluster.__init__": {"dice": "rng"},
         "LocalCluster.up": {"wanted": "spec"},

@@ -9,6 +9,7 @@ from podling.cluster.cluster_file import Cluster, member_of
 from podling.cluster.layout import Layout
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import fork_client
 from podling.launcher.outdated import Outdated
 from podling.launcher.status import ClusterStatus
@@ -31,6 +32,8 @@ class Host:
     """An explanation if the machine no longer has its advertised address, otherwise empty."""
     misplaced_service: str = ""
     """The installed systemd unit, if it starts the cluster of a different directory."""
+    faults: tuple[str, ...] = ()
+    """The injected faults, except the killed and paused processes named above."""
 
 
 def observe(layout: Layout, cluster: Cluster) -> Host:
@@ -53,6 +56,11 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         disk_free=shutil.disk_usage(layout.root).free,
         lost_address=membership.lost_address(cluster),
         misplaced_service=str(supervision.misplaced_service(layout) or ""),
+        faults=tuple(
+            str(fault)
+            for fault in FaultBoard(layout).in_force()
+            if not set(fault.processes) & set(names)
+        ),
     )
 
 
@@ -60,6 +68,8 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
     """Yield the problems that a machine can have in a single- or multi-machine cluster. No I/O."""
     if host.lost_address:
         yield host.lost_address
+    for fault in host.faults:
+        yield f"a fault is in force: {fault}; end it with: podling chaos heal"
     if host.outdated:
         yield (
             f"old code is running: the processes have Podling {host.outdated.version}, and a "

@@ -35,6 +35,7 @@ from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
 from podling.launcher import hollow_nodes, outdated, strays, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import (
     fork_client,
     process_lock,
@@ -107,6 +108,9 @@ class LocalCluster:
             cluster = self._reconfigure(cluster, changes)
             self._start_fork_server(cluster, listener, tether, deadline)
             self._ensure_credentials(cluster)
+            for fault in FaultBoard(self.layout).in_force():
+                if not fault.processes:
+                    self._say(f"a fault is in force: {fault}; end it with: podling chaos heal")
             Startup(self.layout, cluster, self._say).run(deadline)
             if cluster.established and spec.hollow_nodes is not None:
                 hollow_nodes.delete_surplus(self.layout, cluster)
@@ -186,6 +190,7 @@ class LocalCluster:
         """
         if not self._end_strays() and not self.layout.has_traces():
             return False
+        FaultBoard(self.layout).clear()  # first, so that the pods can stop gracefully
         graceful = not purge or keep_volumes or grace_period is not None
         if self.layout.service.exists():
             # Its ExecStop is another `down`, which knows neither our options nor our terminal.

@@ -11,6 +11,7 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit import ids
 from podling.aiokit.components import Component
+from podling.aiokit.links import Links as LinkFaults
 from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.tasks import OnDeath
 from podling.cluster import cluster_network, optional_parts
@@ -99,6 +100,7 @@ class NodeNetwork:
         events: EventRecorder,
         metrics: CollectorRegistry,
         on_death: OnDeath,
+        faults: LinkFaults,
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
@@ -114,7 +116,7 @@ class NodeNetwork:
         context = NodeContext(proxy_node, informers, watches, events, ids.system_rng(), on_death)
         if (mesh := self._mesh(context, sockets, metrics)) is not None:
             yield mesh
-        callers = Callers(self.guard, self.guard.ready, self.pods.pod_source_socket, mesh)
+        callers = Callers(self.guard, self.guard.ready, self.pods.pod_source_socket, mesh, faults)
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)

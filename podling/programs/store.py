@@ -3,6 +3,11 @@
 It is separate from the API server, so that consensus never waits for API requests.
 """
 
+import errno
+import importlib
+import os
+import threading
+from functools import partial
 from pathlib import Path
 
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
@@ -13,7 +18,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
-from podling.cluster import roster
+from podling.cluster import faults, roster
 from podling.cluster.certificates import Authority, Subject
 from podling.cluster.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
 from podling.cluster.errors import LauncherError
@@ -22,7 +27,8 @@ from podling.cluster.timings import PROFILES
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.replica.members.membership import Member
-from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig
+from podling.controlplane.replica.peers.faulty_transport import FaultyTransport
+from podling.controlplane.replica.peers.grpc_transport import GrpcTransportConfig
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.replica.transport import TransportError
 from podling.controlplane.store.etcd.grpc_listener import ListenerConfig
@@ -33,7 +39,9 @@ from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 from podling.programs.adapters.embedded_storage import EmbeddedStorage
 from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
+from podling.programs.fault_watch import FaultWatch
 
+INJECTED_BUGS = "podling.programs.injected_bugs"
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
 """The prefix of the store's process metrics, which the API server serves next to its own."""
@@ -82,10 +90,12 @@ async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int
     stop = Shutdown()
     registry = CollectorRegistry()
     ProcessCollector(namespace=METRICS_NAMESPACE, registry=registry)
-    server = _store(layout, cluster, replica, registry, stop)
+    injected = FaultWatch(layout, store_of(replica.name))
+    server = _store(layout, cluster, replica, registry, stop, injected)
     store = server.store
     service = Service(EmbeddedStorage(store), store.status, lambda: generate_latest(registry))
     parts: list[Component] = [
+        injected,
         LoopLag(registry, namespace=METRICS_NAMESPACE),
         server,
         StorageServer(layout.socket(store_of(replica.name)), service),
@@ -104,6 +114,7 @@ def _store(
     entry: ReplicaEntry,
     registry: CollectorRegistry,
     stop: Shutdown,
+    injected: FaultWatch,
 ) -> StoreServer:
     timings = PROFILES[cluster.timings]
     config = ReplicaConfig(
@@ -125,16 +136,29 @@ def _store(
     identity = cluster.cluster_id, entry.member_id
     peers = GrpcTransportConfig(*identity, config.members, _peer_tls(layout, cluster, entry))
     listener = ListenerConfig(f"unix:{layout.socket(entry.etcd_socket)}", *identity)
-    server = StoreServer(
+    server_type, transport_type = StoreServer, FaultyTransport
+    if layout.injected_bug.exists():
+        server_type, transport_type = importlib.import_module(INJECTED_BUGS).parts(layout)
+    server = server_type(
         StoreServerConfig(config, listener=listener),
-        disk=OsDisk(metrics.synced),
-        transport=GrpcTransport(peers, rng),
+        disk=OsDisk(metrics.synced, partial(_obey_disk_fault, injected)),
+        transport=transport_type(peers, rng, injected.links),
         rng=rng,
         new_id=ids.random_u64,
         fatal=stop.fail,
     )
     metrics.report(server.store)
     return server
+
+
+def _obey_disk_fault(injected: FaultWatch, durable: bool) -> None:
+    """Fail a write to a full disk, and block the writing thread while a slow one syncs."""
+    if (fault := injected.disk) is None:
+        return
+    if fault.kind == faults.FULL_DISK:
+        raise OSError(errno.ENOSPC, f"{os.strerror(errno.ENOSPC)} (injected by podling chaos)")
+    if durable:
+        threading.Event().wait(fault.delay)
 
 
 def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Protocol
 
 from podling.aiokit import addresses
+from podling.aiokit.links import INTACT, Links
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
 from podling.aiokit.relay.destinations import Outbound, PortMap, SourceSockets
 from podling.aiokit.relay.relays import OnClient, Relays, Serving
@@ -56,6 +57,7 @@ class Callers:
     pod_sources: SourceSockets = lambda *_: None
     """Makes the sockets from which one pod sees the address of another."""
     interceptor: Interceptor | None = None
+    links: Links = INTACT
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -139,7 +141,8 @@ class Listeners:
 
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
         balancer = Balancer(route, self._sockets.affinities, frontend.protocol, self._callers.guard)
-        outbound = Outbound(partial(self._source_socket, frontend, balancer), self._sockets.ports)
+        sources = partial(self._source_socket, frontend, balancer)
+        outbound = Outbound(sources, self._sockets.ports, self._callers.links)
         listening = await self._sockets.listen(at)
         addresses.accept_only(listening, route.only_for)
         interceptor = self._callers.interceptor

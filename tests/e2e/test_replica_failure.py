@@ -16,7 +16,7 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.launcher import status
-from podling.launcher.chaos.processes import ChaosError
+from podling.launcher.chaos import ChaosError
 from podling.testing.cluster import KubectlError, TestCluster
 from tests.e2e.waiting import eventually
 

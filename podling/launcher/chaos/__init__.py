@@ -1,5 +1,6 @@
-"""Fault injection: kills and pauses processes, and disturbs the links between machines."""
+"""Fault injection: breaks processes, links and disks, and judges a cluster under random faults."""
 
-from podling.launcher.chaos.processes import Chaos, ChaosError
+from podling.cluster.faults import ChaosError, Fault
+from podling.launcher.chaos.injector import Chaos
 
-__all__ = ["Chaos", "ChaosError"]
+__all__ = ["Chaos", "ChaosError", "Fault"]

@@ -59,6 +59,8 @@ class Fault:
     """Whether only the packets that this machine sends are affected."""
     networks: tuple[str, ...] = ()
     """The addresses of the other machine and of its pods."""
+    seconds: float | None = None
+    """How long the fault lasts, if not until it is healed."""
 
 
 def inject(launcher: LocalCluster, names: Sequence[str], fault: Fault) -> None:
@@ -88,13 +90,6 @@ def _networks(probe: ApiProbe, cluster: Cluster, machine: Machine) -> list[str]:
         return [machine.address]
     ranges = node["spec"].get("podCIDRs", ())
     return [machine.address, *(each for each in ranges if not ip_network(each).is_loopback)]
-
-
-def heal(launcher: LocalCluster) -> list[str]:
-    """End every fault that was injected on this machine; returns the other machines' names."""
-    names = [name for name in launcher.running() if name.startswith(PREFIX)]
-    launcher.stop(names)
-    return sorted(name.removeprefix(PREFIX) for name in names)
 
 
 class PacketQueue:
@@ -143,6 +138,8 @@ def _queued(chain: str, side: str, fault: Fault, queue: int) -> Iterator[None]:
 async def _serve(fault: Fault) -> None:
     loop, stop = asyncio.get_running_loop(), asyncio.Event()
     loop.add_signal_handler(signal.SIGTERM, stop.set)
+    if fault.seconds is not None:
+        loop.call_later(fault.seconds, stop.set)
     queue = PacketQueue(fault, ids.system_rng())
     loop.add_reader(queue.socket, queue.receive)
     with contextlib.ExitStack() as rules:

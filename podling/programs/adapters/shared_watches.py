@@ -3,6 +3,9 @@
 Over HTTP/1.1 each watch needs its own connection. A node may only watch its ConfigMaps and Secrets
 individually by name, so it would need one connection for each. Upstream solves this with HTTP/2 and
 Podling with gRPC: each watch is a separate call, authorized like any other request.
+
+gRPC does not tell which replica a call goes to. So while `podling chaos` has a link fault in force,
+everything takes the HTTP transport, which obeys it.
 """
 
 import asyncio
@@ -14,6 +17,7 @@ import grpc
 import grpc.aio
 import orjson
 
+from podling.aiokit.links import INTACT, Links
 from podling.cluster import credentials
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
@@ -73,10 +77,12 @@ class SharedWatches(Client):
         *,
         user_agent: str,
         request_timeout: float,
+        links: Links = INTACT,
     ) -> None:
         """The arguments are those of `Client`, plus `channel`, which the caller must close."""
         super().__init__(transport, user_agent=user_agent, request_timeout=request_timeout)
         self._objects = ObjectsStub(channel)
+        self._links = links
 
     async def pages(
         self,
@@ -88,6 +94,12 @@ class SharedWatches(Client):
         limit: int = 0,
         resource_version: str = "",
     ) -> AsyncGenerator[ObjectList, None]:
+        if self._links.rules:
+            pages = super().pages(kind, namespace, label_selector=label_selector, field_selector=field_selector, limit=limit, resource_version=resource_version)
+            async with aclosing(pages):
+                async for page in pages:
+                    yield page
+            return
         request = pb.ListRequest(
             kind=pb.Kind(api_version=kind.api_version, kind=kind.kind),
             namespace=namespace,
@@ -117,6 +129,8 @@ class SharedWatches(Client):
         timeout_seconds: int = 0,
         bookmarks: bool = True,
     ) -> AbstractAsyncContextManager[AsyncIterator[WatchEvent]]:
+        if self._links.rules:
+            return super().watch(kind, namespace, resource_version=resource_version, label_selector=label_selector, field_selector=field_selector, timeout_seconds=timeout_seconds, bookmarks=bookmarks)
         request = pb.WatchRequest(
             kind=pb.Kind(api_version=kind.api_version, kind=kind.kind),
             namespace=namespace,
@@ -134,7 +148,7 @@ class SharedWatches(Client):
         try:
             async with asyncio.timeout(OPEN_SECONDS):
                 await call.initial_metadata()
-            async with aclosing(_events(call)) as events:
+            async with aclosing(_events(call, self._links)) as events:
                 yield events
         except TimeoutError:
             raise TransportError("no API server accepted the watch in time") from None
@@ -142,9 +156,11 @@ class SharedWatches(Client):
             call.cancel()
 
 
-async def _events(call: Any) -> AsyncGenerator[WatchEvent, None]:
+async def _events(call: Any, links: Links) -> AsyncGenerator[WatchEvent, None]:
     try:
         async for event in call:
+            if links.rules:
+                return  # The watcher resumes before this event, over HTTP.
             yield _event(event)
     except grpc.aio.AioRpcError as error:
         raise _error_of(error) from error

@@ -4,13 +4,15 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from urllib.parse import urlsplit
 
 import aiohttp
 from yarl import URL
 
 from podling.aiokit import http_upgrade
-from podling.aiokit.http_upgrade import Upgrade
+from podling.aiokit.http_upgrade import Upgrade, UpgradeError
+from podling.aiokit.links import HERE, INTACT, Links
 from podling.aiokit.tls import verifying_context
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
 from podling.controlplane.apiserver.rest.handlers.proxy_targets import Target
@@ -45,7 +47,8 @@ class KubeletClient:
 
     name = "kubelet-client"
 
-    def __init__(self, files: KubeletClientFiles | None, timeout: float = ANSWER_SECONDS) -> None:
+    def __init__(self, files: KubeletClientFiles | None, timeout: float = ANSWER_SECONDS, links: Links = INTACT) -> None:
+        self._links = links
         self._timeout = timeout
         self._files = files
         self._session: aiohttp.ClientSession | None = None
@@ -76,15 +79,13 @@ class KubeletClient:
     async def upgrade(
         self, method: str, address: NodeAddress, target: str, headers: Mapping[str, str]
     ) -> Upgrade:
-        return await http_upgrade.request(
-            method, self._url(address) + target, headers, self._context
-        )
+        return await self._upgrade(method, self._url(address) + target, headers, self._context)
 
     async def forward_upgrade(
         self, method: str, target: Target, path: str, headers: Mapping[str, str]
     ) -> Upgrade:
         context = self._context if target.is_node_agent else _unverified()
-        return await http_upgrade.request(
+        return await self._upgrade(
             method, target.url + path, headers, context if target.scheme == "https" else None
         )
 
@@ -99,6 +100,7 @@ class KubeletClient:
     ) -> AsyncIterator["_HttpAnswer"]:
         if self._session is None:
             raise OSError("the API server's HTTP client is not running")
+        host = await self._reach(target.url)
         try:
             async with asyncio.timeout(self._timeout):
                 response = await self._session.request(
@@ -113,7 +115,28 @@ class KubeletClient:
         except aiohttp.ClientError as error:
             raise OSError(str(error)) from error
         async with response:
-            yield _HttpAnswer(response)
+            yield _HttpAnswer(response, self._links, host)
+
+    async def _upgrade(
+        self, method: str, url: str, headers: Mapping[str, str], context: ssl.SSLContext | None
+    ) -> Upgrade:
+        try:
+            host = await self._reach(url)
+        except OSError as error:
+            raise UpgradeError(str(error)) from error
+        made = await http_upgrade.request(method, url, headers, context)
+        return replace(made, connection=replace(made.connection, links=self._links, peer=host))
+
+    async def _reach(self, url: str) -> str:
+        """Wait for a round trip over a faulty link, and return the host. Raises OSError."""
+        host = urlsplit(url).hostname or ""
+        try:
+            async with asyncio.timeout(CONNECT_SECONDS):
+                await self._links.cross(HERE, host)
+                await self._links.cross(host, HERE)
+        except TimeoutError:
+            raise OSError(f"{host} did not answer within {CONNECT_SECONDS:g} s") from None
+        return host
 
     def _url(self, address: NodeAddress) -> str:
         host = f"[{address.host}]" if ":" in address.host else address.host
@@ -125,6 +148,7 @@ class KubeletClient:
     ) -> AsyncIterator[LogStream]:
         if self._session is None:
             raise OSError("the kubelet client is not running")
+        host = await self._reach(self._url(address))
         try:
             async with asyncio.timeout(self._timeout):
                 # A node could send us, with our certificate, to any path of the API.
@@ -137,7 +161,7 @@ class KubeletClient:
         except aiohttp.ClientError as error:
             raise OSError(str(error)) from error
         async with response:
-            yield _HttpAnswer(response)
+            yield _HttpAnswer(response, self._links, host)
 
 
 def _unverified() -> ssl.SSLContext:
@@ -150,7 +174,9 @@ def _unverified() -> ssl.SSLContext:
 class _HttpAnswer:
     """An HTTP response as a `logs.LogStream` and `proxy.ProxiedAnswer`."""
 
-    def __init__(self, response: aiohttp.ClientResponse) -> None:
+    def __init__(self, response: aiohttp.ClientResponse, links: Links, host: str) -> None:
+        self._links = links
+        self._host = host
         self.status = response.status
         self.headers: Mapping[str, str] = {
             name.lower(): ", ".join(response.headers.getall(name)) for name in response.headers
@@ -161,6 +187,7 @@ class _HttpAnswer:
     async def pieces(self) -> AsyncIterator[bytes]:
         try:
             async for piece in self._response.content.iter_any():
+                await self._links.cross(self._host, HERE)
                 yield piece
         except aiohttp.ClientError as error:
             raise OSError(str(error)) from error

@@ -1,0 +1,89 @@
+"""Injected faults of the links between the members of a cluster: delays, loss and cuts.
+
+Code that carries traffic between members asks `Links` before it passes anything on. An end of a
+link is an IP address, a member's name, or `HERE`. As with TCP, a cut holds a stream's bytes back
+until it is healed and reports no error, so only the timeouts of the two ends notice it.
+"""
+
+import asyncio
+import math
+from collections.abc import Callable
+from functools import partial
+from random import Random
+from typing import NamedTuple
+
+HERE = ""
+"""The end of a link that is the member to which this process belongs."""
+RETRANSMIT_SECONDS = 0.2
+"""What a lost packet costs a stream. It is Linux's shortest retransmission timeout."""
+
+
+class Effect(NamedTuple):
+    """What a fault does to the traffic in one direction."""
+
+    delay: float
+    loss: float
+    """The share of packets that is lost; 1 is a cut."""
+
+
+#: Returns the effect on what the first end sends to the second, or None.
+Rules = Callable[[str, str], Effect | None]
+
+
+class Links:
+    """The link faults in force. Hot paths test `rules` first, which is None without faults."""
+
+    def __init__(self, rng: Random | None = None) -> None:
+        self.rules: Rules | None = None
+        self._rng = rng or Random(0)
+        self._held: dict[Callable[[], None], tuple[str, str]] = {}
+        """What waits for a cut to be healed, in the order of its arrival."""
+
+    def replace(self, rules: Rules | None) -> None:
+        """Put other rules in force, and release what they no longer hold back."""
+        self.rules = rules
+        held, self._held = self._held, {}
+        for arrive, ends in held.items():
+            self.stream(*ends, arrive)
+
+    def effect(self, source: str, destination: str) -> Effect | None:
+        return None if self.rules is None else self.rules(source, destination)
+
+    def is_cut(self, source: str, destination: str) -> bool:
+        effect = self.effect(source, destination)
+        return effect is not None and effect.loss >= 1
+
+    def transit(self, source: str, destination: str) -> float:
+        """Return the seconds that one packet takes, or infinity if it is lost."""
+        effect = self.effect(source, destination)
+        if effect is None:
+            return 0.0
+        return math.inf if self._rng.random() < effect.loss else effect.delay
+
+    def stream(self, source: str, destination: str, arrive: Callable[[], None]) -> None:
+        """Call `arrive`, never at once, when the next bytes of a stream have crossed the link."""
+        loop = asyncio.get_running_loop()
+        if self.is_cut(source, destination):
+            self._held[arrive] = source, destination
+        elif math.isinf(seconds := self.transit(source, destination)):
+            loop.call_later(RETRANSMIT_SECONDS, self.stream, source, destination, arrive)
+        else:
+            loop.call_later(seconds, arrive)
+
+    async def cross(
+        self, source: str, destination: str, unless: "asyncio.Future[None] | None" = None
+    ) -> None:
+        """Return when the next bytes of a stream have crossed the link, or `unless` is done."""
+        if self.effect(source, destination) is None:
+            return
+        arrived: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        arrive = partial(arrived.set_result, None)
+        self.stream(source, destination, arrive)
+        try:
+            await asyncio.wait((arrived, unless or arrived), return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            self._held.pop(arrive, None)
+
+
+INTACT = Links()
+"""The links of code that runs where no fault can be injected. Its rules are never replaced."""

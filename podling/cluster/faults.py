@@ -1,0 +1,119 @@
+"""Reads and writes `run/faults.json`, the faults that `podling chaos` has put in force.
+
+Each process reads the file when it starts, and again when it gets `SIGNAL`. It then writes the
+file's serial number to `Layout.fault_receipt`, so that a command knows when a fault has begun.
+"""
+
+import dataclasses
+import json
+import signal
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from podling.aiokit.links import Effect
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
+
+FORMAT = 1
+SIGNAL = signal.SIGURG
+"""It is ignored by default, so it does no harm to a process that has no handler yet."""
+EVERYBODY = "*"
+CUT, DELAY, SLOW_DISK, FULL_DISK = "cut", "delay", "slow-disk", "full-disk"
+PAUSE, KILL = "pause", "kill"
+LINK_KINDS, DISK_KINDS = (CUT, DELAY), (SLOW_DISK, FULL_DISK)
+
+
+class ChaosError(LauncherError):
+    """The fault could not be injected, for example because the target is not running."""
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """One lasting fault."""
+
+    kind: str
+    target: str
+    """A replica, a store, a node, a machine, or `pod/NAME`."""
+    peer: str = ""
+    """The other end of a link, or `EVERYBODY`."""
+    one_way: bool = False
+    """Whether only what `target` sends is affected."""
+    delay: float = 0.0
+    loss: float = 0.0
+    """The share of packets that is lost."""
+    since: float = 0.0
+    until: float | None = None
+    """When it ends by itself, in seconds since the Unix epoch."""
+    named: tuple[str, ...] = ()
+    """The names by which it was injected. A role among them may have moved on since."""
+    namespace: str = ""
+    """The namespace of a pod."""
+    processes: tuple[str, ...] = ()
+    """The names of the processes that were killed or paused, or that carry the fault out."""
+    pids: tuple[int, ...] = ()
+    """The processes that were paused."""
+
+    def is_over(self, now: float) -> bool:
+        return self.until is not None and self.until <= now
+
+    def affects(self, source: str, destination: str) -> bool:
+        """Return whether this acts on what one member sends to another."""
+        if self.kind not in LINK_KINDS or source == destination:
+            return False
+        if source == self.target and self.peer in (destination, EVERYBODY):
+            return True
+        return not self.one_way and destination == self.target and self.peer in (source, EVERYBODY)
+
+    def __str__(self) -> str:
+        peer = "everybody" if self.peer == EVERYBODY else self.peer
+        link = f"from {self.target} to" if self.one_way else f"between {self.target} and"
+        loss = f" and {self.loss:.0%} loss" if self.loss else ""
+        target = f"{self.target} in {self.namespace}" if self.namespace else self.target
+        return {
+            CUT: f"cut {link} {peer}",
+            DELAY: f"{self.delay * 1000:g}ms delay{loss} {link} {peer}",
+            SLOW_DISK: f"{self.delay * 1000:g}ms delay on the disk of {target}",
+            FULL_DISK: f"full disk of {target}",
+            PAUSE: f"paused {target}",
+            KILL: f"killed {target}",
+        }[self.kind]
+
+
+@dataclass(frozen=True, slots=True)
+class FaultFile:
+    """The content of the file."""
+
+    serial: int = 0
+    faults: tuple[Fault, ...] = ()
+    networks: Mapping[str, str] = field(default_factory=dict)
+    """The member to which each address or pod CIDR belongs."""
+
+
+def effect(faults: Iterable[Fault], source: str, destination: str) -> Effect | None:
+    """Return the worst that the faults do to what one member sends to another."""
+    found = [fault for fault in faults if fault.affects(source, destination)]
+    if not found:
+        return None
+    return Effect(max(each.delay for each in found), max(each.loss for each in found))
+
+
+def load(layout: Layout) -> FaultFile:
+    """Return the file's content. A file that cannot be understood holds no faults."""
+    try:
+        content = json.loads(layout.faults.read_bytes())
+        if content["format"] != FORMAT:
+            return FaultFile()
+        faults = tuple(map(_fault, content["faults"]))
+        return FaultFile(content["serial"], faults, content["networks"])
+    except (OSError, ValueError, KeyError, TypeError):
+        return FaultFile()
+
+
+def save(layout: Layout, content: FaultFile) -> None:
+    write_private(layout.faults, json.dumps({"format": FORMAT, **dataclasses.asdict(content)}))
+
+
+def _fault(fields: dict[str, Any]) -> Fault:
+    return Fault(**fields | {name: tuple(fields[name]) for name in ("named", "processes", "pids")})

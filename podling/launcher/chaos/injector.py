@@ -1,0 +1,286 @@
+"""`Chaos`, which injects, lists and ends the faults of a cluster on this machine.
+
+A role is resolved and hit in one step, so that the replica still has it. The fault then stays with
+that replica, and can be ended by either name.
+"""
+
+import dataclasses
+import importlib
+import math
+import random
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from podling.aiokit.clock import system_wall_clock
+from podling.cluster import faults
+from podling.cluster.cluster_file import member_of, store_of
+from podling.cluster.errors import LauncherError
+from podling.cluster.faults import ChaosError as ChaosError
+from podling.cluster.faults import Fault
+from podling.compat import old_names
+from podling.launcher.chaos import links, signals, targets
+from podling.launcher.chaos.targets import ROLES, Target
+from podling.launcher.fault_board import FaultBoard, is_stopped
+from podling.launcher.local_cluster import LocalCluster
+
+if TYPE_CHECKING:
+    from podling.launcher.chaos.verdict import Verdict
+
+TIMER, RUNNER = "podling.launcher.chaos.timer", "podling.launcher.chaos.runner"
+DELAY_MAX = 60.0
+
+
+class Chaos:
+    """Injects faults. Each such call returns a description of what it hit, or raises ChaosError.
+
+    With `seconds`, a fault ends by itself after that time, even if this process has ended.
+    """
+
+    def __init__(self, cluster: LocalCluster, rng: random.Random) -> None:
+        self._cluster = cluster
+        self._layout = cluster.layout
+        self._rng = rng
+        self._targets = targets.Targets(cluster, rng)
+        self._signals = signals.Signals(cluster)
+        self._board = FaultBoard(cluster.layout)
+
+    def kill(self, target: str, namespace: str = "default", *, seconds: float | None = None) -> str:
+        """Send SIGKILL, and wait until the processes are dead. A node's pods die with it."""
+        _check(seconds)
+        hit = self._targets.resolve(target, namespace)
+        if seconds is not None:
+            if hit.containers:
+                raise ChaosError("killing a pod has no duration: its kubelet starts it again")
+            self._cluster.check_startable()
+        self._signals.kill(hit)
+        if hit.processes:
+            fault = Fault(faults.KILL, hit.name, named=(target,), processes=hit.processes)
+            self._begin([fault], seconds)
+        return hit.description
+
+    def pause(
+        self, target: str, namespace: str = "default", *, seconds: float | None = None
+    ) -> str:
+        """Send SIGSTOP. The processes stay alive and keep their sockets, but do nothing."""
+        _check(seconds)
+        hit = self._targets.resolve(target, namespace)
+        fault = Fault(
+            faults.PAUSE,
+            hit.name,
+            named=(target,),
+            namespace=namespace if hit.containers else "",
+            processes=hit.processes,
+            pids=tuple(self._signals.pause(hit)),
+        )
+        self._begin([fault], seconds)
+        return hit.description
+
+    def resume(self, target: str, namespace: str = "default") -> str:
+        """Send SIGCONT. Returns "" if the target was not paused.
+
+        A role means the replicas that were paused in that role, or else by name.
+        """
+        if target in ROLES:
+            hits = self._paused_as(target)
+        else:
+            hits = [self._targets.resolve(target, namespace)]
+        resumed = [hit.description for hit in hits if self._signals.resume(hit)]
+        self._board.remove(lambda _: False)
+        return ", ".join(resumed)
+
+    def restart(self, target: str, namespace: str = "default") -> str:
+        """Kill, and start again; a pod's containers are started again by their kubelet."""
+        hit = self._targets.resolve(target, namespace)
+        if hit.processes:
+            self._cluster.check_startable()  # before it is too late
+        if self._signals.runs(hit) or hit.containers:
+            self._signals.kill(hit)
+        if hit.processes:
+            self._signals.start(hit.processes, member_of(hit.name))
+        return hit.description
+
+    def cut(self, *ends: str, one_way: bool = False, seconds: float | None = None) -> str:
+        """Silence the links between the first replica or node and the others, or else everybody.
+
+        With `one_way`, only what the first sends is lost. In a cluster of several machines, `ends`
+        are other machines, and the links are those from this one.
+        """
+        return self._break_links(Fault(faults.CUT, "", one_way=one_way, loss=1.0), ends, seconds)
+
+    def delay(
+        self,
+        *ends: str,
+        by: float = 0.1,
+        loss: float = 0.0,
+        one_way: bool = False,
+        seconds: float | None = None,
+    ) -> str:
+        """Like `cut`, but add `by` seconds in each direction, and lose `loss` percent."""
+        if not 0 <= loss <= 100:
+            raise ChaosError(f"the loss is a percentage from 0 to 100, not {loss}")
+        _check(None, by)
+        fault = Fault(faults.DELAY, "", one_way=one_way, delay=by, loss=loss / 100)
+        return self._break_links(fault, ends, seconds)
+
+    def slow_disk(self, target: str, *, by: float = 0.1, seconds: float | None = None) -> str:
+        """Make each sync of a replica's store take `by` seconds longer."""
+        _check(None, by)
+        return self._break_disk(Fault(faults.SLOW_DISK, target, delay=by), seconds)
+
+    def full_disk(self, target: str, *, seconds: float | None = None) -> str:
+        """Make each write of a replica's store fail. It crashes until the fault ends."""
+        return self._break_disk(Fault(faults.FULL_DISK, target), seconds)
+
+    def heal(self, *names: str) -> tuple[Fault, ...]:
+        """End all faults, those of one target, or those between it and the others named.
+
+        Paused processes continue, and killed ones are started. Returns the faults that it ended.
+        """
+        cluster = self._cluster.load()
+        known = {*targets.names(cluster), *(n for f in self.list() for n in _names(f))}
+        for name in names:
+            if name not in known and not name.startswith("pod/") and cluster.machine is None:
+                raise ChaosError(f"no target {name!r}; see: podling chaos list")
+
+        def is_meant(fault: Fault) -> bool:
+            own = _names(fault)
+            return not names or (names[0] in own and (len(names) == 1 or bool(own & {*names[1:]})))
+
+        return self.end(is_meant)
+
+    def end(self, chosen: Callable[[Fault], bool]) -> tuple[Fault, ...]:
+        """End the chosen faults, and return those that were in force."""
+        in_force = [fault for fault in self.list() if chosen(fault)]
+        ended = dict.fromkeys([*in_force, *self._board.remove(chosen)])
+        for fault in ended:
+            if fault.kind == faults.PAUSE:
+                signals.send(filter(is_stopped, fault.pids), signal.SIGCONT)
+            elif fault.kind in faults.LINK_KINDS:
+                self._cluster.stop(fault.processes)
+        if any(map(_is_announced, ended)):
+            self._board.announce()
+        for fault in ended:
+            if fault.kind in (faults.KILL, faults.FULL_DISK):
+                self._signals.start(fault.processes, member_of(fault.target))
+        return tuple(in_force)
+
+    def list(self) -> tuple[Fault, ...]:
+        """Return the faults in force, including processes that somebody else has paused."""
+        found = self._board.in_force()
+        recorded = {pid for fault in found for pid in fault.pids}
+        listed = {name for fault in found for name in fault.processes}
+        for name in self._cluster.running():
+            pid = self._cluster.pid(name)
+            if pid and pid not in recorded and is_stopped(pid):
+                found.append(Fault(faults.PAUSE, name, processes=(name,), pids=(pid,)))
+            elif name.startswith(links.PREFIX) and name not in listed:  # by an earlier release
+                peer = name.removeprefix(links.PREFIX)
+                found.append(Fault(faults.CUT, "this machine", peer, processes=(name,)))
+        return tuple(found)
+
+    def run(
+        self,
+        seconds: float = 60.0,
+        seed: int | None = None,
+        say: Callable[[str], None] | None = None,
+    ) -> "Verdict":
+        """Inject random faults under a workload, and return the verdict; see `podling chaos run`.
+
+        The same `seed` gives the same schedule. `say` is told each fault as it begins.
+        """
+        self._targets.load()
+        chosen = self._rng.randrange(1_000_000) if seed is None else seed
+        runner = importlib.import_module(RUNNER)
+        verdict: Verdict = runner.run(self._cluster, seconds, chosen, say or (lambda _: None))
+        return verdict
+
+    def _break_links(self, fault: Fault, ends: Sequence[str], seconds: float | None) -> str:
+        _check(seconds)
+        if not ends:
+            raise ChaosError("name at least one end of the link")
+        if (machine := self._targets.load().machine) is not None:
+            packets = links.Fault(fault.delay, fault.loss, fault.one_way, seconds=seconds)
+            links.inject(self._cluster, ends, packets)
+            self._board.remove(lambda old: old.peer in ends)
+            new = [
+                dataclasses.replace(fault, target=machine.name, peer=n, processes=(links.PREFIX + n,))
+                for n in ends
+            ]
+            return self._begin(new, seconds)
+        first, *others = self._targets.members(ends)
+        peers = zip(others, ends[1:], strict=True) if others else [(faults.EVERYBODY, ends[0])]
+        new = [
+            dataclasses.replace(fault, target=first, peer=peer, named=(ends[0], name))
+            for peer, name in peers
+        ]
+        return self._begin(new, seconds)
+
+    def _break_disk(self, fault: Fault, seconds: float | None) -> str:
+        _check(seconds)
+        name = member_of(self._targets.resolve(fault.target).name)
+        if store_of(name) not in self._cluster.load().process_names:
+            raise ChaosError(f"{name} has no store, and only the disk of a store can be broken")
+        return self._begin([dataclasses.replace(fault, target=name, named=(fault.target,))], seconds)
+
+    def _begin(self, new: Sequence[Fault], seconds: float | None) -> str:
+        """Record faults of one kind, have them carried out and ended, and describe them."""
+        is_announced, kind = _is_announced(new[0]), new[0].kind
+        if is_announced and not self._cluster.running():
+            raise ChaosError("the cluster is down; start it with: podling up")
+        networks = self._targets.networks() if is_announced and new[0].peer else None
+        since = system_wall_clock()
+        until = None if seconds is None else since + seconds
+        self._board.add([dataclasses.replace(f, since=since, until=until) for f in new], networks)
+        if until is not None and kind in (faults.KILL, faults.PAUSE, faults.FULL_DISK):
+            self._start_timer(since)
+        if is_announced:
+            try:
+                self._board.announce()
+            except LauncherError as error:
+                self._board.remove(lambda fault: fault.since == since)
+                self._board.signal()
+                raise ChaosError(f"the fault was taken back: {error}") from error
+        return "; ".join(map(str, new))
+
+    def _start_timer(self, since: float) -> None:
+        """Start the process that ends a fault. The shell leaves it behind, as nobody's child."""
+        timer = [sys.executable, "-I", "-m", TIMER, str(self._layout.root), repr(since)]
+        with self._layout.log("chaos").open("ab") as log:
+            subprocess.run(
+                ["/bin/sh", "-c", '"$@" &', "sh", *timer],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+                check=True,
+            )
+
+    def _paused_as(self, role: str) -> Sequence[Target]:
+        replicas = {replica.name for replica in self._targets.load().replicas}
+        paused = [f for f in self.list() if f.kind == faults.PAUSE]
+        roles = {member_of(f.target): f.named for f in paused if member_of(f.target) in replicas}
+        if chosen := [name for name, named in roles.items() if role in named]:
+            return [targets.replica(name, f"{name} (paused as {role})") for name in chosen]
+        return [targets.replica(n, n) for n, named in roles.items() if not {*named} & {*ROLES}]
+
+
+def _is_announced(fault: Fault) -> bool:
+    """Return whether the cluster's own processes carry the fault out."""
+    return fault.kind in (*faults.LINK_KINDS, *faults.DISK_KINDS) and not fault.processes
+
+
+def _names(fault: Fault) -> set[str]:
+    return {fault.target, member_of(fault.target), fault.peer, *fault.named}
+
+
+def _check(seconds: float | None, delay: float = 0.0) -> None:
+    if seconds is not None and not 0 < seconds < math.inf:
+        raise ChaosError(f"a fault must last longer than 0 seconds, not {seconds:g}")
+    if not 0 <= delay <= DELAY_MAX:
+        raise ChaosError(f"a delay must be from 0 to {DELAY_MAX:g} seconds, not {delay:g}")
+
+
+old_names.restore(__name__)

@@ -1,0 +1,119 @@
+"""Kills, pauses, resumes and starts the processes of a target."""
+
+import os
+import signal
+from collections.abc import Callable, Collection, Iterable
+
+from podling.cluster.cluster_file import member_of
+from podling.cluster.faults import ChaosError
+from podling.cluster.waiting import wait_for
+from podling.launcher.chaos.targets import Target
+from podling.launcher.fault_board import is_stopped
+from podling.launcher.forking.fork_client import ForkClient, ForkServerError
+from podling.launcher.local_cluster import LocalCluster
+from podling.node.runtime.shim import leftovers, process_table
+from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
+
+DEAD_SECONDS = 20.0
+
+
+class Signals:
+    """Signals the processes of one cluster. Every method raises ChaosError."""
+
+    def __init__(self, launcher: LocalCluster) -> None:
+        self._launcher = launcher
+        self._layout = launcher.layout
+
+    def runs(self, hit: Target) -> bool:
+        return any(self._launcher.pid(name) is not None for name in hit.processes)
+
+    def kill(self, hit: Target) -> None:
+        """Send SIGKILL, and wait until the processes are dead. A node's pods die with it."""
+        self._signal(hit, signal.SIGKILL)
+        wait_for(lambda: not self.runs(hit), DEAD_SECONDS, lambda: f"{hit.description} to die")
+        if hit.node and not hit.containers:
+            try:
+                leftovers.kill_leftovers(self._layout.shim_state(hit.node))
+            except StateError as error:
+                raise ChaosError(f"its pods cannot be found: {error}") from error
+
+    def pause(self, hit: Target) -> list[int]:
+        """Send SIGSTOP, wait until the processes have stopped, and return their pids."""
+        pids = self._signal(hit, signal.SIGSTOP)
+        wait_for(
+            lambda: not any(_state(pid) in ("R", "S") for pid in pids),
+            DEAD_SECONDS,
+            lambda: f"{hit.description} to stop",
+        )
+        return pids
+
+    def resume(self, hit: Target) -> bool:
+        """Send SIGCONT, and return whether a process was paused."""
+        was_paused = any(map(is_stopped, self._pids(hit)))
+        self._signal(hit, signal.SIGCONT)
+        return was_paused
+
+    def start(self, processes: Collection[str], member: str) -> None:
+        """Start these processes, and those of `member` that wait for a restart after a crash.
+
+        An API server is among those, because it ends when its store does.
+        """
+        crashed = ForkClient(self._layout).restarting()
+        for name in self._launcher.load().process_names:
+            if name in processes or (name in crashed and member_of(name) == member):
+                try:
+                    self._launcher.start(name)
+                except ForkServerError:
+                    if self._launcher.pid(name) is None:  # Else somebody was quicker.
+                        raise
+
+    def _signal(self, hit: Target, number: signal.Signals) -> list[int]:
+        """Signal the target, and return the pids that were reached."""
+        if hit.processes and not self.runs(hit):
+            raise ChaosError(f"{hit.description} does not run; start it with: podling up")
+        reached = send(self._pids(hit), number)
+        if not reached:
+            raise ChaosError(
+                f"no process of {hit.description} was found, so nothing was done; see: "
+                "podling status"
+            )
+        return reached
+
+    def _pids(self, hit: Target) -> list[int]:
+        """Return the target's pids in the order in which they are signaled."""
+        own = [pid for name in hit.processes if (pid := self._launcher.pid(name))]
+        return own + (self._pod_pids(hit) if hit.node else [])
+
+    def _pod_pids(self, hit: Target) -> list[int]:
+        try:
+            identity = ProcessFiles(self._layout.shim_state(hit.node)).load_identity()
+        except StateError as error:
+            raise ChaosError(f"its pods cannot be found: {error}") from error
+        if identity is None:
+            return []
+        markers = {f"{identity.marker}/{container}" for container in hit.containers}
+        belongs: Callable[[str], bool] = (
+            markers.__contains__
+            if markers
+            else lambda marker: marker.startswith(f"{identity.marker}/")
+        )
+        pids = (process.pid for process in process_table.all_processes())
+        return [pid for pid in pids if belongs(process_table.environment_value(pid, MARKER))]
+
+
+def send(pids: Iterable[int], number: signal.Signals) -> list[int]:
+    """Signal the processes, and return those that still existed."""
+    reached = []
+    for pid in pids:
+        try:
+            os.kill(pid, number)
+        except ProcessLookupError:
+            continue
+        reached.append(pid)
+    return reached
+
+
+def _state(pid: int) -> str:
+    """Return the process's state letter from proc(5), or "" if it has exited."""
+    found = process_table.stat(pid)
+    return found.state if found else ""

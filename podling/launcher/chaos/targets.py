@@ -1,0 +1,207 @@
+"""Resolves the names that `podling chaos` takes to replicas, nodes and processes.
+
+A target is a name such as `replica-2`, `replica-2-store`, `node-1` or `pod/web-0`, or a role.
+"""
+
+import random
+from collections.abc import Collection, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Any
+
+from podling.cluster import machine_reports
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import (
+    AGENT,
+    HOLLOW_NODES,
+    Cluster,
+    ReplicaEntry,
+    member_of,
+    shim_of,
+    store_of,
+)
+from podling.cluster.faults import ChaosError
+from podling.kube.kinds import LEASE, POD
+from podling.launcher import hollow_nodes, outdated
+from podling.launcher.local_cluster import LocalCluster
+from podling.launcher.status import STATE_PATH
+
+ASK_SECONDS = 5.0
+REPLICA_SECONDS = 2.0
+"""How long one replica may take to tell what it has in memory."""
+LEASES = {"scheduler": "kube-scheduler", "controllers": "kube-controller-manager"}
+ROLES = ("leader", "follower", *LEASES)
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """A target of a fault, resolved to its processes."""
+
+    name: str
+    """The target's lasting name: that of a role is its holder's."""
+    description: str
+    """The target as it is shown to users, such as `replica-2 (leader)`."""
+    processes: tuple[str, ...] = ()
+    """The names of the cluster's processes, in the order in which they are signaled."""
+    node: str = ""
+    """Set if the pods of this node belong to the target."""
+    containers: tuple[str, ...] = ()
+    """Set, together with `node`, if only these containers are the target."""
+
+
+def names(cluster: Cluster) -> list[str]:
+    """Return every target of the cluster, except its pods."""
+    members = dict.fromkeys(map(member_of, cluster.process_names))
+    return [*ROLES, *members, *(store_of(replica.name) for replica in cluster.stores)]
+
+
+def replica(name: str, description: str) -> Target:
+    """Return a replica as a target. Its API server comes first, so that it logs no store
+    failure.
+    """
+    return Target(name, description, (name, store_of(name)))
+
+
+class Targets:
+    """Looks up the targets of one cluster. Every method raises ChaosError."""
+
+    def __init__(self, launcher: LocalCluster, rng: random.Random) -> None:
+        self._launcher = launcher
+        self._layout = launcher.layout
+        self._rng = rng
+
+    def load(self) -> Cluster:
+        cluster = self._launcher.load()
+        if cluster.in_memory:
+            raise ChaosError(
+                "an in-memory cluster is a single process, without replicas, links or disks to "
+                "break; inject API faults (podling chaos api), or use a cluster of real processes"
+            )
+        return cluster
+
+    def resolve(self, target: str, namespace: str = "default") -> Target:
+        cluster = self.load()
+        if target.startswith(("pod/", "node-")):
+            self._check_pods_can_be_found(cluster)
+        if target in ROLES:
+            return self._by_role(cluster, target, ())
+        if target in {each.name for each in cluster.replicas}:
+            return replica(target, target)
+        if target in {node.name for node in cluster.nodes}:
+            # The agent first, lest it sees its shim die and says so.
+            return Target(target, target, (target, shim_of(target)), node=target)
+        if target in (HOLLOW_NODES, AGENT, *names(cluster)) and target in cluster.process_names:
+            return Target(target, target, (target,))
+        if target.startswith("pod/"):
+            return self._pod(cluster, namespace, target.removeprefix("pod/"))
+        raise ChaosError(f"no target {target!r}; choose from: {', '.join(names(cluster))}, pod/NAME")
+
+    def members(self, given: Collection[str]) -> list[str]:
+        """Return the different replicas and nodes that the names stand for, in their order."""
+        cluster = self.load()
+        known = [name for name in names(cluster) if name == member_of(name)]
+        if unknown := next((name for name in given if name not in known), None):
+            raise ChaosError(f"no replica or node {unknown!r}; choose from: {', '.join(known)}")
+        found: list[str] = []
+        for name in given:
+            member = self._by_role(cluster, name, (*given, *found)).name if name in ROLES else name
+            if member in found:
+                raise ChaosError(f"{member} is named twice, but a link has two different ends")
+            found.append(member)
+        return found
+
+    def networks(self) -> dict[str, str]:
+        """Return the member to which each address and pod CIDR belongs."""
+        cluster = self.load()
+        found = {each.address: each.name for each in cluster.replicas}
+        found |= {each.address: each.name for each in cluster.nodes}
+        for nodes in self._ask_replicas(cluster, f"{hollow_nodes.REAL}&resourceVersion=0").values():
+            for node in nodes["items"]:
+                found |= dict.fromkeys(node["spec"].get("podCIDRs", ()), node["metadata"]["name"])
+        return found
+
+    def _check_pods_can_be_found(self, cluster: Cluster) -> None:
+        if (old := outdated.find(self._layout, cluster)).restarts_pods:
+            raise ChaosError(
+                f"the nodes still run Podling {old.version}, whose pods this version cannot find, "
+                "so nothing was done; restart them with: podling up"
+            )
+
+    def _elsewhere(self, cluster: Cluster) -> str:
+        """Return the error message for a missing local leader, naming the machine that has it."""
+        for machine, report in machine_reports.collect(self._layout) if cluster.machine else ():
+            if report and report.store == "leader":
+                return f"the leader is on the machine {machine.name}; run this command there"
+        return "there is no leader now; see: podling status"
+
+    def _by_role(self, cluster: Cluster, role: str, taken: Collection[str]) -> Target:
+        if role in LEASES:
+            holder = self._lease_holder(cluster, role)
+            return Target(holder, f"{holder} ({role})", (holder,))
+        states = self._ask_replicas(cluster, STATE_PATH)
+        rafts = {name: each["replica"] for name, each in states.items() if each.get("replica")}
+        found = [name for name, raft in rafts.items() if raft["role"] == role]
+        if role == "leader":
+            if not found:
+                raise ChaosError(self._elsewhere(cluster))
+            name = max(found, key=lambda each: rafts[each]["term"])
+        elif found := [name for name in found if name not in taken]:
+            name = self._rng.choice(found)
+        else:
+            raise ChaosError("there is no follower now; see: podling status")
+        return replica(name, f"{name} ({role})")
+
+    def _lease_holder(self, cluster: Cluster, role: str) -> str:
+        path = LEASE.path("kube-system", LEASES[role]) + "?resourceVersion=0"
+        leases = self._ask_replicas(cluster, path).values()
+        newest = max(leases, key=lambda each: int(each["metadata"]["resourceVersion"]), default={})
+        holder: str = newest.get("spec", {}).get("holderIdentity", "")
+        if not holder:
+            raise ChaosError(f"no replica leads the {role} now; see: podling status")
+        if holder not in cluster.process_names:
+            raise ChaosError(f"{holder} leads the {role}; run this command on its machine")
+        return holder
+
+    def _ask_replicas(self, cluster: Cluster, path: str) -> dict[str, Any]:
+        """Return the response of each replica that gives one. Other faults may be in force."""
+        probe = ApiProbe.of(self._layout)
+
+        def ask(entry: ReplicaEntry) -> Any:
+            if any(map(self._launcher.is_paused, (entry.name, store_of(entry.name)))):
+                return None
+            try:
+                return probe.get_json(entry.address, entry.api_port, path, REPLICA_SECONDS)
+            except ProbeError:
+                return None
+
+        with ThreadPoolExecutor(len(cluster.replicas) + 1) as pool:
+            answers = zip(cluster.replicas, pool.map(ask, cluster.replicas), strict=True)
+            return {entry.name: answer for entry, answer in answers if answer is not None}
+
+    def _pod(self, cluster: Cluster, namespace: str, name: str) -> Target:
+        if not name or not namespace:
+            raise ChaosError("a pod is named as: pod/NAME, with --namespace if not in default")
+        path = POD.path(namespace, name)
+        try:
+            pod = ApiProbe.of(self._layout).get_json(
+                cluster.api_address, cluster.api_port, path, ASK_SECONDS
+            )
+        except ProbeError as error:
+            raise ChaosError(f"cannot find pod {namespace}/{name}: {error}") from None
+        containers = tuple(_container_ids(pod))
+        if not containers:
+            raise ChaosError(f"pod {namespace}/{name} runs no container now")
+        node = pod["spec"]["nodeName"]
+        if node in cluster.hollow_node_names:
+            raise ChaosError(f"pod {namespace}/{name} has no processes: {node} is a hollow node")
+        if node not in cluster.process_names:
+            raise ChaosError(f"pod {namespace}/{name} is on {node}: run this on its machine")
+        description = f"pod {namespace}/{name} on {node}"
+        return Target(f"pod/{name}", description, node=node, containers=containers)
+
+
+def _container_ids(pod: Any) -> Iterable[str]:
+    for status in pod.get("status", {}).get("containerStatuses", ()):
+        if "running" in status.get("state", {}):
+            # `podling://ID`: the runtime's name, then its own id.
+            yield status["containerID"].partition("://")[2]
