@@ -190,7 +190,9 @@ async def relay(one: Connection, other: Connection) -> None:
         other.writer.close()
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, cross: Callable[[], Awaitable[None]]) -> None:
+async def _copy(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, cross: Callable[[], Awaitable[None]]
+) -> None:
     """Copy bytes until the end of file, or until either connection breaks."""
     try:
         while piece := await reader.read(PIECE):

@@ -23,9 +23,29 @@ OnEnd = Callable[[bool], None]
 class Side:
     """One of the two sockets of a relayed connection."""
 
-    __slots__ = ("_bulk", "_ended", "_ends", "_held", "_links", "_on_end", "_peer", "_pipe", "_poller", "_socket", "_unsent")
+    __slots__ = (
+        "_bulk",
+        "_ended",
+        "_ends",
+        "_held",
+        "_links",
+        "_on_end",
+        "_peer",
+        "_pipe",
+        "_poller",
+        "_socket",
+        "_unsent",
+    )
 
-    def __init__(self, own: socket.socket, poller: Poller, pipe: Pipe, on_end: OnEnd, links: Links = INTACT, ends: tuple[str, str] = ("", "")) -> None:
+    def __init__(
+        self,
+        own: socket.socket,
+        poller: Poller,
+        pipe: Pipe,
+        on_end: OnEnd,
+        links: Links = INTACT,
+        ends: tuple[str, str] = ("", ""),
+    ) -> None:
         """`ends` are the source and destination, in `links`, of the bytes that `own` receives."""
         self._links = links
         self._ends = ends

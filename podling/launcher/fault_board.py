@@ -29,7 +29,9 @@ class FaultBoard:
     def in_force(self) -> list[Fault]:
         now = system_wall_clock()
         recorded = faults.load(self._layout).faults
-        return [f for f in recorded if self._lasts(f) and (f.processes or f.pids or not f.is_over(now))]
+        return [
+            f for f in recorded if self._lasts(f) and (f.processes or f.pids or not f.is_over(now))
+        ]
 
     def add(self, new: Sequence[Fault], networks: Mapping[str, str] | None = None) -> None:
         """Record faults in place of earlier ones of the same link or disk; then call `announce`."""
@@ -72,8 +74,10 @@ class FaultBoard:
         wait_for(
             lambda: not behind(),
             RECEIPT_SECONDS,
-            lambda: f"{', '.join(behind())} to read the faults; if that is an earlier version of "
-            "Podling, restart it with: podling up",
+            lambda: (
+                f"{', '.join(behind())} to read the faults; if that is an earlier version of "
+                "Podling, restart it with: podling up"
+            ),
         )
 
     def clear(self) -> None:

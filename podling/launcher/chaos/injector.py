@@ -206,7 +206,9 @@ class Chaos:
             links.inject(self._cluster, ends, packets)
             self._board.remove(lambda old: old.peer in ends)
             new = [
-                dataclasses.replace(fault, target=machine.name, peer=n, processes=(links.PREFIX + n,))
+                dataclasses.replace(
+                    fault, target=machine.name, peer=n, processes=(links.PREFIX + n,)
+                )
                 for n in ends
             ]
             return self._begin(new, seconds)
@@ -223,7 +225,9 @@ class Chaos:
         name = member_of(self._targets.resolve(fault.target).name)
         if store_of(name) not in self._cluster.load().process_names:
             raise ChaosError(f"{name} has no store, and only the disk of a store can be broken")
-        return self._begin([dataclasses.replace(fault, target=name, named=(fault.target,))], seconds)
+        return self._begin(
+            [dataclasses.replace(fault, target=name, named=(fault.target,))], seconds
+        )
 
     def _begin(self, new: Sequence[Fault], seconds: float | None) -> str:
         """Record faults of one kind, have them carried out and ended, and describe them."""

@@ -42,7 +42,9 @@ IMAGE = "podling-chaos-web"
 def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], None]) -> Verdict:
     """Run the schedule of `seed` on a healthy cluster. Raises LauncherError if it cannot begin."""
     if not SECONDS_MIN <= seconds <= SECONDS_MAX:
-        raise ChaosError(f"a run takes from {SECONDS_MIN} to {SECONDS_MAX} seconds, not {seconds:g}")
+        raise ChaosError(
+            f"a run takes from {SECONDS_MIN} to {SECONDS_MAX} seconds, not {seconds:g}"
+        )
     if launcher.load().machine is not None:
         raise ChaosError("a run needs a cluster whose replicas and nodes are all on one machine")
     if (lock := try_lock(launcher.layout.busy("chaos-run"))) is None:
@@ -91,7 +93,9 @@ class _Run:
         replicas, nodes = [r.name for r in cluster.replicas], [n.name for n in cluster.nodes]
         episodes = schedule.plan(self._seed, seconds, replicas, nodes, stores=bool(cluster.stores))
         self._say("\n".join([f"the schedule of seed {self._seed}:", *map(str, episodes), ""]))
-        clients = workload.Workload(self._probe, cluster.replicas, self._namespace, Random(self._seed))
+        clients = workload.Workload(
+            self._probe, cluster.replicas, self._namespace, Random(self._seed)
+        )
         with self._objects():
             with clients.running(self._service):
                 start = system_stopwatch()
@@ -204,7 +208,9 @@ class _Run:
                 return f"{', '.join(crashed)} crashed"
             seen = status.observe(self._layout)
             wrong = [f"{r.name} does not serve" for r in seen.replicas if not r.serves]
-            wrong += [f"{n.name} is not Ready" for n in seen.nodes if n.ready != "True" or not n.pid]
+            wrong += [
+                f"{n.name} is not Ready" for n in seen.nodes if n.ready != "True" or not n.pid
+            ]
             if wrong or not self._service:
                 return ", ".join(wrong)
             web = self._request("GET", kinds.DEPLOYMENT.path(self._namespace, "web"))

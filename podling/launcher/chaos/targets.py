@@ -94,7 +94,9 @@ class Targets:
             return Target(target, target, (target,))
         if target.startswith("pod/"):
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
-        raise ChaosError(f"no target {target!r}; choose from: {', '.join(names(cluster))}, pod/NAME")
+        raise ChaosError(
+            f"no target {target!r}; choose from: {', '.join(names(cluster))}, pod/NAME"
+        )
 
     def members(self, given: Collection[str]) -> list[str]:
         """Return the different replicas and nodes that the names stand for, in their order."""

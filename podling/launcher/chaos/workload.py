@@ -165,7 +165,9 @@ class Workload:
         with self._lock:
             number = self.recorder.invoke(replica.name, access)
         try:
-            found = json.loads(session.request(method, replica.address, replica.api_port, path, body))
+            found = json.loads(
+                session.request(method, replica.address, replica.api_port, path, body)
+            )
         except ProbeError as error:
             # A conflict is the correct response to a swap that came too late.
             conflict = error.status == http.HTTPStatus.CONFLICT

@@ -95,7 +95,14 @@ class SharedWatches(Client):
         resource_version: str = "",
     ) -> AsyncGenerator[ObjectList, None]:
         if self._links.rules:
-            pages = super().pages(kind, namespace, label_selector=label_selector, field_selector=field_selector, limit=limit, resource_version=resource_version)
+            pages = super().pages(
+                kind,
+                namespace,
+                label_selector=label_selector,
+                field_selector=field_selector,
+                limit=limit,
+                resource_version=resource_version,
+            )
             async with aclosing(pages):
                 async for page in pages:
                     yield page
@@ -130,7 +137,15 @@ class SharedWatches(Client):
         bookmarks: bool = True,
     ) -> AbstractAsyncContextManager[AsyncIterator[WatchEvent]]:
         if self._links.rules:
-            return super().watch(kind, namespace, resource_version=resource_version, label_selector=label_selector, field_selector=field_selector, timeout_seconds=timeout_seconds, bookmarks=bookmarks)
+            return super().watch(
+                kind,
+                namespace,
+                resource_version=resource_version,
+                label_selector=label_selector,
+                field_selector=field_selector,
+                timeout_seconds=timeout_seconds,
+                bookmarks=bookmarks,
+            )
         request = pb.WatchRequest(
             kind=pb.Kind(api_version=kind.api_version, kind=kind.kind),
             namespace=namespace,

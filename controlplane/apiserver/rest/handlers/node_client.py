@@ -47,7 +47,12 @@ class KubeletClient:
 
     name = "kubelet-client"
 
-    def __init__(self, files: KubeletClientFiles | None, timeout: float = ANSWER_SECONDS, links: Links = INTACT) -> None:
+    def __init__(
+        self,
+        files: KubeletClientFiles | None,
+        timeout: float = ANSWER_SECONDS,
+        links: Links = INTACT,
+    ) -> None:
         self._links = links
         self._timeout = timeout
         self._files = files
