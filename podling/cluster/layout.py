@@ -17,6 +17,7 @@ run/NAME.lock                held by the running process, holds its pid
 run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
 run/NAME.busy                held briefly by a process that writes a shared file
+run/faults.json              the faults that `podling chaos` has put in force
 run/*.sock                   sockets between processes of this machine
 """
 
@@ -152,8 +153,21 @@ class Layout:
         return self.root / "run" / f"{name}.version"
 
     def paused(self, name: str) -> Path:
-        """Return the file that records which role a replica had when `podling chaos` paused it."""
+        """Return the file in which earlier releases recorded the role of a paused replica."""
         return self.root / "run" / f"{name}.paused"
+
+    @property
+    def faults(self) -> Path:
+        return self.root / "run" / "faults.json"
+
+    def fault_receipt(self, name: str) -> Path:
+        """Return the file in which a process records which version of `faults` it has read."""
+        return self.root / "run" / f"{name}.receipt"
+
+    @property
+    def injected_bug(self) -> Path:
+        """The file that only the temporary cluster of `podling chaos run --inject` has."""
+        return self.root / "injected-bug.json"
 
     def ready(self, name: str) -> Path:
         return self.root / "run" / f"{name}.ready"

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import os
+from dataclasses import replace
 
 from prometheus_client import CollectorRegistry
 
@@ -21,6 +22,7 @@ from podling.kube.client.transport import Transport
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.programs.clock import wiring as clock_wiring
+from podling.programs.fault_watch import FaultWatch
 from podling.simulate.hollow_nodes import HollowNodes, HollowNodesConfig
 
 log = logging.getLogger(__name__)
@@ -58,7 +60,9 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     stop = Shutdown()
     # Always use upstream's lease times, because a burst of pods can delay renewals by seconds.
     config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL)
-    transport = tls.replicas_transport(layout, cluster, name, config=TRANSPORT)
+    faults = FaultWatch(layout, name)
+    http = replace(TRANSPORT, links=faults.links)
+    transport = tls.replicas_transport(layout, cluster, name, config=http)
     client = _EventsLast(transport, user_agent=f"kubelet/{name}")
     clock = clock_wiring.process_clock(layout, cluster)
     nodes = HollowNodes(config, client, clock, ids.system_rng(), stop.fail)
@@ -72,6 +76,8 @@ async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     try:
         async with TaskSet(name, stop.fail) as tasks:
             tasks.spawn(report_ready(), name="report-ready")
-            return await components.run([*parts, ScheduledCollector(CollectorRegistry())], stop)
+            return await components.run(
+                [faults, *parts, ScheduledCollector(CollectorRegistry())], stop
+            )
     finally:
         await transport.close()

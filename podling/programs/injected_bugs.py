@@ -36,11 +36,11 @@ class _AnswersForPeers(FaultyTransport):
     def send(self, messages: Sequence[Message]) -> None:
         super().send(messages)
         for message in messages:
-            if self.receiver and isinstance(message, AppendRequest) and message.entries:
-                if self._faults.is_cut(HERE, self._name(message.to)):
-                    last = message.entries[-1].index
-                    answer = AppendResponse(message.to, message.sender, message.term, last)
-                    asyncio.get_running_loop().call_soon(self.receiver.received, [answer])
+            is_cut = self._faults.is_cut(HERE, self._name(message.to))
+            if is_cut and self.receiver and isinstance(message, AppendRequest) and message.entries:
+                last = message.entries[-1].index
+                answer = AppendResponse(message.to, message.sender, message.term, last)
+                asyncio.get_running_loop().call_soon(self.receiver.received, [answer])
 
 
 Parts = tuple[type[StoreServer], type[FaultyTransport]]

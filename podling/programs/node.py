@@ -21,6 +21,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.roster_watch import RosterWatch
 from podling.cluster.timings import PROFILES
 from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransportConfig
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.launcher import pod_stopping
@@ -37,6 +38,7 @@ from podling.programs.adapters.halt_server import HaltServer
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.shared_watches import SharedWatches, replicas_channel
 from podling.programs.clock import wiring as clock_wiring
+from podling.programs.fault_watch import FaultWatch
 from podling.programs.node_network import NodeNetwork, internal_address, machine_address
 
 HTTPS = 443
@@ -70,7 +72,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
     number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
     timeout = PROFILES[cluster.timings].node_request_timeout
-    transport = tls.replicas_transport(layout, cluster, node.name, number)
+    faults = FaultWatch(layout, node.name)
+    http = HttpTransportConfig(links=faults.links)
+    transport = tls.replicas_transport(layout, cluster, node.name, number, http)
     client = Client(transport, user_agent=agent, request_timeout=timeout)
     channel = replicas_channel(layout, cluster, node.name, number)
     informers = InformerFactory(client, rng, on_death=stop.fail)
@@ -80,7 +84,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
     runtime = _runtime(layout, cluster, node, network.pods, clock)
-    watches = SharedWatches(transport, channel, user_agent=agent, request_timeout=timeout)
+    watches = SharedWatches(
+        transport, channel, user_agent=agent, request_timeout=timeout, links=faults.links
+    )
     kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines),
         client,
@@ -92,6 +98,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         KubeletParts(network_gate=network.guard, watch_client=watches),
     )
     parts: list[Component] = [
+        faults,
         LoopLag(metrics),
         *clock_wiring.listeners(layout, cluster, node.name, clock),
         machines,
@@ -101,7 +108,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         PowerSignal(kubelet.shutdown),
         HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
         events,
-        *network.components(informers, watches, events, metrics, stop.fail),
+        *network.components(informers, watches, events, metrics, stop.fail, faults.links),
         ScheduledCollector(metrics),
     ]
     try:

@@ -27,6 +27,7 @@ from podling.controlplane.apiserver.frontends.grpc.server import (
     GrpcServerConfig,
 )
 from podling.controlplane.apiserver.resources.built_in import built_in
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.strategies import StrategyConfig
@@ -39,6 +40,7 @@ from podling.programs.adapters.external_etcd import ExternalEtcd
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.adapters.storage_socket.storage_client import StorageClient
 from podling.programs.clock import wiring as clock_wiring
+from podling.programs.fault_watch import FaultWatch
 from podling.programs.managers import Election, Managers, ManagersConfig
 
 # Have the tables of all types read and cached once, in the fork server, for every replica.
@@ -59,6 +61,8 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
     ProcessCollector(registry=metrics)
     store = _storage(layout, cluster, name, stop)
     machines = RosterWatch(layout, stop.fail)
+    faults = FaultWatch(layout, name)
+    config = replica_api.api_config(layout, cluster, entry, listener, machines)
     dependencies = ApiServerDependencies(
         clock,
         ids.random_uuid,
@@ -66,8 +70,8 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         metrics,
         stop.fail,
         _store_reports(store),
+        kubelets=KubeletClient(config.kubelet_client, links=faults.links),
     )
-    config = replica_api.api_config(layout, cluster, entry, listener, machines)
     server = ApiServer(config, store, dependencies)
     machines.subscribers.append(server.disconnect_revoked)
     programs = _grpc_server(layout, cluster, entry, server, store, machines)
@@ -79,6 +83,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         stop.fail,
     )
     parts: list[Component] = [
+        faults,
         LoopLag(metrics),
         machines,
         store,

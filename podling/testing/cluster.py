@@ -13,7 +13,7 @@ from podling.cluster.tls import replicas_transport
 from podling.compat import old_names
 from podling.controlplane.controllers import selection
 from podling.kube.client.client import Client
-from podling.launcher.chaos.processes import Chaos
+from podling.launcher.chaos import Chaos
 from podling.launcher.local_cluster import LocalCluster
 from podling.testing.handle import KUBECTL_SECONDS as KUBECTL_SECONDS
 from podling.testing.handle import NAME_LETTERS as NAME_LETTERS

@@ -55,7 +55,7 @@ def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], 
 
 @contextlib.contextmanager
 def cluster_with_bug(bug: str) -> Iterator[LocalCluster]:
-    """Yield a temporary cluster whose stores have a bug. It ends with this process at the latest."""
+    """Yield a temporary cluster whose stores have a bug. It cannot outlive this process."""
     layout = Layout.at(Path(tempfile.mkdtemp(prefix="podling-")))
     layout.injected_bug.write_text(json.dumps({"bug": bug, "directory": str(layout.root)}))
     launcher = LocalCluster(layout, ids.system_rng(), lambda _: None)

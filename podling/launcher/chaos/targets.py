@@ -156,7 +156,9 @@ class Targets:
     def _lease_holder(self, cluster: Cluster, role: str) -> str:
         path = LEASE.path("kube-system", LEASES[role]) + "?resourceVersion=0"
         leases = self._ask_replicas(cluster, path).values()
-        newest = max(leases, key=lambda each: int(each["metadata"]["resourceVersion"]), default={})
+        newest: Any = max(
+            leases, key=lambda each: int(each["metadata"]["resourceVersion"]), default={}
+        )
         holder: str = newest.get("spec", {}).get("holderIdentity", "")
         if not holder:
             raise ChaosError(f"no replica leads the {role} now; see: podling status")

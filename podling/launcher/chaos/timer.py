@@ -2,7 +2,7 @@
 
     python -m podling.launcher.chaos.timer DIRECTORY SINCE
 
-It exits early when the fault is gone from the file, as after `podling chaos heal` or `podling down`.
+It exits early if the fault leaves the file, as after `podling chaos heal` or `podling down`.
 """
 
 import math
