@@ -121,7 +121,7 @@ class ApiCore:
         self._keys = config.encryption and Keyring(
             config.encryption, self.catalogue, dependencies.entropy
         )
-        self._storage = storage = EncryptedStorage(storage, self._keys) if self._keys else storage
+        self.storage = storage = EncryptedStorage(storage, self._keys) if self._keys else storage
         self._audit = AuditLog(config.audit, self.clock.real, dependencies.metrics)
         self.cache = WatchCache(
             storage, self.catalogue, config.watch_cache, self._backoff(), dependencies.on_death
@@ -185,7 +185,7 @@ class ApiCore:
         repair = ClaimRepair(self._claims, self._node_ports, self.cache, self.catalogue.of(SERVICE))
         self._tasks.spawn(repair.run(), name="claim-repair")
         if self._config.compaction_seconds:
-            compactor = Compactor(self._storage, self._config.compaction_seconds)
+            compactor = Compactor(self.storage, self._config.compaction_seconds)
             self._tasks.spawn(compactor.run(), name="compactor")
 
     def end_watches(self) -> None:
@@ -217,11 +217,11 @@ class ApiCore:
     async def expire_events(self) -> None:
         """Delete the Events that an advance of the cluster's clock has outdated."""
         before = self.clock() - self._config.event_ttl_seconds
-        await event_expiry.expire(self._storage, self.cache.of(self.catalogue.of(EVENT)), before)
+        await event_expiry.expire(self.storage, self.cache.of(self.catalogue.of(EVENT)), before)
 
     def event_batches(self) -> EventBatches:
         """Return a batch writer of Events for the event recorders in this process."""
-        storage, events = self._storage, self.catalogue.of(EVENT)
+        storage, events = self.storage, self.catalogue.of(EVENT)
         leases, ids = EventLeases(storage, self._config.event_ttl_seconds), self._dependencies.ids
         return EventBatches(self.registry, self.access, storage, events, leases, ids)
 
@@ -271,7 +271,7 @@ class ApiCore:
         return self._endpoint_reconciler is None or self._endpoint_reconciler.tried.is_set()
 
     def _new_endpoint_reconciler(self, own: Endpoint) -> EndpointReconciler:
-        timings, storage = self._config.server_lease, self._storage
+        timings, storage = self._config.server_lease, self.storage
         lease = OwnLease(own, self._dependencies.ids(), timings.length, storage)
         published = [
             self._published(kind, how.concerns, how.plan)
@@ -309,7 +309,7 @@ class ApiCore:
         return Backoff(RETRY_FIRST, RETRY_CAP, self._dependencies.rng)
 
     def _registry(self) -> Registry:
-        config, dependencies, storage = self._config, self._dependencies, self._storage
+        config, dependencies, storage = self._config, self._dependencies, self.storage
         self._range = ServiceRange(ipaddress.ip_network(config.service_range))
         self._claims = AddressClaims(storage, dependencies.clock, dependencies.ids)
         self._node_ports = NodePorts(storage, dependencies.rng)
@@ -348,7 +348,7 @@ class ApiCore:
 
     def _dynamic_parts(self) -> Parts:
         given, authorizer = self._dependencies, self.access.authorizer
-        stored = self.cache, self._storage, self.catalogue
+        stored = self.cache, self.storage, self.catalogue
         return Parts(*stored, authorizer, self._webhooks, self.heavy, given.ids, given.rng)
 
     async def _refresh(self) -> None:
@@ -398,7 +398,7 @@ class ApiCore:
         return DefinitionController(
             DefinitionDependencies(
                 self.registry,
-                self._storage,
+                self.storage,
                 self.cache,
                 self.catalogue,
                 system_objects.USER,

@@ -30,6 +30,7 @@ SECTIONS = {
     "Test and inject faults": {
         "chaos": "podling.cli.chaos:chaos",
         "clock": "podling.cli.clock:clock",
+        "snapshot": "podling.cli.snapshot:snapshot",
         "conformance": "podling.cli.conformance:conformance",
         "simulate": "podling.cli.simulate:simulate",
     },

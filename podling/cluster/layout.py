@@ -128,6 +128,11 @@ class Layout:
         return self.root / "data" / name
 
     @property
+    def snapshots(self) -> Path:
+        """The directory of the files of `podling snapshot`."""
+        return self.data("snapshots")
+
+    @property
     def volumes(self) -> Path:
         """The directory of PersistentVolume data, which all nodes of this machine share."""
         return self.data("volumes")

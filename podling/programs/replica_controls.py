@@ -1,10 +1,14 @@
 """Connects the paths below `/podling/v1/`, with which tests control a cluster, to an API server."""
 
+import importlib
+
 from podling.aiokit.components import Component
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.programs.clock import wiring as clock_wiring
+
+SNAPSHOTS = "podling.programs.replica_snapshots"
 
 
 def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[Component]:
@@ -14,4 +18,7 @@ def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[
         clock_wiring.serve_alone(core)
     else:
         components += clock_wiring.of_replica(layout, cluster, name, core)
+    core.handler.controls.on_first_use(
+        "snapshots", lambda: importlib.import_module(SNAPSHOTS).control(layout, cluster, core)
+    )
     return components

@@ -95,6 +95,7 @@ class Clusters:
             cluster.up(spec)
             if prepare is not None:
                 prepare(cluster)
+                cluster.clock.wait_until_idle()  # Or else each fork would repeat the rest.
         except BaseException:
             cluster.remove()
             raise

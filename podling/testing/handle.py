@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Generic, Self, TypeVar
+from urllib.parse import quote
 
 from podling.aiokit import ids
 from podling.aiokit.file_trees import remove_tree
@@ -44,6 +45,17 @@ class ClusterHandle(ObjectHelpers):
     @abstractmethod
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
         """Yield Podling's own API client, authenticated as administrator."""
+
+    def snapshot(self, name: str = "default") -> str:
+        """Save all objects, but not the contents of volumes, and return the snapshot's name."""
+        self.api.control("PUT", f"snapshots/{quote(name, safe='')}")
+        return name
+
+    def restore(self, name: str = "default") -> None:
+        """Return to the objects of a snapshot. Newer claims are deleted with their data."""
+        self.api.control(
+            "POST", f"snapshots/{quote(name, safe='')}/restore", {"deleteClaims": True}
+        )
 
     @contextlib.contextmanager
     def fork(self) -> Iterator["ClusterFork"]:

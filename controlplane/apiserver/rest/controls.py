@@ -4,6 +4,7 @@ The program that assembles a server registers a handler under each name that it 
 """
 
 from collections.abc import Awaitable, Callable
+from functools import cache
 from typing import Final, TypeVar
 
 import msgspec
@@ -28,6 +29,11 @@ class Controls:
     def __init__(self, access: AccessControl) -> None:
         self._access = access
         self.handlers: dict[str, Control] = {}
+
+    def on_first_use(self, name: str, build: Callable[[], Control]) -> None:
+        """Register a handler whose code is not loaded until then. `build` may raise ApiError."""
+        built = cache(build)
+        self.handlers[name] = lambda request, path: built()(request, path)
 
     async def handle(self, request: ApiRequest, body: Body | None) -> ApiResponse:
         # These paths can change every object, so the right to use a URL is not enough.

@@ -47,6 +47,8 @@ class OwnerGraph:
         self._nodes: dict[str, Node] = {}
         self._uids: dict[tuple[Kind, str], str] = {}
         self._dependents: dict[str, set[str]] = {}
+        self.revision = 0
+        """The highest revision of all objects that were observed."""
 
     def __len__(self) -> int:
         return len(self._nodes)
@@ -106,6 +108,7 @@ class OwnerGraph:
             affected |= set(before.owners)
             before = None
         if obj is not None:
+            self.revision = max(self.revision, revision_of(obj))
             node = _node(kind, key, obj)
             if node != before:
                 self._put(node, before)
@@ -160,3 +163,9 @@ def _node(kind: Kind, key: str, obj: Mapping[str, Any]) -> Node:
         deleting=meta.is_deleting(obj),
         finalizers=frozenset(finalizers) or _NONE,
     )
+
+
+def revision_of(obj: Mapping[str, Any]) -> int:
+    """Return an object's resourceVersion, or 0 if an aggregated server's is not a number."""
+    text = meta.resource_version(obj)
+    return int(text) if text.isdecimal() else 0

@@ -18,7 +18,12 @@ from collections.abc import Hashable
 from enum import Enum
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.housekeeping.owner_graph import FOREGROUND, Node, OwnerGraph
+from podling.controlplane.controllers.housekeeping.owner_graph import (
+    FOREGROUND,
+    Node,
+    OwnerGraph,
+    revision_of,
+)
 from podling.controlplane.controllers.housekeeping.removed_kinds import RemovedKinds
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube.control.event_recorder import WARNING
@@ -50,7 +55,8 @@ class OwnerLookup:
         self._served = served
         self._removed = RemovedKinds(context)
         #: Keyed by where the owner was looked up, since a UID that is absent in one place may exist
-        #: in another. An absent owner never comes back, because UIDs are not reused.
+        #: in another. The value is a revision at which it was still absent: the restore of a
+        #: snapshot can bring an owner back, followed by its dependents.
         self._absent = _Recent()
         self._reported = _Recent()
 
@@ -79,18 +85,19 @@ class OwnerLookup:
         if known is not None and (known.kind, known.key) == (kind, key):
             if not known.is_deleting_dependents:
                 return Owner.SOLID
-        elif (kind, key, uid) in self._absent:
+        elif revision_of(dependent) <= self._absent.get((kind, key, uid), -1):
             return Owner.ABSENT
         return await self._ask(kind, key, uid)
 
     async def _ask(self, kind: Kind, key: str, uid: str) -> Owner:
         namespace, name = meta.split_key(key)
+        revision = self._graph.revision
         try:
             owner = await self._client.get(kind, name, namespace)
         except NotFound:
             owner = {}
         if meta.uid(owner) != uid:
-            self._absent.add((kind, key, uid))
+            self._absent.add((kind, key, uid), revision)
             return Owner.ABSENT
         waits = meta.is_deleting(owner) and FOREGROUND in meta.finalizers(owner)
         return Owner.WAITING if waits else Owner.SOLID
@@ -114,19 +121,18 @@ def _is_elsewhere(owner: Node | None, namespace: str) -> bool:
 
 
 class _Recent:
-    """A bounded set of the most recent entries."""
+    """The most recent entries, each with a number."""
 
     def __init__(self) -> None:
-        self._things: dict[Hashable, None] = {}
+        self._things: dict[Hashable, int] = {}
 
-    def __contains__(self, thing: Hashable) -> bool:
-        return thing in self._things
+    def get(self, thing: Hashable, default: int) -> int:
+        return self._things.get(thing, default)
 
-    def add(self, thing: Hashable) -> bool:
-        """Add an entry, and return whether it was new."""
-        if thing in self._things:
-            return False
-        self._things[thing] = None
+    def add(self, thing: Hashable, number: int = 0) -> bool:
+        """Add or update an entry, and return whether it was new."""
+        is_new = thing not in self._things
+        self._things[thing] = number
         if len(self._things) > REMEMBERED:
             del self._things[next(iter(self._things))]
-        return True
+        return is_new

@@ -3,7 +3,6 @@
 import asyncio
 import importlib
 from collections.abc import Awaitable, Callable
-from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from podling.aiokit.clock import system_wall_clock
@@ -17,7 +16,6 @@ from podling.kube.objects.errors import BadRequest
 
 if TYPE_CHECKING:
     from podling.controlplane.apiserver.api_core import ApiCore
-    from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 
 CONTROL, SOCKETS = "podling.programs.clock.control", "podling.programs.clock.sockets"
 SEVERAL_MACHINES = (
@@ -74,13 +72,7 @@ def listeners(
 
 
 def _serve(core: "ApiCore", build: Callable[[], Any]) -> None:
-    control = cache(build)
-
-    async def clock(request: "ApiRequest", path: str) -> "ApiResponse":
-        response: ApiResponse = await control().handle(request, path)
-        return response
-
-    core.handler.controls.handlers["clock"] = clock
+    core.handler.controls.on_first_use("clock", lambda: build().handle)
 
 
 class _Listener:

@@ -1,0 +1,198 @@
+"""Snapshots, in memory and on a cluster of processes."""
+
+import json
+
+import pytest
+
+from podling.kube import kinds
+from podling.kube.objects import errors, meta
+from tests.e2e.shell import Shell
+from tests.e2e.test_in_memory import CRD, GREETING, config_map
+
+pytestmark = pytest.mark.e2e
+
+SLEEPER = {"name": "app", "image": "busybox", "command": ["sleep", "1000"]}
+CLAIM = config_map(name="data") | {
+    "kind": "PersistentVolumeClaim",
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+}
+WRITER = config_map(name="writer") | {
+    "kind": "Pod",
+    "spec": {
+        "terminationGracePeriodSeconds": 0,
+        "containers": [SLEEPER | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}],
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    },
+}
+REFUSE_ALL = """
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: gone}
+webhooks:
+  - name: gone.example.com
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    clientConfig: {service: {name: gone, namespace: default}}
+    rules: [{apiGroups: ["*"], apiVersions: ["*"], operations: ["*"], resources: ["*"]}]
+"""
+
+
+@pytest.fixture(scope="module")
+def processes(podling_clusters):
+    with podling_clusters.fresh(replicas=3, nodes=1) as cluster:
+        cluster.snapshot("new")
+        yield cluster
+
+
+@pytest.fixture(params=["in memory", pytest.param("processes", marks=pytest.mark.slow)])
+def cluster(request):
+    if request.param == "in memory":
+        return request.getfixturevalue("podling_api")
+    request.getfixturevalue("processes").restore("new")
+    return request.getfixturevalue("processes")
+
+
+def deployment(replicas):
+    labels = {"app": "web"}
+    pod = {"metadata": {"labels": labels}, "spec": {"containers": [SLEEPER]}}
+    spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": pod}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "web"},
+        "spec": spec,
+    }
+
+
+def service(name, **spec):
+    ports = [{"port": 80, **spec.pop("port", {})}]
+    return config_map(name=name) | {
+        "kind": "Service",
+        "spec": {"type": "NodePort", "ports": ports, **spec},
+    }
+
+
+def names(cluster, kind):
+    return sorted(map(meta.name, cluster.get_all(kind)))
+
+
+def ready(cluster, count):
+    cluster.wait_for("deploy/web", lambda d: d["status"]["readyReplicas"] == count)
+    for name in names(cluster, "pods"):
+        cluster.wait_for(f"pod/{name}", "Ready")
+
+
+def test_a_running_watch_sees_the_difference_at_rising_revisions(cluster):
+    cluster.apply(*(config_map(name=name) for name in ("changed", "deleted", "same")))
+    cluster.snapshot()
+    cluster.patch("cm/changed", {"data": {"color": "red"}})
+    cluster.delete("cm/deleted")
+    since = meta.resource_version(cluster.apply(config_map(name="created"))[0])
+    watch = cluster.api.connect()
+    watch.request("GET", f"{kinds.CONFIG_MAP.path('default')}?watch=1&resourceVersion={since}")
+    stream = watch.getresponse()
+    cluster.restore()
+    cluster.apply(config_map(name="later"))
+    events = [json.loads(stream.readline()) for _ in range(4)]
+    watch.close()
+    assert {(each["type"], meta.name(each["object"])) for each in events} == {
+        ("MODIFIED", "changed"), ("DELETED", "created"), ("ADDED", "deleted"), ("ADDED", "later"),
+    }  # fmt: skip
+    revisions = [int(since), *(int(meta.resource_version(each["object"])) for each in events)]
+    assert revisions == sorted(set(revisions))
+    assert "data" not in cluster.get("cm/changed")
+
+
+def test_crds_finalizers_and_webhooks_do_not_get_in_the_way(cluster):
+    cluster.snapshot("empty")
+    held = GREETING | {"metadata": {"name": "ada", "finalizers": ["example.com/never"]}}
+    cluster.apply(CRD, held, config_map(name="other") | {"kind": "Namespace"})
+    cluster.snapshot("installed")
+    cluster.delete("greeting/ada")
+    cluster.apply(REFUSE_ALL)
+    cluster.restore("installed")
+    assert not meta.is_deleting(cluster.get("greeting/ada"))
+    for _ in range(2):
+        cluster.restore("empty")
+        assert names(cluster, "crds") == [] and "other" not in names(cluster, "namespaces")
+        assert cluster.get_all("serviceaccounts", namespace="other") == []
+        with pytest.raises(errors.NotFound):
+            cluster.api.request("GET", "/apis/example.com/v1/greetings")
+        cluster.restore("installed")
+        assert names(cluster, "greetings") == ["ada"]
+        cluster.apply(GREETING | {"metadata": {"name": "bob"}})
+
+
+def test_addresses_and_node_ports_return_to_their_owners(cluster):
+    first = cluster.apply(service("first"))[0]["spec"]
+    cluster.snapshot()
+    same = {"clusterIP": first["clusterIP"], "port": {"nodePort": first["ports"][0]["nodePort"]}}
+    cluster.delete("service/first")
+    other = cluster.apply(service("second", **same), service("third"))[1]["spec"]
+    cluster.restore()
+    assert cluster.get("service/first")["spec"] == first
+    for taken in ({"clusterIP": same["clusterIP"]}, {"port": same["port"]}):
+        with pytest.raises(errors.Invalid, match="allocated"):
+            cluster.apply(service("second", **taken))
+    port = {"nodePort": other["ports"][0]["nodePort"]}
+    cluster.apply(service("fourth", clusterIP=other["clusterIP"], port=port))
+
+
+def test_pods_keep_running_if_they_can_and_start_again_if_not(cluster):
+    cluster.apply(deployment(2))
+    ready(cluster, 2)
+    before = {meta.name(pod): meta.uid(pod) for pod in cluster.get_all("pods")}
+    cluster.snapshot()
+    cluster.apply(deployment(4))
+    ready(cluster, 4)
+    cluster.restore()
+    assert {meta.name(pod): meta.uid(pod) for pod in cluster.get_all("pods")} == before
+    for _ in range(2):  # The garbage collector has learned that the owners are gone.
+        cluster.delete("deploy/web")
+        for name in before:
+            cluster.wait_for_deletion(f"pod/{name}")
+        cluster.restore()
+        ready(cluster, 2)
+        assert names(cluster, "pods") == sorted(before)
+
+
+def test_a_deleted_volume_comes_back_and_a_newer_one_is_reclaimed(cluster):
+    cluster.snapshot("empty")
+    cluster.apply(CLAIM, WRITER)
+    cluster.wait_for("pod/writer", "Ready")
+    [volume] = names(cluster, "pv")
+    cluster.snapshot("bound")
+    cluster.restore("empty")
+    cluster.wait_for_deletion(f"pv/{volume}")
+    cluster.restore("bound")
+    cluster.wait_for("pod/writer", "Ready")
+    assert cluster.get("pvc/data")["spec"]["volumeName"] == volume
+
+
+def test_nodes_stay_ready_but_lose_their_taints(cluster):
+    node = f"node/{names(cluster, 'nodes')[0]}"
+    cluster.snapshot()
+    cluster.patch(node, {"spec": {"taints": [{"key": "test", "effect": "NoSchedule"}]}})
+    cluster.restore()
+    assert "taints" not in cluster.wait_for(node, "Ready")["spec"]
+
+
+def test_the_command_does_not_delete_a_claim_unasked(podling_clusters):
+    with podling_clusters.fresh(replicas=1, nodes=0) as cluster:
+        podling = Shell(cluster.launcher.layout.root)
+        cluster.apply(config_map(name="key") | {"kind": "Secret", "stringData": {"a": "b"}})
+        assert "objects as clean" in podling("snapshot", "save", "clean")
+        assert b"Secret" not in (cluster.launcher.layout.snapshots / "clean.snapshot").read_bytes()
+        cluster.apply(CLAIM)
+        assert "default/data; to allow" in podling("snapshot", "restore", "clean", fails=True)
+        assert names(cluster, "pvc") == ["data"]
+        podling("snapshot", "restore", "clean", "--yes")
+        assert names(cluster, "pvc") == []
+
+
+@pytest.mark.parametrize("name", ["../up", ".hidden", "a b", "x" * 101])
+def test_a_name_must_be_plain(podling_api, name):
+    with pytest.raises(errors.BadRequest, match="cannot name a snapshot"):
+        podling_api.snapshot(name)
+    with pytest.raises(errors.NotFound, match="the cluster has: none"):
+        podling_api.restore(name)
