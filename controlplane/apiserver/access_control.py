@@ -12,6 +12,7 @@ from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.authorization import impersonation, node_graph, rbac
 from podling.controlplane.apiserver.authorization.authz import (
     Attributes,
+    Authorizer,
     AuthorizerChain,
     Decision,
     forbidden,
@@ -38,6 +39,10 @@ class AccessControl:
     def __init__(self, catch_up: Callable[[], Awaitable[None]]) -> None:
         """`catch_up` waits until the default roles exist and the cache has reached the store."""
         self.catch_up = catch_up
+        self.observer: Callable[[Attributes, bool], None] | None = None
+        """If it is set, it learns of each permission that a user needed, and if they had it."""
+        self.observed: Authorizer = _Observed(self)
+        """The authorizer for checks of admission whose permissions a user needs."""
         self._graph = NodeGraph()
         self.index = RbacIndex()
         self.index.load(obj for obj in policy.objects() if meta.name(obj) == PUBLIC)
@@ -69,7 +74,18 @@ class AccessControl:
         refresh.
         """
         if not self._decide(attributes).allowed:
-            await self.settle(attributes.user, lambda: self._require(attributes))
+            try:
+                await self.settle(attributes.user, lambda: self._require(attributes))
+            except errors.Forbidden:
+                self.note(attributes, allowed=False)
+                raise
+        self.note(attributes)
+
+    def note(self, attributes: Attributes, *, allowed: bool = True) -> None:
+        """Tell the observer of a permission that a user needed."""
+        # Only the check for an administrator asks for every verb.
+        if self.observer is not None and attributes.verb != "*":
+            self.observer(attributes, allowed)
 
     async def impersonate(self, wanted: User, request: Attributes) -> User:
         """Check that the caller may impersonate `wanted`, and return the resulting user.
@@ -77,7 +93,7 @@ class AccessControl:
         Raises the same errors as `authorize`.
         """
         return await self.settle(
-            request.user, lambda: impersonation.impersonate(wanted, request, self.authorizer)
+            request.user, lambda: impersonation.impersonate(wanted, request, self.observed)
         )
 
     def _require(self, attributes: Attributes) -> None:
@@ -90,4 +106,19 @@ class AccessControl:
         if (annotations := audit_annotations.current.get()) is not None:
             annotations[audit_annotations.DECISION] = "allow" if decision.allowed else "forbid"
             annotations[audit_annotations.REASON] = decision.reason
+        return decision
+
+
+class _Observed:
+    """An `Authorizer` that reports what it allows. Its callers may try several alternatives, so a
+    denial means little.
+    """
+
+    def __init__(self, access: AccessControl) -> None:
+        self._access = access
+
+    def authorize(self, attributes: Attributes) -> Decision:
+        decision = self._access.authorizer.authorize(attributes)
+        if decision.allowed:
+            self._access.note(attributes)
         return decision

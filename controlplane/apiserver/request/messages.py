@@ -5,6 +5,7 @@ transport are thin adapters around it.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
 import orjson
@@ -16,6 +17,9 @@ from podling.kube.objects.errors import ApiError
 
 if TYPE_CHECKING:
     from podling.aiokit.http_upgrade import Connection
+
+user_agent: ContextVar[str] = ContextVar("user_agent", default="")
+"""The User-Agent of the request that the current task serves."""
 
 
 class ApiRequest(Struct, frozen=True):
@@ -39,6 +43,8 @@ class ApiRequest(Struct, frozen=True):
     """The error to respond with, if the caller's credentials are invalid."""
     source: str = ""
     """The client's IP address; empty for a caller in the same process."""
+    as_of: int = 0
+    """The past revision at which a get reads its object, under a fault rule; 0 is now."""
 
     def header(self, name: str) -> str:
         return self.headers.get(name, "")

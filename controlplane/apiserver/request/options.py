@@ -73,6 +73,12 @@ class ListOptions:
     allow_watch_bookmarks: bool = False
 
     @property
+    def wants_state(self) -> bool:
+        """Whether a watch begins with the objects that exist."""
+        wanted = self.send_initial_events
+        return not int(self.resource_version or "0") if wanted is None else wanted
+
+    @property
     def is_exact(self) -> bool:
         """Whether the list must be at exactly `resource_version`, the default when it has a
         limit.

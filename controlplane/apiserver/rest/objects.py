@@ -45,6 +45,7 @@ from podling.controlplane.apiserver.rest.converted_watch import ConvertedWatch, 
 from podling.controlplane.apiserver.rest.rendering import Form
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
+from podling.controlplane.apiserver.watch_cache.watchers import Caller
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
@@ -137,6 +138,8 @@ class RestObjects:
     async def _read(self, request: ObjectRequest) -> bytes:
         """Read an object from the store, or from the cache if the request has a resourceVersion."""
         stored, version = request.stored, request.http.query.get("resourceVersion", "")
+        if past := request.http.as_of:
+            return (await self._lists.one_at(stored, request.namespace, request.name, past)).value
         if not version:
             kv = await self._registry.get(stored, request.namespace, request.name)
             return self._lists.shown(stored, kv)
@@ -166,6 +169,7 @@ class RestObjects:
             request.namespace,
             list_options(query),
             StoredFrames(form) if waits else form,
+            Caller(request.http, request.route, request.resource),
         )
         if waits:
             judge = await self._converted_filter(request, list_options(query))

@@ -1,6 +1,6 @@
 """The REST API as one function from a request to a response; it never raises.
 
-    parse the route -> audit -> impersonate -> wait for a seat -> authorize -> body -> verb
+    parse the route -> audit -> impersonate -> faults -> wait for a seat -> authorize -> verb
 
 Every error becomes a `Status`. The frontend has already authenticated the caller.
 """
@@ -10,6 +10,7 @@ import logging
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import Protocol
 
 from msgspec.structs import replace
@@ -26,6 +27,7 @@ from podling.controlplane.apiserver.request.messages import (
     ApiResponse,
     Body,
     json_response,
+    user_agent,
 )
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
@@ -51,6 +53,10 @@ ABANDONED = json_response(
     errors.Timeout("the client left before the response; the outcome is unknown").to_status(), 504
 )
 """What the audit log records as the response to a request that was canceled."""
+
+#: Serves a request as if there were no interceptor.
+Serve = Callable[[ApiRequest, Body | None], Awaitable[ApiResponse]]
+Interceptor = Callable[[ApiRequest, Route, Body | None, Serve], Awaitable[ApiResponse]]
 
 
 class Paths(Protocol):
@@ -95,6 +101,8 @@ class RequestHandler:
         self._paths = handlers.paths
         self._responses = responses
         self.controls = controls.Controls(access)
+        self.interceptor: Interceptor | None = None
+        """If it is set, it gets every request for a resource, to inject faults."""
         self._deadlines = Deadlines()
         self._verbs: dict[str, Callable[[ObjectRequest], Awaitable[ApiResponse]]] = {
             "get": objects.get,
@@ -154,15 +162,24 @@ class RequestHandler:
                 record.end(response)
 
     async def _answer(
-        self, request: ApiRequest, route: Route, now: float, body: Body | None
+        self,
+        request: ApiRequest,
+        route: Route,
+        now: float,
+        body: Body | None,
+        *,
+        intercepted: bool = False,
     ) -> ApiResponse:
         if request.refusal is not None:
             raise request.refusal
+        user_agent.set(request.headers.get("user-agent", ""))
         # The query of a proxied request is its backend's, and a watch has `timeoutSeconds`.
         query = {} if route.subresource == "proxy" or route.verb == "watch" else request.query
         seconds = options.timeout(query, REQUEST_SECONDS)
         if request.impersonated is not None:
             request = await self._impersonate(request, request.impersonated, route)
+        if self.interceptor is not None and route.is_resource and not intercepted:
+            return await self.interceptor(request, route, body, partial(self._resume, route))
         flow, ticket = self._classifier.classify(request.user, route), None
         try:
             ticket = self._seats.enter(flow, now) or await self._seats.wait(
@@ -196,6 +213,10 @@ class RequestHandler:
             if ticket is not None:
                 self._seats.release(ticket)
         return replace(response, headers={**response.headers, **flow.headers})
+
+    async def _resume(self, route: Route, request: ApiRequest, body: Body | None) -> ApiResponse:
+        now = asyncio.get_running_loop().time()
+        return await self._answer(request, route, now, body, intercepted=True)
 
     async def authorize(self, request: ApiRequest, route: Route) -> ApiRequest:
         """Authorize a request, and return it with the impersonated user in place, if there is one.

@@ -17,6 +17,8 @@ TRANSACTION_MAX = 128
 """Keys that one transaction may write: etcd's default for --max-txn-ops."""
 ENCRYPTED = b"k8s:enc:"
 """The beginning of every encrypted value. In a list, it marks one that could not be decrypted."""
+FAULTS, FAULTS_END = b"/podling/faults/v1/", b"/podling/faults/v10"
+"""The range of the keys of fault rules, which has the number of their format."""
 
 
 class KeyValue(NamedTuple):

@@ -154,6 +154,16 @@ class ObjectLists:
             raise errors.NotFound(kind=resource.kind, name=name)
         return entry
 
+    async def one_at(self, resource: Resource, namespace: str, name: str, revision: int) -> Encoded:
+        """One object from the store's history, as it was at `revision`."""
+        key = resource.storage_key(namespace, name)
+        found = await self._storage.list(key, key + b"\0", revision=revision)
+        if not found.kvs:
+            raise errors.NotFound(kind=resource.kind, name=name)
+        if found.kvs[0].value.startswith(ENCRYPTED):
+            raise Compacted(self._cache.revision)  # Its key was rotated away since then.
+        return encode(resource, found.kvs[0])
+
     def shown(self, resource: Resource, kv: KeyValue) -> bytes:
         """Return a stored value as clients see it, from the cache if that has the same revision."""
         entry = self._cache.of(resource).get(kv.key) if self._cache.loaded.is_set() else None

@@ -157,6 +157,9 @@ class WatchCache:
         """Keep `index` equal to the objects of built-in resources. To be called before `start`."""
         self._indexes.add(index, resources)
 
+    def watchers(self) -> list[Watcher]:
+        return [watcher for watchers in self._watchers.values() for watcher in watchers.all()]
+
     def watch_count(self) -> int:
         return sum(map(len, self._watchers.values()))
 

@@ -11,19 +11,20 @@ and "Streaming lists".
 
 import asyncio
 import math
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from random import Random
+from typing import Protocol
 
 from podling.controlplane.apiserver.request.messages import Sink, Stream
 from podling.controlplane.apiserver.request.options import ListOptions, check_watch
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.watch_cache.kind_cache import Change, TooOld
-from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
+from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists, Page
 from podling.controlplane.apiserver.watch_cache.selection import Selection
 from podling.controlplane.apiserver.watch_cache.watch_cache import NotLoaded, WatchCache
-from podling.controlplane.apiserver.watch_cache.watchers import End, Watcher, WatchFormat
+from podling.controlplane.apiserver.watch_cache.watchers import Caller, End, Watcher, WatchFormat
 from podling.kube.encoding import watch_frames
 from podling.kube.objects import errors
 
@@ -34,6 +35,16 @@ DRAIN_AT = 256 << 10
 """Bytes of initial events that are written before waiting for the client to read them."""
 
 
+class Disturbance(Protocol):
+    """What fault rules do to one watch."""
+
+    past: Page | None
+    """The outdated state with which the watch begins, instead of the current one."""
+
+    def attach(self, watcher: Watcher) -> None:
+        """Take the watcher before its first event, to tap or end it."""
+
+
 @dataclass(frozen=True, slots=True)
 class _Beginning:
     """The initial events that a watch receives before it gets live ones."""
@@ -42,7 +53,7 @@ class _Beginning:
     changes: list[Change]
     state: list[Encoded] | None
     revision: int
-    """The watch's revision after these events."""
+    """The watch's revision after its initial state."""
 
 
 class WatchStreams:
@@ -55,9 +66,11 @@ class WatchStreams:
         self._lists = lists
         self._rng = rng
         self._buffer_bytes_max = buffer_bytes_max
+        self.disturb: Callable[[Caller, ListOptions], Awaitable[Disturbance]] | None = None
+        """If it is set, it is asked about every new watch that has a caller."""
 
     async def open(
-        self, resource: Resource, namespace: str, options: ListOptions, form: WatchFormat
+        self, resource: Resource, namespace: str, options: ListOptions, form: WatchFormat, caller: Caller | None = None
     ) -> Stream:
         """Validate a watch request, wait for the cache if necessary, and return its stream."""
         check_watch(options)
@@ -66,7 +79,11 @@ class WatchStreams:
         if version in ("", "0") or options.send_initial_events:
             await self._lists.catch_up_for(version)
         await self._cache.encoded(resource)
-        return _WatchStream(self, resource, selection, options, form).run
+        stream = _WatchStream(self, resource, selection, options, form)
+        stream.caller = caller
+        if self.disturb is not None and caller is not None:
+            stream.disturbance = await self.disturb(caller, options)
+        return stream.run
 
     def begin(self, stream: "_WatchStream", sink: Sink) -> _Beginning | None:
         """Register the watcher, and return its initial state or changes, atomically.
@@ -78,9 +95,12 @@ class WatchStreams:
         if cache.resource.spec_hash != stream.resource.spec_hash:
             return None
         version = int(stream.options.resource_version or "0")
-        wanted = stream.options.send_initial_events
+        past = stream.disturbance.past if stream.disturbance else None
+        state: Iterable[Encoded] | None
         state, changes, after = None, [], max(version, self._cache.revision)
-        if wanted or (wanted is None and not version):
+        if past is not None:
+            state, changes = past.entries, cache.since(past.revision)
+        elif stream.options.wants_state:
             state = cache.snapshot(stream.selection.prefix, labels=stream.selection.labels)
         elif version:
             changes = cache.since(version)
@@ -92,7 +112,13 @@ class WatchStreams:
             buffer_bytes_max=self._buffer_bytes_max,
         )
         self._cache.add_watcher(stream.resource, watcher)
-        return _Beginning(watcher, changes, None if state is None else list(state), after)
+        watcher.caller = stream.caller
+        if stream.disturbance is not None:
+            stream.disturbance.attach(watcher)
+            if watcher.ended is not None:
+                return _Beginning(watcher, [], None, after)
+        revision = past.revision if past else after
+        return _Beginning(watcher, changes, None if state is None else list(state), revision)
 
     def filtered(self, state: Iterable[Encoded], selection: Selection) -> AsyncIterator[Encoded]:
         return self._lists.filtered(state, selection)
@@ -126,6 +152,8 @@ class _WatchStream:
         self.selection = selection
         self.options = options
         self.form = form
+        self.caller: Caller | None = None
+        self.disturbance: Disturbance | None = None
         self._streams = streams
 
     async def run(self, sink: Sink) -> None:
@@ -144,22 +172,24 @@ class _WatchStream:
             await self._live(beginning, ends_at)
         finally:
             self._streams.leave(self.resource, beginning.watcher)
-        self._finish(beginning, sink)
+            reason = beginning.watcher.ended
+            beginning.watcher.end(End.STOPPING)  # A tap must not write to a finished response.
+        self._finish(beginning, reason, sink)
 
     async def _send_initial(self, beginning: _Beginning, sink: Sink) -> None:
         """Write the events that precede the live ones."""
         watcher = beginning.watcher
-        for change in beginning.changes:
-            seen_as = self.selection.change(change.before, change.after)
-            if seen_as is not None:
-                watcher.write(change, seen_as)
-                await _drain(sink)
         if beginning.state is not None:
             async for entry in self._streams.filtered(beginning.state, self.selection):
                 watcher.write_object(watch_frames.ADDED, entry.value)
                 await _drain(sink)
             if self.options.send_initial_events and self.options.allow_watch_bookmarks:
                 watcher.write_bookmark(beginning.revision, end_of_state=True)
+        for change in beginning.changes:
+            seen_as = self.selection.change(change.before, change.after)
+            if seen_as is not None:
+                watcher.write(change, seen_as)
+                await _drain(sink)
         while watcher.ended is None and not watcher.release():
             await sink.drain()
 
@@ -180,8 +210,8 @@ class _WatchStream:
         if self.options.allow_watch_bookmarks and self._streams.revision >= beginning.revision:
             beginning.watcher.write_bookmark(self._streams.revision)
 
-    def _finish(self, beginning: _Beginning, sink: Sink) -> None:
-        match beginning.watcher.ended:
+    def _finish(self, beginning: _Beginning, reason: End | None, sink: Sink) -> None:
+        match reason:
             case End.SLOW:
                 sink.abort()
             case End.EXPIRED:

@@ -9,10 +9,13 @@ too many unread bytes pile up for it.
 import asyncio
 import logging
 from collections import deque
+from collections.abc import Callable
 from enum import Enum
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
-from podling.controlplane.apiserver.request.messages import Sink
+from podling.controlplane.apiserver.request.messages import ApiRequest, Sink
+from podling.controlplane.apiserver.request.routes import Route
+from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.watch_cache.kind_cache import Change, FrameFormat
 from podling.controlplane.apiserver.watch_cache.selection import Selection
 from podling.kube.objects.errors import ApiError
@@ -45,6 +48,14 @@ class WatchFormat(FrameFormat, Protocol):
         """The ERROR event with the reason why the watch ends."""
 
 
+class Caller(NamedTuple):
+    """The request that opened a watch, by which fault rules find it."""
+
+    request: ApiRequest
+    route: Route
+    resource: Resource
+
+
 class Watcher:
     """One watch. Changes are queued while its initial events are written, and then sent live."""
 
@@ -59,6 +70,9 @@ class Watcher:
     ) -> None:
         self.selection = selection
         self.ended: End | None = None
+        self.caller: Caller | None = None
+        self.tap: Callable[[Change, str], None] | None = None
+        """If it is set, it gets the changes instead of the sink, and passes on what it likes."""
         self._form = form
         self._later = form.later
         self._sink = sink
@@ -87,8 +101,11 @@ class Watcher:
             if self._room < 0:
                 self.end(End.SLOW)
 
-    def write(self, change: Change, seen_as: str) -> None:
+    def write(self, change: Change, seen_as: str, *, past_tap: bool = False) -> None:
         """Write a change immediately, bypassing the queue."""
+        if self.tap is not None and not past_tap:
+            self.tap(change, seen_as)
+            return
         frame = change.frame(seen_as, self._form)
         self._sink.write(frame)
         self._room -= len(frame)
@@ -101,7 +118,9 @@ class Watcher:
 
     def write_bookmark(self, revision: int, *, end_of_state: bool = False) -> None:
         """Send a bookmark at `revision`; `end_of_state`: the initial events are complete."""
-        self._sink.write(self._form.bookmark(revision, end_of_state=end_of_state))
+        # It would tell the client that it has seen the changes which a tap holds back.
+        if self.tap is None or end_of_state:
+            self._sink.write(self._form.bookmark(revision, end_of_state=end_of_state))
 
     def write_error(self, error: ApiError) -> None:
         """Write the ERROR event that tells the client why the watch ends."""
@@ -140,7 +159,7 @@ class Watchers:
         """The watchers, by the field and value of their `Selection.index_key`."""
 
     def __len__(self) -> int:
-        return len(self._all())
+        return len(self.all())
 
     def add(self, watcher: Watcher) -> None:
         field, value = watcher.selection.index_key
@@ -170,10 +189,10 @@ class Watchers:
         change.forget_frames()
 
     def end(self, reason: End) -> None:
-        for watcher in self._all():
+        for watcher in self.all():
             watcher.end(reason)
 
-    def _all(self) -> list[Watcher]:
+    def all(self) -> list[Watcher]:
         return [
             watcher
             for by_value in self._by_field.values()

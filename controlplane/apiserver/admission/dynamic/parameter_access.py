@@ -70,7 +70,7 @@ class ParameterAccess:
             namespace=reference.get("namespace") or "",
             name=name,
         )
-        if not self._access.authorizer.authorize(attributes).allowed:
+        if not self._access.observed.authorize(attributes).allowed:
             await self._access.catch_up()
-            if not self._access.authorizer.authorize(attributes).allowed:
+            if not self._access.observed.authorize(attributes).allowed:
                 raise errors.Invalid(kind=admission.kind, name=admission.name, errors=[error])

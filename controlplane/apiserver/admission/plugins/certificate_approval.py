@@ -25,5 +25,5 @@ class CertificateApproval:
 
     async def validate(self, admission: Admission) -> None:
         if admission.subresource == "approval":
-            check = partial(signer_permissions.check, admission, "approve", self._access.authorizer)
+            check = partial(signer_permissions.check, admission, "approve", self._access.observed)
             await self._access.settle(admission.user, check)

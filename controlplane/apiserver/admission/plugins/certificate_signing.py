@@ -26,5 +26,5 @@ class CertificateSigning:
 
     async def validate(self, admission: Admission) -> None:
         if admission.subresource == "status":
-            check = partial(signer_permissions.check, admission, "sign", self._access.authorizer)
+            check = partial(signer_permissions.check, admission, "sign", self._access.observed)
             await self._access.settle(admission.user, check)

@@ -26,5 +26,5 @@ class ClusterTrustBundleAttest:
 
     async def validate(self, admission: Admission) -> None:
         if not admission.subresource:
-            check = partial(signer_permissions.check, admission, "attest", self._access.authorizer)
+            check = partial(signer_permissions.check, admission, "attest", self._access.observed)
             await self._access.settle(admission.user, check)

@@ -4,10 +4,15 @@ Writing a role or binding requires holding the permissions that it grants, or th
 `bind`. Upstream makes this check in its RBAC storage, not in a plugin.
 """
 
+from itertools import islice
+
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.admission.attributes import CREATE, UPDATE, Admission
-from podling.controlplane.apiserver.admission.rules.escalation import EscalationCheck
+from podling.controlplane.apiserver.admission.rules.escalation import EscalationCheck, least_needed
 from podling.kube import kinds
+
+NOTED_MAX = 2000
+"""The most permissions of one role that are reported, since its lists multiply."""
 
 
 class EscalationPrevention:
@@ -25,3 +30,6 @@ class EscalationPrevention:
             await self._access.settle(user, lambda: self._check.check_role(user, obj, old))
         else:
             await self._access.settle(user, lambda: self._check.check_binding(user, obj, old))
+        if self._access.observer is not None:
+            for needed in islice(least_needed(user, obj, old), NOTED_MAX):
+                self._access.observer(needed, True)

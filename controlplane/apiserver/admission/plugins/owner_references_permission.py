@@ -50,12 +50,13 @@ class OwnerReferencesPermissionEnforcement:
         finalizing = partial(
             Attributes, admission.user, "update", is_resource=True, subresource="finalizers"
         )
-        # Who may finalize everything needs no owner of a known kind.
-        if self._access.authorizer.authorize(finalizing(group="*", resource="*", name="*")).allowed:
-            return
         version, kind = owner.get("apiVersion", ""), owner.get("kind", "")
         resource = self._catalogue.find_kind(version, kind)
         if resource is None:
+            # Who may finalize everything needs no owner of a known kind.
+            everything = finalizing(group="*", resource="*", name="*")
+            if self._access.authorizer.authorize(everything).allowed:
+                return
             raise admission.forbidden(
                 "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for "
                 f'APIVersion {version} Kind {kind}: no matches for kind "{kind}" in version '
@@ -72,6 +73,7 @@ class OwnerReferencesPermissionEnforcement:
 
     def _require(self, admission: Admission, wanted: Attributes, what: str) -> None:
         decision = self._access.authorizer.authorize(wanted)
+        self._access.note(wanted, allowed=decision.allowed)
         if not decision.allowed:
             # Upstream's message ends with the authorizer's error, and people search for it so.
             raise admission.forbidden(f"cannot set {what}: {decision.reason}, <nil>")

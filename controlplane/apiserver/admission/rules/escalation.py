@@ -5,7 +5,8 @@ holds all that the role grants, or may `bind` it. Source: the section "Privilege
 prevention and bootstrapping" of the Kubernetes document "Using RBAC Authorization".
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from functools import partial
 
 from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.authorization import authz, policy_rules
@@ -121,6 +122,27 @@ class EscalationCheck:
             name=ref.name,
         )
         return self._authorizer.authorize(attributes).allowed
+
+
+def least_needed(user: User, obj: Object, old: Object | None) -> Iterator[Attributes]:
+    """Yield the least permissions with which a user may write this role or binding."""
+    if old is not None and _only_changes_gc_fields(obj, old):
+        return
+    needed = partial(Attributes, user, is_resource=True, namespace=meta.namespace(obj))
+    if "roleRef" in obj:
+        ref = RoleRef.of(obj)
+        yield needed("bind", group=GROUP, resource=_PLURALS.get(ref.kind, ""), name=ref.name)
+    elif _aggregates(obj):
+        yield needed("escalate", group=GROUP, resource=_PLURALS[obj["kind"]])
+    for part in (part for rule in policy_rules.rules_of(obj) for part in rule.parts()):
+        if part.non_resource_urls:
+            yield Attributes(user, part.verbs[0], part.non_resource_urls[0])
+        else:
+            resource, _, subresource = part.resources[0].partition("/")
+            group, name = part.api_groups[0], "".join(part.resource_names)
+            yield needed(
+                part.verbs[0], group=group, resource=resource, subresource=subresource, name=name
+            )
 
 
 def _forbidden(obj: Object, message: str) -> errors.Forbidden:

@@ -1,0 +1,132 @@
+"""Tallies the changes of objects: which fields changed, how often, and by which manager. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from typing import Any
+
+from podling.kube.kinds import LEASE, NODE, Kind
+from podling.kube.objects.meta import Object
+
+OBJECTS_MAX = 1000
+"""The most objects in a tally. Beyond them, the one that changed longest ago is dropped."""
+FIELDS_MAX = 100
+SHOWN_MAX = 5
+_DERIVED = {("metadata", name) for name in ("resourceVersion", "managedFields", "generation")}
+
+#: The keys and list positions that lead to a field.
+Path = tuple[str | int, ...]
+
+
+@dataclass(slots=True)
+class _Tally:
+    verbs: Counter[str] = field(default_factory=Counter)
+    fields: Counter[str] = field(default_factory=Counter)
+    managers: Counter[str] = field(default_factory=Counter)
+
+
+class Changes:
+    """The changes of the objects in `namespace`, or everywhere, that `ignore` does not match."""
+
+    def __init__(self, namespace: str, ignore: Sequence[str]) -> None:
+        self._namespace = namespace
+        self._ignore = ignore
+        self._tallies: dict[tuple[str, str, str], _Tally] = {}
+
+    def add(self, kind: Kind, old: Object | None, new: Object | None) -> bool:
+        """Take one change, and return whether it counts."""
+        metadata = (new or old or {})["metadata"]
+        namespace, name = metadata.get("namespace", ""), metadata["name"]
+        if self._namespace not in ("", namespace) or self._ignores(kind, name):
+            return False
+        paths = [] if old is None or new is None else list(_differences(old, new, ()))
+        if paths and all(_is_heartbeat(kind, path) for path in paths):
+            return False
+        # The objects of a create-and-delete loop often have a new name each time.
+        if prefix := metadata.get("generateName"):
+            name = name if paths else f"{prefix}*"
+        key = kind.resource, namespace, name
+        tally = self._tallies[key] = self._tallies.pop(key, None) or _Tally()
+        if len(self._tallies) > OBJECTS_MAX:
+            del self._tallies[next(iter(self._tallies))]
+        tally.verbs["created" if old is None else "deleted" if new is None else "updated"] += 1
+        if len(tally.fields) < FIELDS_MAX and len(tally.managers) < FIELDS_MAX:
+            tally.fields.update(_dotted(path) for path in paths[:FIELDS_MAX])
+            tally.managers.update(_managers(old, new, paths[:FIELDS_MAX]))
+        return True
+
+    def busiest(self) -> list[Object]:
+        """Return the objects that changed most often."""
+        ranked = sorted(self._tallies.items(), key=lambda item: -item[1].verbs.total())
+        return [
+            {
+                "resource": resource,
+                "namespace": namespace,
+                "name": name,
+                "changes": dict(tally.verbs),
+                "fields": [each for each, _ in tally.fields.most_common(SHOWN_MAX)],
+                "managers": [each for each, _ in tally.managers.most_common(SHOWN_MAX)],
+            }
+            for (resource, namespace, name), tally in ranked[:SHOWN_MAX]
+        ]
+
+    def _ignores(self, kind: Kind, name: str) -> bool:
+        for pattern in self._ignore:
+            resource, _, names = pattern.partition("/")
+            if resource in (kind.plural, kind.resource) and fnmatchcase(name, names or "*"):
+                return True
+        return False
+
+
+def describe(busy: Object) -> str:
+    """Return one line about an item of `Changes.busiest`."""
+    where = f"{busy['namespace']}/" if busy["namespace"] else ""
+    counts = ", ".join(
+        f"{verb} {count} time{'s' * (count > 1)}" for verb, count in busy["changes"].items()
+    )
+    text = f"{busy['resource']} {where}{busy['name']}: {counts}"
+    for title in ("fields", "managers"):
+        if busy[title]:
+            text += f"; {title}: {', '.join(busy[title])}"
+    return text
+
+
+def _differences(old: Any, new: Any, path: Path) -> Iterator[Path]:
+    if old == new or path in _DERIVED:
+        return
+    if isinstance(old or {}, dict) and isinstance(new or {}, dict) and (old or new):
+        old, new = old or {}, new or {}
+        for key in {**old, **new}:
+            yield from _differences(old.get(key), new.get(key), (*path, key))
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for index, (before, after) in enumerate(zip(old, new, strict=True)):
+            yield from _differences(before, after, (*path, index))
+    else:
+        yield path
+
+
+def _is_heartbeat(kind: Kind, path: Path) -> bool:
+    if kind == LEASE:
+        return path == ("spec", "renewTime")
+    return kind == NODE and path[-1] == "lastHeartbeatTime"
+
+
+def _dotted(path: Path) -> str:
+    return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)[1:]
+
+
+def _managers(old: Object | None, new: Object | None, paths: Sequence[Path]) -> set[str]:
+    """Return who owns the changed fields now, or else whose entry in `managedFields` changed."""
+    before, after = ((each or {}).get("metadata", {}).get("managedFields", ()) for each in (old, new))
+    owners = [each for each in after if any(_owns(each.get("fieldsV1"), path) for path in paths)]
+    return {each.get("manager", "") for each in owners or after if owners or each not in before}
+
+
+def _owns(fields: Any, path: Path) -> bool:
+    """Whether a set of managed fields has a path. In a list, any item may have the rest of it."""
+    if not path or not isinstance(fields, dict) or not fields:
+        return fields is not None
+    if isinstance(path[0], int):
+        return any(_owns(item, path[1:]) for key, item in fields.items() if key != ".")
+    return _owns(fields.get(f"f:{path[0]}"), path[1:])

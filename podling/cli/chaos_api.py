@@ -1,0 +1,156 @@
+"""The command `podling chaos api`, which injects faults into the Kubernetes API."""
+
+import json
+from typing import Any
+
+import click
+
+from podling.cli.options import directory, duration, output_format
+from podling.cluster.admin_client import AdminClient
+from podling.cluster.api_faults import Faults
+from podling.cluster.layout import Layout
+from podling.kube.objects.meta import Object
+
+ACTIONS = (
+    "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events"
+)  # fmt: skip
+
+
+@click.group()
+def api() -> None:
+    """Make the API fail, lag or lose events for chosen clients."""
+
+
+@api.command()
+@directory
+@click.argument("action", type=click.Choice(ACTIONS), metavar="ACTION")
+@click.option("--code", type=int, metavar="STATUS", help="HTTP status with which `fail` answers.")
+@click.option(
+    "--retry-after",
+    type=int,
+    metavar="SECONDS",
+    help="Retry-After header of `fail`; 0 sends none (default: 1 for 429, otherwise none).",
+)
+@click.option(
+    "--by",
+    "seconds",
+    type=duration,
+    help="How long `delay` waits, or how far `stale` lags (default: a stale view is frozen).",
+)
+@click.option(
+    "--at",
+    "resource_version",
+    metavar="VERSION",
+    help="Resource version at which `stale` freezes the view (default: the current one).",
+)
+@click.option(
+    "--event",
+    "event_types",
+    multiple=True,
+    type=click.Choice(["ADDED", "MODIFIED", "DELETED"], case_sensitive=False),
+    help="Type of the events that `skip-events` leaves out; may be repeated (default: all).",
+)
+@click.option(
+    "--user",
+    metavar="PATTERN",
+    help="Match this user (default: all but the cluster's own components and commands).",
+)
+@click.option(
+    "--user-agent", metavar="PREFIX", help="Match user agents that begin so (default: all)."
+)
+@click.option("--verb", metavar="LIST", help="Match these verbs, as in update,patch (default: all).")
+@click.option(
+    "--resource",
+    metavar="PLURAL[.GROUP][/SUBRESOURCE]",
+    help="Match this resource, such as deployments.apps/status (default: all).",
+)
+@click.option("-n", "--namespace", metavar="PATTERN", help="Match this namespace (default: all).")
+@click.option("--name", metavar="PATTERN", help="Match objects of this name (default: all).")
+@click.option(
+    "--nth", type=int, metavar="N", help="Fire at the Nth matching call (default: at every one)."
+)
+@click.option(
+    "--times",
+    type=int,
+    metavar="N",
+    help="Fire at most N times (default: once with --nth, otherwise without limit).",
+)
+@click.option(
+    "--probability",
+    type=float,
+    metavar="P",
+    help="Fire at this share of the matching calls, from 0 to 1 (default: 1).",
+)
+@click.option("--seed", type=int, metavar="N", help="Seed of --probability (default: a random one).")
+@click.option(
+    "--for", "duration", type=duration, help="End the rule after this time (default: never)."
+)
+@output_format
+@click.pass_obj
+def add(layout: Layout, action: str, output: str, **fields: Any) -> None:
+    """Set a rule, which is in force on all replicas when the command returns.
+
+    \b
+    ACTION is one of:
+      fail           answer with --code instead of serving the request
+      delay          wait --by before serving the request
+      lose-response  commit a write, but answer that it timed out
+      cut-off        refuse all requests of a client after its --nth write
+      drop-watch     break the connections of open and new watches
+      expire         answer lists, and end watches, with 410 Gone
+      stale          serve reads from a frozen or lagging view
+      skip-events    leave out watch events
+    """
+    state = Faults(AdminClient.of(layout)).add(action, **fields).state
+    for replica in state.get("unreached", ()):
+        click.echo(f"warning: {replica} did not respond; it follows when it is back", err=True)
+    text = f"added rule {state['id']}: {state['description']}"
+    click.echo(json.dumps(state, indent=2) if output == "json" else text)
+
+
+@api.command("list")
+@directory
+@output_format
+@click.pass_obj
+def list_rules(layout: Layout, output: str) -> None:
+    """Show the rules, and how often each has fired."""
+    rules = Faults(AdminClient.of(layout)).rules()
+    if output == "json":
+        click.echo(json.dumps(rules, indent=2))
+        return
+    click.echo(_row("ID", "CALLS", "FIRED", "STATE", "RULE") if rules else "no rule is set")
+    for rule in rules:
+        counts = rule["calls"], rule["fired"]
+        click.echo(_row(rule["id"], *counts, _state(rule), rule["description"]))
+
+
+@api.command()
+@directory
+@click.argument("rule_id", metavar="ID")
+@click.pass_obj
+def remove(layout: Layout, rule_id: str) -> None:
+    """Remove one rule."""
+    click.echo(_removed(Faults(AdminClient.of(layout)).remove(rule_id)))
+
+
+@api.command()
+@directory
+@click.pass_obj
+def clear(layout: Layout) -> None:
+    """Remove all rules."""
+    removed = Faults(AdminClient.of(layout)).clear()
+    click.echo("\n".join(map(_removed, removed)) or "no rule was set")
+
+
+def _row(*cells: object) -> str:
+    return "{:<8}{:<7}{:<7}{:<12}{}".format(*cells)
+
+
+def _state(rule: Object) -> str:
+    if not rule["active"]:
+        return "ended"
+    return f"{rule['secondsLeft']:.0f} s left" if "secondsLeft" in rule else "active"
+
+
+def _removed(rule: Object) -> str:
+    return f"removed rule {rule['id']} ({rule['description']}), which fired {rule['fired']} time(s)"
