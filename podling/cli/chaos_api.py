@@ -58,7 +58,9 @@ def api() -> None:
 @click.option(
     "--user-agent", metavar="PREFIX", help="Match user agents that begin so (default: all)."
 )
-@click.option("--verb", metavar="LIST", help="Match these verbs, as in update,patch (default: all).")
+@click.option(
+    "--verb", metavar="LIST", help="Match these verbs, as in update,patch (default: all)."
+)
 @click.option(
     "--resource",
     metavar="PLURAL[.GROUP][/SUBRESOURCE]",
@@ -81,13 +83,15 @@ def api() -> None:
     metavar="P",
     help="Fire at this share of the matching calls, from 0 to 1 (default: 1).",
 )
-@click.option("--seed", type=int, metavar="N", help="Seed of --probability (default: a random one).")
+@click.option(
+    "--seed", type=int, metavar="N", help="Seed of --probability (default: a random one)."
+)
 @click.option(
     "--for", "duration", type=duration, help="End the rule after this time (default: never)."
 )
 @output_format
 @click.pass_obj
-def add(layout: Layout, action: str, output: str, **fields: Any) -> None:
+def add(layout: Layout, /, action: str, output: str, **fields: Any) -> None:
     """Set a rule, which is in force on all replicas when the command returns.
 
     \b

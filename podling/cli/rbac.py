@@ -34,7 +34,7 @@ def rbac() -> None:
 )
 @click.option("--include-denied", is_flag=True, help="Also grant the requests that were forbidden.")
 @click.pass_obj
-def suggest(layout: Layout, user: str, **options: Any) -> None:
+def suggest(layout: Layout, /, user: str, **options: Any) -> None:
     """Print the least roles and bindings that cover the requests of USER.
 
     A ServiceAccount is system:serviceaccount:NAMESPACE:NAME. The output is for `kubectl apply`.

@@ -95,7 +95,9 @@ class Faults:
         self._api = api
         self._timeout = timeout
 
-    def fail(self, code: int, *, retry_after: int | None = None, **match: Unpack[Match]) -> FaultRule:
+    def fail(
+        self, code: int, *, retry_after: int | None = None, **match: Unpack[Match]
+    ) -> FaultRule:
         """Answer with this HTTP status instead of serving the request."""
         return self.add("fail", code=code, retry_after=retry_after, **match)
 

@@ -22,7 +22,12 @@ def wait_until_quiet(
 ) -> None:
     """Return once nothing has changed for `seconds`. Raises NotQuiet after `timeout`."""
     patterns = [ignore] if isinstance(ignore, str) else list(ignore)
-    wish = {"seconds": seconds, "timeoutSeconds": timeout, "namespace": namespace, "ignore": patterns}
+    wish = {
+        "seconds": seconds,
+        "timeoutSeconds": timeout,
+        "namespace": namespace,
+        "ignore": patterns,
+    }
     answer = api.control("POST", "quiet", wish, timeout + TIMEOUT)
     if not answer["quiet"]:
         raise NotQuiet(answer["message"], answer["busy"])

@@ -47,7 +47,7 @@ class Changes:
         if prefix := metadata.get("generateName"):
             name = name if paths else f"{prefix}*"
         key = kind.resource, namespace, name
-        tally = self._tallies[key] = self._tallies.pop(key, None) or _Tally()
+        tally = self._tallies[key] = self._tallies.pop(key, _Tally())
         if len(self._tallies) > OBJECTS_MAX:
             del self._tallies[next(iter(self._tallies))]
         tally.verbs["created" if old is None else "deleted" if new is None else "updated"] += 1
@@ -118,7 +118,9 @@ def _dotted(path: Path) -> str:
 
 def _managers(old: Object | None, new: Object | None, paths: Sequence[Path]) -> set[str]:
     """Return who owns the changed fields now, or else whose entry in `managedFields` changed."""
-    before, after = ((each or {}).get("metadata", {}).get("managedFields", ()) for each in (old, new))
+    before, after = (
+        (each or {}).get("metadata", {}).get("managedFields", ()) for each in (old, new)
+    )
     owners = [each for each in after if any(_owns(each.get("fieldsV1"), path) for path in paths)]
     return {each.get("manager", "") for each in owners or after if owners or each not in before}
 

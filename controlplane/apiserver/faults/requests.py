@@ -93,7 +93,9 @@ class RequestFaults:
         route = routes.parse(request.method, request.path, request.query)
         resource = serving.find(self._core.catalogue, route)
         is_stored = resource is not None and resource.is_stored
-        return is_stored and call.subresource in ("", "status") and not request.query.get("continue")
+        return (
+            is_stored and call.subresource in ("", "status") and not request.query.get("continue")
+        )
 
     async def _fires(self, entry: Entry) -> bool:
         fires = await self._ledger.fires(entry)
@@ -195,7 +197,9 @@ def _cut_off(entry: Entry) -> ApiError:
 def _failure(rule: Rule, call: Call) -> ApiError:
     """Return the Status with which a real server sends the rule's code."""
     kind, name = kind_of(call.group, call.resource), call.name
-    conflict = errors.Conflict if call.subresource or call.verb != "create" else errors.AlreadyExists
+    conflict = (
+        errors.Conflict if call.subresource or call.verb != "create" else errors.AlreadyExists
+    )
     known: dict[int | None, ApiError] = {
         401: errors.Unauthorized(),
         403: errors.Forbidden(kind=kind, name=name, message="a fault rule refuses it"),

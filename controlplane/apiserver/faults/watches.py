@@ -26,7 +26,9 @@ class FaultyWatch:
         self.past: Page | None = None
         self._faults = faults
         self._ledger = faults.ledger
-        self._call = Call.of(caller.request, caller.route, namespaced=caller.resource.kind.namespaced)
+        self._call = Call.of(
+            caller.request, caller.route, namespaced=caller.resource.kind.namespaced
+        )
         self._counted: set[str] = set()
         """The IDs of the rules that have had their one chance at this watch."""
         self._stale: set[str] = set()

@@ -70,7 +70,12 @@ class WatchStreams:
         """If it is set, it is asked about every new watch that has a caller."""
 
     async def open(
-        self, resource: Resource, namespace: str, options: ListOptions, form: WatchFormat, caller: Caller | None = None
+        self,
+        resource: Resource,
+        namespace: str,
+        options: ListOptions,
+        form: WatchFormat,
+        caller: Caller | None = None,
     ) -> Stream:
         """Validate a watch request, wait for the cache if necessary, and return its stream."""
         check_watch(options)
