@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 FAULT_SERVICE = "podling.controlplane.apiserver.faults.service"
 QUIET = "podling.controlplane.apiserver.activity.quiet"
 SUGGESTIONS = "podling.controlplane.apiserver.activity.suggestions"
-FAULTS_OFF = "API faults are off in a cluster of several machines; `podling up --api-faults` on each machine with a replica turns them on"
+FAULTS_OFF = (
+    "API faults are off in a cluster of several machines; to turn them on, run "
+    "`podling up --api-faults` on each machine that has a replica"
+)
 
 
 class ClientControls:

@@ -31,6 +31,7 @@ SECTIONS = {
         "chaos": "podling.cli.chaos:chaos",
         "clock": "podling.cli.clock:clock",
         "snapshot": "podling.cli.snapshot:snapshot",
+        "rbac": "podling.cli.rbac:rbac",
         "conformance": "podling.cli.conformance:conformance",
         "simulate": "podling.cli.simulate:simulate",
     },

@@ -13,6 +13,9 @@ from podling.cluster.layout import ADMIN, Layout
 
 ERROR_TEXT_MAX = 500
 
+HEADERS = {"Content-Type": "application/json", "User-Agent": "podling"}
+"""Fault rules spare this user agent."""
+
 
 class ProbeError(Exception):
     """A request got no response, or an error status."""
@@ -91,7 +94,7 @@ class ProbeSession:
             )
             self._connections[address, port] = connection
         try:
-            connection.request(method, path, body or None, {"Content-Type": "application/json"})
+            connection.request(method, path, body or None, HEADERS)
             response = connection.getresponse()
             answer = response.read()
         except (OSError, http.client.HTTPException) as error:

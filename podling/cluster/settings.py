@@ -162,6 +162,13 @@ class Settings:
         "Forward requests to the aggregated API servers that APIService objects name.",
         restarts=Restart.REPLICAS,
     )
+    api_faults: bool = setting(
+        False,
+        Section.MACHINES,
+        "Let administrators inject faults with `podling chaos api` into this machine's replica. "
+        "On a cluster of one machine, they always may.",
+        restarts=Restart.REPLICAS,
+    )
     scheduler_config: str = setting(
         "",
         Section.CONTROL_PLANE,

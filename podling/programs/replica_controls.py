@@ -1,12 +1,17 @@
 """Connects the paths below `/podling/v1/`, with which tests control a cluster, to an API server."""
 
 import importlib
+from random import SystemRandom
 
+from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.client_controls import ClientControls
+from podling.controlplane.apiserver.control_surroundings import Surroundings
 from podling.programs.clock import wiring as clock_wiring
+from podling.programs.replica_peers import Peers
 
 SNAPSHOTS = "podling.programs.replica_snapshots"
 
@@ -21,4 +26,11 @@ def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[
     core.handler.controls.on_first_use(
         "snapshots", lambda: importlib.import_module(SNAPSHOTS).control(layout, cluster, core)
     )
+    surroundings = Surroundings(
+        system_wall_clock,
+        SystemRandom(),
+        ask_others=Peers(layout, cluster, name).ask,
+        allows_faults=cluster.machine is None or cluster.api_faults,
+    )
+    components.append(ClientControls(core, surroundings))
     return components

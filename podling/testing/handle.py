@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 from abc import abstractmethod
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Generic, Self, TypeVar
@@ -15,6 +15,8 @@ from podling.aiokit import ids
 from podling.aiokit.file_trees import remove_tree
 from podling.cluster import kubectl_program
 from podling.cluster.admin_client import TIMEOUT, AdminClient
+from podling.cluster.api_faults import Faults
+from podling.cluster.client_activity import Rbac, wait_until_quiet
 from podling.cluster.private_files import write_private
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -41,6 +43,30 @@ class ClusterHandle(ObjectHelpers):
     def pods(self) -> Pods:
         """Makes the simulated pods of an in-memory cluster fail, finish, or stay unready."""
         return Pods(self.api)
+
+    @property
+    def faults(self) -> Faults:
+        """Makes the API fail, lag or lose events for chosen clients."""
+        return Faults(self.api)
+
+    @property
+    def rbac(self) -> Rbac:
+        """Suggests the least roles that cover what a user has done."""
+        return Rbac(self.api)
+
+    def wait_until_quiet(
+        self,
+        seconds: float = 1.0,
+        *,
+        timeout: float = 10.0,
+        namespace: str = "",
+        ignore: Sequence[str] = (),
+    ) -> None:
+        """Return once no object has changed for `seconds`, apart from heartbeats and `ignore`.
+
+        Raises NotQuiet after `timeout`, naming the objects, fields and managers that keep changing.
+        """
+        wait_until_quiet(self.api, seconds, timeout, namespace, ignore)
 
     @abstractmethod
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:

@@ -70,6 +70,8 @@ async def _collect(core: ApiCore, since: int, until: int, changes: Changes) -> b
         for change in found:
             if change.revision <= until:
                 await turn.step()
-                old, new = (each.decode() if each else None for each in (change.before, change.after))
+                old, new = (
+                    each.decode() if each else None for each in (change.before, change.after)
+                )
                 counts |= changes.add(resource.kind, old, new)
     return counts

@@ -151,7 +151,7 @@ DEFAULT = Policy(
         Rule("None", resources=_QUESTIONS),
         Rule("Metadata", resources=(Resources("", ("secrets", *_STREAMS)),)),
         Rule("Metadata", verbs=_WRITES),
-        Rule("Metadata", verbs=("post", "put", "delete"), non_resource_urls=("/podling/v1/*",)),
+        Rule("Metadata", verbs=("post", "put", "delete"), paths=("/podling/v1/*",)),
     ),
     omit_stages=("RequestReceived",),
 )

@@ -146,7 +146,7 @@ class WatchFaults:
         """Try new rules on the open watches."""
         watchers = [each for each in self._core.cache.watchers() if each.ended is None]
         self.known = {each: self.known[each] for each in watchers if each in self.known}
-        for watcher in watchers:
+        for watcher in watchers if self.ledger.active() else ():
             if watcher.caller is not None and watcher.ended is None:
                 watch = self.known.get(watcher) or FaultyWatch(self, watcher.caller)
                 await watch.review()

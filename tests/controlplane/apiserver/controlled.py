@@ -42,7 +42,9 @@ class Replicas:
     async def start(self, **surroundings) -> Api:
         """Start one more server."""
         number = len(self.servers)
-        api = await self._stack.enter_async_context(running_api(self.storage, ids=Ids(f"u{number}")))
+        api = await self._stack.enter_async_context(
+            running_api(self.storage, ids=Ids(f"u{number}"))
+        )
 
         async def ask_others(path):
             others = [(n, each) for n, each in enumerate(self.servers) if n != number]

@@ -50,7 +50,7 @@ async def test_calls_are_counted_across_replicas_also_when_they_are_concurrent(c
 async def test_a_delayed_request_holds_up_no_other(cluster):
     rule = await cluster.rule("delay", seconds=300, verbs=["create"])
     delayed = asyncio.ensure_future(cluster.client.post(MAPS, config_map("a")))  # noqa: TID251
-    while not await cluster.fired(rule):
+    while not await cluster.fired(rule):  # noqa: ASYNC110
         await asyncio.sleep(0)
     assert (await names(cluster.client), delayed.done()) == ([], False)
     delayed.cancel()

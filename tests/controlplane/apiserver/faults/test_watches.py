@@ -9,7 +9,9 @@ STREAMING = "?sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatc
 async def opened(cluster):
     """A watch of the client that has delivered the object `a`."""
     await cluster.admin.create(MAPS, config_map("a"))
-    watch = await cluster.client.watch("/api/v1/configmaps?fieldSelector=metadata.namespace=default")
+    watch = await cluster.client.watch(
+        "/api/v1/configmaps?fieldSelector=metadata.namespace=default"
+    )
     await watch.events(1)
     return watch
 
