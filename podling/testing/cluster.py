@@ -17,9 +17,13 @@ from podling.launcher.chaos import Chaos
 from podling.launcher.local_cluster import LocalCluster
 from podling.testing.handle import KUBECTL_SECONDS as KUBECTL_SECONDS
 from podling.testing.handle import NAME_LETTERS as NAME_LETTERS
+from podling.testing.handle import ClusterFork as ClusterFork
 from podling.testing.handle import ClusterHandle
 from podling.testing.handle import ClusterNamespace as ClusterNamespace
 from podling.testing.handle import KubectlError as KubectlError
+from podling.testing.manifests import ManifestError as ManifestError
+from podling.testing.objects import WaitError as WaitError
+from podling.testing.served_kinds import UnknownKind as UnknownKind
 
 UP_SECONDS = 180.0
 """The timeout of `up` in seconds, long enough for a busy machine. Exits are noticed immediately."""

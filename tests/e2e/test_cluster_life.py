@@ -1,6 +1,5 @@
 """The life of a cluster, by the command line as a user has it."""
 
-import contextlib
 import json
 import os
 import re
@@ -9,7 +8,6 @@ import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -18,6 +16,7 @@ from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
 from podling.launcher.forking import process_lock
 from podling.node.runtime.shim import process_table
+from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 
@@ -221,19 +220,3 @@ def test_a_cluster_ends_with_the_pytest_that_made_it(tmp_path: Path) -> None:
         inner.kill()
     shell.wait_until_gone()
     eventually(lambda: not shell.root.exists(), 60, lambda: f"{shell.root} to be removed")
-
-
-@contextlib.contextmanager
-def inner_pytest(folder: Path, code: str) -> Iterator[tuple["subprocess.Popen[str]", Shell]]:
-    """A pytest that runs `code`, and the folder of all clusters that it makes."""
-    (folder / "test_it.py").write_text(code)
-    clusters = folder / "clusters"
-    clusters.mkdir()
-    with subprocess.Popen(
-        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", folder / "test_it.py"],
-        stdout=subprocess.PIPE,
-        cwd=folder,
-        env=os.environ | {"TMPDIR": str(clusters)},
-        text=True,
-    ) as inner:
-        yield inner, Shell(clusters)

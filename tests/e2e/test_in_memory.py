@@ -182,3 +182,24 @@ def test_the_marker_chooses_the_settings_of_the_prepared_cluster(podling_api):
     podling_api.patch("deploy/web", {"status": {"replicas": 7}}, subresource="status")
     assert podling_api.get("deploy/web")["status"] == {"replicas": 7}
     assert podling_api.get_all("nodes") == []
+
+
+def test_the_command_starts_a_cluster_that_keeps_its_objects_only_while_it_runs(podling):
+    podling("up", "--in-memory", "--nodes=2")
+    podling("kubectl", "create", "configmap", "kept")
+    assert podling.status()["hollow_nodes"]["ready"] == 2
+    assert "nothing is wrong" in podling("status", "--check")
+    assert "would lose its objects" in podling("up", "--controllers=", fails=True)
+    assert "no store to back up" in podling("backup", str(podling.root / "x"), fails=True)
+    podling("up")
+    assert "kept" in podling("kubectl", "get", "configmaps")
+    assert not list(podling.root.glob("data/*"))
+    podling("down")
+    podling("up")
+    assert "kept" not in podling("kubectl", "get", "configmaps")
+
+
+@pytest.mark.parametrize("flag", ["--replicas=3", "--max-nodes=5", "--network=10.44.0.0/16"])
+def test_settings_that_need_real_processes_are_refused(podling, flag):
+    assert "--in-memory excludes" in podling("up", "--in-memory", flag, fails=True)
+    assert not (podling.root / "cluster.yaml").exists()

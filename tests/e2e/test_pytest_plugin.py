@@ -5,6 +5,8 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.testing.cluster import KubectlError, TestCluster
+from tests.e2e.inner_pytest import inner_pytest
+from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -22,3 +24,63 @@ async def test_a_namespace_is_filled_and_deleted_without_kubectl(
                 namespace.kubectl("get", "pods")
         left = (await client.list(kinds.NAMESPACE)).items
     assert namespace.name not in [meta.name(each) for each in left if not meta.is_deleting(each)]
+
+
+FAILING = """
+POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"},
+       "spec": {"restartPolicy": "Never", "containers": [{"name": "app", "image": "app"}]}}
+
+def test_it(podling_api):
+    podling_api.pods.fail(exit_code=3, logs="no database")
+    podling_api.apply(POD)
+    podling_api.wait_for("pod/web", lambda pod: pod["status"]["phase"] == "Failed")
+    podling_api.clock.wait_until_idle()
+    assert False
+"""
+PREPARED = """
+import pytest
+
+SHARED = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shared"}}
+
+@pytest.fixture(scope="session")
+def podling_prepare():
+    return lambda cluster: cluster.apply(SHARED)
+
+@pytest.mark.parametrize("turn", range(6))
+def test_it(podling_api, turn):
+    podling_api.delete("secret/shared")
+"""
+HANGING = """
+import pathlib, time
+
+def test_it(podling_api):
+    with podling_api.fork():
+        pathlib.Path("running").touch()
+        time.sleep(1000)
+"""
+
+
+def test_the_report_of_a_failed_test_has_events_unready_pods_and_logs(tmp_path):
+    with inner_pytest(tmp_path, FAILING) as (inner, _):
+        report, _ = inner.communicate(timeout=120)
+    assert "Normal Pod/web Scheduled" in report
+    assert "default/web is Failed: app is terminated (Error, 3)" in report
+    assert "log of default/web, container app" in report and "\nno database\n" in report
+
+
+@pytest.mark.slow
+def test_each_xdist_worker_forks_its_own_prepared_cluster(tmp_path):
+    with inner_pytest(tmp_path, PREPARED, "-n2") as (inner, clusters):
+        report, _ = inner.communicate(timeout=120)
+    assert "6 passed" in report
+    clusters.wait_until_gone()
+    assert not list(clusters.root.glob("podling-*"))
+
+
+def test_forks_and_their_files_are_gone_after_pytest_is_killed(tmp_path):
+    with inner_pytest(tmp_path, HANGING) as (inner, clusters):
+        eventually((tmp_path / "running").exists, 120, lambda: "the inner test")
+        assert len(clusters.processes()) >= 4, "fork server, parent, and two forks"
+        inner.kill()
+    clusters.wait_until_gone()
+    eventually(lambda: not list(clusters.root.glob("podling-*")), 60, lambda: "the files to go")

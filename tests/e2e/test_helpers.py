@@ -1,0 +1,122 @@
+"""The helpers of clusters and namespaces: apply, wait, logs, kubeconfigs and port-forwards."""
+
+import subprocess
+import urllib.request
+
+import pytest
+
+from podling.kube.objects import errors, meta
+from podling.testing.cluster import ManifestError, UnknownKind, WaitError
+from tests.e2e.test_in_memory import CRD, GREETING, config_map, pod, workload
+
+pytestmark = pytest.mark.e2e
+
+READER = """
+# A comment before the first document.
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: reader}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: reader}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
+subjects: [{kind: ServiceAccount, name: reader}]
+---
+"""
+SERVER = """
+apiVersion: v1
+kind: Pod
+metadata: {name: web, labels: {app: web}}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+    - name: web
+      image: python
+      command: [python3, -u, -m, http.server, "8123"]
+      ports: [{name: http, containerPort: 8123}]
+      readinessProbe: {tcpSocket: {port: http}, periodSeconds: 1}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80, targetPort: http}]}
+"""
+
+
+def test_a_directory_is_applied_with_its_crds_and_namespaces_first(podling_api, tmp_path):
+    inside = GREETING | {"metadata": {"name": "ada", "namespace": "shop"}}
+    (tmp_path / "a.json").write_text(repr(inside).replace("'", '"'))
+    (tmp_path / "b.yaml").write_text(f"{CRD}---\n{config_map(name='shop') | {'kind': 'Namespace'}}")
+    (tmp_path / "notes.txt").write_text("not a manifest")
+    applied = podling_api.apply(tmp_path, pod(), namespace="shop")
+    assert list(map(meta.key, applied)) == ["greetings.example.com", "shop", "shop/ada", "shop/web"]
+
+
+def test_applying_again_removes_what_the_manifest_dropped(podling_api):
+    podling_api.apply(config_map(name="a") | {"data": {"x": "1", "y": "2"}})
+    assert podling_api.apply(config_map(name="a") | {"data": {"y": "3"}})[0]["data"] == {"y": "3"}
+
+
+@pytest.mark.parametrize(
+    ("source", "error", "text"),
+    [
+        ("missing.yaml", ManifestError, "missing.yaml does not exist"),
+        ("a: [\n", ManifestError, "the text is not YAML"),
+        ("metadata: {name: a}\n", ManifestError, "without apiVersion or kind"),
+        (GREETING, UnknownKind, "no kind 'Greeting' in version 'example.com/v1'"),
+        (config_map(name="a") | {"date": {}}, errors.ApiError, "date"),
+    ],
+)
+def test_a_wrong_manifest_is_explained(podling_api, source, error, text):
+    with pytest.raises(error, match=text):
+        podling_api.apply(source)
+
+
+def test_a_timeout_shows_the_object_and_its_events(podling_api):
+    podling_api.apply(pod(nodeSelector={"disk": "none"}))
+    podling_api.clock.wait_until_idle()
+    with pytest.raises(WaitError) as failure:
+        podling_api.wait_for("pod/web", "Ready", timeout=0.05)
+    for part in ("pod/web to be Ready", "disk: none", "Warning Pod/web FailedScheduling"):
+        assert part in str(failure.value)
+    with pytest.raises(WaitError, match="It does not exist"):
+        podling_api.wait_for("pod/other", timeout=0)
+
+
+@pytest.mark.podling(nodes=0, controllers="")
+def test_a_condition_of_an_older_generation_does_not_count(podling_api):
+    podling_api.apply(workload("Deployment"))
+    status = {"observedGeneration": 1, "conditions": [{"type": "Available", "status": "True"}]}
+    podling_api.patch("deploy/web", {"status": status}, subresource="status")
+    podling_api.wait_for("deploy/web", "Available", timeout=0)
+    podling_api.apply(workload("Deployment", replicas=2))
+    with pytest.raises(WaitError):
+        podling_api.wait_for("deploy/web", "Available", timeout=0)
+
+
+def test_the_kubeconfig_of_a_service_account_has_only_its_rights(podling_api):
+    with podling_api.namespace() as namespace:
+        namespace.apply(READER, config_map(name="settings"))
+        flag = f"--kubeconfig={namespace.kubeconfig_for('reader')}"
+        assert "settings" in podling_api.kubectl(flag, "get", "configmaps")
+        command = podling_api.kubectl_command(flag, "delete", "configmap", "settings")
+        environment = podling_api.kubectl_environment()
+        done = subprocess.run(command, env=environment, capture_output=True, check=False)
+        assert f"serviceaccount:{namespace.name}:reader" in done.stderr.decode()
+
+
+def test_a_port_forward_reaches_a_real_pod_by_its_service(podling_namespace):
+    podling_namespace.apply(SERVER)
+    podling_namespace.wait_for("pod/web", "Ready", timeout=60)
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with podling_namespace.port_forward("service/web", 80) as port:
+        for _ in range(2):
+            with direct.open(f"http://127.0.0.1:{port}/?forwarded", timeout=30) as response:
+                assert b"Directory listing" in response.read()
+    podling_namespace.wait_for(
+        "pod/web", lambda _: "?forwarded" in podling_namespace.logs("pod/web")
+    )
+    with pytest.raises(LookupError, match="no port 81"):
+        podling_namespace.port_forward("service/web", 81)
