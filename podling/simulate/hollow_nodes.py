@@ -136,9 +136,8 @@ class HollowNodes:
         for config in self._unstarted:
             bound = f"spec.nodeName={config.node_name}"
             pods = self._informers.informer(kinds.POD, field_selector=bound)
-            rules = self._rules or PodRules()
             # The calls that it lacks are answered with UNIMPLEMENTED.
-            runtime = HollowRuntime(self._clock, config.pod_cidr, pods, rules)  # type: ignore[abstract]
+            runtime = HollowRuntime(self._clock, config.pod_cidr, pods, self._rules)  # type: ignore[abstract]
             kubelet = Kubelet(
                 replace(config, runtime_socket=channel_to(runtime)),
                 self._client,

@@ -301,7 +301,7 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
         await self._called("StopContainer", context)
         sandbox, container = await self._find(request.container_id, context)
         code = 143
-        if container.config.metadata.name in self.stubborn:
+        if self._ignores_sigterm(container):
             code = 137
             try:
                 async with asyncio.timeout(request.timeout):
@@ -415,6 +415,9 @@ class MemoryRuntime(api_pb2_grpc.RuntimeServiceServicer, api_pb2_grpc.ImageServi
                 return address
         await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, f"{self._network} is used up")
         raise AssertionError("abort does not return")
+
+    def _ignores_sigterm(self, container: MemoryContainer) -> bool:
+        return container.config.metadata.name in self.stubborn
 
     def _sandbox_of(self, container_id: str) -> MemorySandbox:
         return next(s for s in self.sandboxes.values() if container_id in s.containers)

@@ -20,6 +20,7 @@ LEFT_OUT = ("compaction",)  # It lasts as long as a server keeps history.
         "W",
         # On a cluster of their own, because they taint nodes and preempt pods.
         pytest.param("C,S", marks=[pytest.mark.slow, pytest.mark.podling(fresh=True, nodes=3)]),
+        pytest.param("A,W,C,S", marks=pytest.mark.podling(fresh=True, nodes=3, in_memory=True)),
     ],
 )
 def test_the_control_plane_conforms(podling_cluster: TestCluster, levels: str) -> None:

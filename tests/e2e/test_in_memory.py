@@ -203,3 +203,13 @@ def test_the_command_starts_a_cluster_that_keeps_its_objects_only_while_it_runs(
 def test_settings_that_need_real_processes_are_refused(podling, flag):
     assert "--in-memory excludes" in podling("up", "--in-memory", flag, fails=True)
     assert not (podling.root / "cluster.yaml").exists()
+
+
+def test_a_job_that_sleeps_ends_by_the_clusters_clock(podling_api):
+    job = workload("Job", "Never", backoffLimit=0)
+    job["spec"]["template"]["spec"]["containers"][0]["command"] = ["sh", "-c", "sleep 600; exit 2"]
+    podling_api.apply(job)
+    podling_api.clock.advance("9m")
+    assert podling_api.get("job/web")["status"]["ready"] == 1
+    podling_api.clock.advance("2m")
+    assert podling_api.get("job/web")["status"]["failed"] == 1
