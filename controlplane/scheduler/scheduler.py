@@ -126,6 +126,7 @@ class Scheduler:
             unsubscribe()
         await self._tasks.close()
         self._timer.cancel()
+        self._clock.activity.roles[self.name] = False
         await self._conditions.stop()
 
     def _namespace_changed(self, name: str) -> None:
@@ -250,6 +251,7 @@ class Scheduler:
     async def _run(self) -> None:
         for source in (self._namespaces, self._nodes, self._pods, self._binder, self._preemptor):
             await source.wait_synced()
+        self._clock.activity.roles[self.name] = True
         for number in itertools.count(1):
             await self._slots.acquire()
             pod = self._waiting[await self._next()]

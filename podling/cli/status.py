@@ -14,8 +14,10 @@ from podling.aiokit import durations
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory, output_format
 from podling.cluster import clock_file, cluster_file, optional_parts, roster, secret_keys
+from podling.cluster.admin_client import AdminClient, Unreachable
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
+from podling.kube.objects.errors import ApiError
 from podling.launcher import blocking_webhooks, health, machine_limits, strays
 from podling.launcher.status import ClusterStatus, observe
 
@@ -70,7 +72,12 @@ def status(layout: Layout, output: str, check: bool) -> None:
 
 
 def _clock_offset(layout: Layout, cluster: Cluster) -> float:
-    return 0.0 if cluster.machine else clock_file.load(layout)
+    if not cluster.in_memory:
+        return 0.0 if cluster.machine else clock_file.load(layout)
+    try:
+        return float(AdminClient.of(layout).control("GET", "clock", timeout=2.0)["offsetSeconds"])
+    except (Unreachable, ApiError):  # The status says that it does not respond.
+        return 0.0
 
 
 def _resilience(cluster: Cluster, machines: list[MachineState]) -> str:

@@ -4,6 +4,7 @@ import base64
 import json
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -14,6 +15,7 @@ from podling.kube.objects.errors import ApiError
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 from podling.testing.handle import ClusterHandle
+from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
@@ -250,6 +252,19 @@ def signed_certificate(cluster: ClusterHandle) -> x509.Certificate:
     return x509.load_pem_x509_certificate(pem)
 
 
+def test_an_advance_that_takes_too_long_stops_where_it_is(podling_api: ClusterHandle) -> None:
+    spec = {"schedule": "* * * * *", "jobTemplate": {"spec": job_spec("true")}}
+    create(podling_api, f"{BATCH}/cronjobs", "often", spec)
+
+    with pytest.raises(ApiError, match=r"advanced by only \d+ of 2592000 s") as refusal:
+        podling_api.clock.advance("30d", timeout=0.3)
+
+    assert refusal.value.code == 504
+    reached = podling_api.clock.offset()
+    podling_api.clock.advance("1m")
+    assert (podling_api.clock.offset() - reached).total_seconds() == pytest.approx(60)
+
+
 def test_a_bad_duration_is_refused_and_changes_nothing(cluster: ClusterHandle) -> None:
     before = cluster.clock.offset()
     for duration, text in [
@@ -265,6 +280,19 @@ def test_a_bad_duration_is_refused_and_changes_nothing(cluster: ClusterHandle) -
             cluster.clock.advance(duration)
         assert refusal.value.code == 400
     assert cluster.clock.offset() == before
+
+
+def test_a_simulated_crash_loop_backs_off_and_then_is_thinned_out(podling_api) -> None:
+    def restarts() -> int:
+        return status(podling_api, f"{CORE}/pods/crashing")["containerStatuses"][0]["restartCount"]
+
+    podling_api.pods.fail("crashing")
+    create(podling_api, f"{CORE}/pods", "crashing", pod_spec("exit 1"))
+
+    podling_api.clock.advance("4m")
+    assert restarts() == 5  # After 0, 10, 30, 70 and 150 seconds.
+    podling_api.clock.advance("366d")
+    assert 15 <= restarts() < 30
 
 
 @pytest.mark.slow
@@ -325,3 +353,26 @@ def test_paused_killed_and_restarted_processes_get_the_time(processes: TestClust
     processes.up()
     assert processes.clock.offset() == offset
     assert started_on("hollow-1", "later") >= end
+
+
+@pytest.mark.slow
+def test_the_command_advances_a_cluster_whose_backup_keeps_the_time(
+    podling: Shell, tmp_path: Path
+) -> None:
+    podling("up", "--replicas=1", "--nodes=0")
+    assert "which is real time" in podling("clock", "show")
+    assert "cannot go back" in podling("clock", "advance", "-1h", fails=True)
+    assert "25h30m ahead of real time" in podling("clock", "advance", "1d1h30m")
+    assert "clock is 25h30m ahead of real time" in podling("status")
+
+    podling("backup", str(tmp_path / "backup"))
+    podling("down", "--purge")
+    podling("up", f"--restore={tmp_path}/backup")
+    assert json.loads(podling("clock", "show", "-o", "json"))["offsetSeconds"] == 91800
+
+
+@pytest.mark.slow
+def test_the_status_of_an_in_memory_cluster_shows_the_offset(podling: Shell) -> None:
+    podling("up", "--in-memory")
+    podling("clock", "advance", "90s")
+    assert podling.status()["clock_offset_seconds"] == 90

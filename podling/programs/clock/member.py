@@ -2,8 +2,8 @@
 
 import asyncio
 import math
+from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from msgspec import Struct
 
@@ -13,12 +13,16 @@ from podling.programs.clock.wiring import CatchUp
 
 TURNS = 10
 """Turns of the event loop in which an event that has arrived reaches the work that it causes."""
-POLL_SECONDS = 0.002
+POLL_SECONDS = 0.003
 REPORT_SECONDS = 0.5
 """Seconds after which a process reports, even if it is still busy."""
 CATCH_UP_SECONDS = 3.0
 EXACT_REPEATS = 10
-"""How often a repeating timer gets a step of its own. Then the time between its steps doubles."""
+"""How often a repeating timer gets a step of its own."""
+THINNING = 4
+"""The factor by which the time between its steps grows after that."""
+SLACK = 1.0
+"""Seconds by which a repeating timer may be late, so that those of many pods share a step."""
 MARGIN = 0.001
 """Seconds by which a step goes beyond a timer's time."""
 
@@ -35,30 +39,20 @@ class Report(Struct, frozen=True):
     """The offset at which the process next has something to do."""
 
 
-@dataclass(slots=True)
-class _Repeats:
-    first: float
-    last: float
-    count: int = 0
-
-
 class Member:
     """Follows one advance, or one wait for an idle cluster."""
 
     def __init__(self, clock: ClusterClock, catch_up: CatchUp | None) -> None:
         self._clock = clock
         self._catch_up = catch_up
-        self._repeats: dict[str, _Repeats] = {}
+        self._began = clock.steady()
+        self._repeats: Counter[str] = Counter()
+        """How often each repeating timer has been due."""
+        self._due: dict[str, float] = {}
 
     def move(self, offset: float) -> None:
         """Raise the offset. Timers wait for `settle`, by which time all processes have moved."""
         self._clock.offset = max(self._clock.offset, offset)
-        now = self._clock.steady()
-        for name, due, wait in self._timers():
-            if wait is Wait.REPEATING and due <= now:
-                repeats = self._repeats.setdefault(name, _Repeats(now, now))
-                repeats.last = now
-                repeats.count += 1
 
     async def settle(self) -> Report:
         """Fire the timers that are due, and report once this process is idle or after a while."""
@@ -67,6 +61,8 @@ class Member:
         await self._follow_store()
         until = loop.time() + REPORT_SECONDS
         while True:
+            while activity.busy() and loop.time() < until:  # noqa: ASYNC110 - patience runs out too
+                await asyncio.sleep(POLL_SECONDS)
             begun = activity.begun
             for _ in range(TURNS):
                 await asyncio.sleep(0)
@@ -76,8 +72,6 @@ class Member:
                 busy = [activity.latest]
             if (not busy and activity.begun == begun) or loop.time() >= until:
                 break
-            if busy:
-                await asyncio.sleep(POLL_SECONDS)
         roles = tuple(activity.roles.items())
         return Report(activity.begun, activity.latest, tuple(busy[:3]), roles, self._stop())
 
@@ -95,12 +89,19 @@ class Member:
             yield from timers.pending()
 
     def _stop(self) -> float | None:
-        first = math.inf
-        for name, due, wait in self._timers():
-            repeats = self._repeats.get(name) if wait is Wait.REPEATING else None
-            is_thinned = repeats is not None and repeats.count >= EXACT_REPEATS
-            earliest = 2 * repeats.last - repeats.first if repeats and is_thinned else due
-            first = min(first, max(due, earliest))
+        first = min((self._step_for(*timer) for timer in self._timers()), default=math.inf)
         if first == math.inf:
             return None
         return self._clock.offset + first - self._clock.steady() + MARGIN
+
+    def _step_for(self, name: str, due: float, wait: Wait) -> float:
+        if wait is not Wait.REPEATING:
+            return due
+        if self._due.get(name, math.inf) <= self._clock.steady():
+            self._repeats[name] += 1
+        self._due[name] = due
+        if self._repeats[name] < EXACT_REPEATS:
+            return due + SLACK
+        # All such timers share these times, or each one's step would be a repeat for the others.
+        exponent = math.ceil(math.log(max(due - self._began, 1.0), THINNING))
+        return max(due, self._began + math.pow(THINNING, exponent))
