@@ -1,6 +1,7 @@
 """The command `podling clock`, which shows and advances the cluster's time."""
 
 import json
+import re
 from typing import Any
 
 import click
@@ -32,8 +33,18 @@ def show(layout: Layout, output: str) -> None:
     _print(AdminClient.of(layout).control("GET", "clock"), output)
 
 
-# A negative duration should reach the check that explains it, and not be taken for an option.
-@clock.command(context_settings={"ignore_unknown_options": True})
+class _Forward(click.Command):
+    """Explains a negative duration, which would be taken for options: `-1h` contains `-h`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        if any(re.match(r"-[\d.]", each) for each in args):
+            raise click.UsageError(
+                "the clock cannot go back: the duration must not be negative", ctx
+            )
+        return super().parse_args(ctx, args)
+
+
+@clock.command(cls=_Forward)
 @directory
 @output_format
 @click.option(
