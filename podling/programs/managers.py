@@ -7,6 +7,7 @@ from functools import partial
 from random import Random
 from typing import Any
 
+from podling.aiokit import cluster_clock
 from podling.aiokit.clock import WallClock
 from podling.aiokit.components import Component
 from podling.aiokit.tasks import OnDeath, TaskSet
@@ -97,6 +98,7 @@ class Managers:
         """Return the components in the order in which they are started."""
         leaders = []
         if self._config.scheduler is not None:
+            cluster_clock.of(self._clock).activity.roles["scheduler"] = False
             schedule = partial(self._schedule, self._config.scheduler)
             leaders.append(self._leader("kube-scheduler", self._scheduler_client, schedule))
         lead = self._controllers.lead
