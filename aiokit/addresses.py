@@ -16,7 +16,11 @@ connections from one address.
 """
 _SO_ATTACH_FILTER, _SO_DETACH_FILTER = 26, 27
 _LOAD_WORD, _AND, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x54, 0x15, 0x06
-_SOURCE_ADDRESS = 0xFFF00000 + 12
+_LOAD_BYTE = 0x30
+_KEEP, _DROP = 0xFFFFFFFF, 0
+_Step = tuple[int, int, int, int]
+_IP_HEADER = 0xFFF00000
+_SOURCE_ADDRESS = _IP_HEADER + 12
 """Socket filter offset of the IPv4 source address: SKF_NET_OFF (linux/filter.h) plus 12."""
 
 
@@ -49,22 +53,47 @@ def accept_only(listener: socket.socket, sources: Sequence[IPv4Network | IPv6Net
 
     This has no effect on IPv6 sockets, or where the kernel refuses socket filters.
     """
-    with contextlib.suppress(OSError):
-        if not sources or listener.family != socket.AF_INET:
-            listener.setsockopt(socket.SOL_SOCKET, _SO_DETACH_FILTER, 0)
-            return
-        steps = []
-        for network in (each for each in sources if isinstance(each, IPv4Network)):
-            steps += [
-                (_LOAD_WORD, 0, 0, _SOURCE_ADDRESS),
-                (_AND, 0, 0, int(network.netmask)),
-                (_JUMP_IF_EQUAL, 0, 1, int(network.network_address)),
-                (_RETURN, 0, 0, 0xFFFFFFFF),
-            ]
-        steps.append((_RETURN, 0, 0, 0))
-        code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in steps))
-        program = struct.pack("HP", len(steps), ctypes.addressof(code))
-        listener.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
+    networks = [each for each in sources if isinstance(each, IPv4Network)]
+    applies = sources and listener.family == socket.AF_INET
+    _set_filter(listener, _by_source(networks, _KEEP, _DROP) if applies else [])
+
+
+def drop_from(own: socket.socket, sources: Sequence[IPv4Network]) -> bool:
+    """Have the kernel drop packets from `sources`, and return whether it agreed.
+
+    Empty `sources` removes the filter. An IPv6 socket's IPv4 packets are filtered too.
+    """
+    only_ipv4 = [
+        (_LOAD_BYTE, 0, 0, _IP_HEADER),
+        (_AND, 0, 0, 0xF0),
+        (_JUMP_IF_EQUAL, 1, 0, 0x40),
+        (_RETURN, 0, 0, _KEEP),
+    ]
+    return _set_filter(own, only_ipv4 + _by_source(sources, _DROP, _KEEP) if sources else [])
+
+
+def _by_source(sources: Sequence[IPv4Network], inside: int, outside: int) -> list[_Step]:
+    steps = []
+    for network in sources:
+        steps += [
+            (_LOAD_WORD, 0, 0, _SOURCE_ADDRESS),
+            (_AND, 0, 0, int(network.netmask)),
+            (_JUMP_IF_EQUAL, 0, 1, int(network.network_address)),
+            (_RETURN, 0, 0, inside),
+        ]
+    return [*steps, (_RETURN, 0, 0, outside)]
+
+
+def _set_filter(own: socket.socket, steps: Sequence[_Step]) -> bool:
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in steps))
+    program = struct.pack("HP", len(steps), ctypes.addressof(code))
+    try:
+        own.setsockopt(
+            socket.SOL_SOCKET, _SO_ATTACH_FILTER if steps else _SO_DETACH_FILTER, program
+        )
+    except OSError:
+        return False
+    return True
 
 
 def is_local(address: str) -> bool:

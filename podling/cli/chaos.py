@@ -17,6 +17,7 @@ from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
 from podling.launcher.chaos import injector, targets
 from podling.launcher.chaos.injector import Chaos
+from podling.node.runtime.shim.sockets import pod_cuts
 
 BUGS = ("stale-read", "commit-without-quorum")
 """The names in `podling.programs.injected_bugs`, which takes long to import."""
@@ -127,6 +128,7 @@ def cut(layout: Layout, names: tuple[str, ...], one_way: bool, seconds: float | 
     """
     done = _chaos(layout).cut(*names, one_way=one_way, seconds=seconds)
     _say(f"cut the link to {', '.join(names)}" if _has_machines(layout) else done, seconds)
+    _note_direct_traffic(layout, names, pod_cuts.is_possible())
 
 
 @chaos.command()
@@ -154,6 +156,15 @@ def delay(
     """Delay or drop packets on the links that `cut` would cut."""
     done = _chaos(layout).delay(*names, by=by, loss=loss, one_way=one_way, seconds=seconds)
     _say(f"slowed the link to {', '.join(names)}" if _has_machines(layout) else done, seconds)
+    _note_direct_traffic(layout, names, is_affected=False)
+
+
+def _note_direct_traffic(layout: Layout, names: tuple[str, ...], is_affected: bool) -> None:
+    """Say if a fault between nodes misses the traffic that does not pass through a Service."""
+    nodes = {node.name for node in cluster_file.load(layout.cluster_file).nodes}
+    between_nodes = len(nodes) > 1 and names[0] in nodes and nodes & {*(names[1:] or nodes)}
+    if between_nodes and not is_affected:
+        click.echo("traffic that pods send directly to pod addresses is not affected", err=True)
 
 
 def _has_machines(layout: Layout) -> bool:

@@ -21,7 +21,7 @@ SIGNAL = signal.SIGURG
 """It is ignored by default, so it does no harm to a process that has no handler yet."""
 EVERYBODY = "*"
 CUT, DELAY, SLOW_DISK, FULL_DISK = "cut", "delay", "slow-disk", "full-disk"
-PAUSE, KILL = "pause", "kill"
+PAUSE, KILL, API = "pause", "kill", "api"
 LINK_KINDS, DISK_KINDS = (CUT, DELAY), (SLOW_DISK, FULL_DISK)
 
 
@@ -35,7 +35,7 @@ class Fault:
 
     kind: str
     target: str
-    """A replica, a store, a node, a machine, or `pod/NAME`."""
+    """A replica, a store, a node, a machine, `pod/NAME`, or the ID of an API fault's rule."""
     peer: str = ""
     """The other end of a link, or `EVERYBODY`."""
     one_way: bool = False
@@ -54,6 +54,13 @@ class Fault:
     """The names of the processes that were killed or paused, or that carry the fault out."""
     pids: tuple[int, ...] = ()
     """The processes that were paused."""
+    rule: str = ""
+    """The description of an API fault. Those are kept by the API servers, not in the file."""
+
+    @property
+    def is_announced(self) -> bool:
+        """Whether the cluster's own processes carry it out, when they have read the file."""
+        return self.kind in (*LINK_KINDS, *DISK_KINDS) and not self.processes
 
     def is_over(self, now: float) -> bool:
         return self.until is not None and self.until <= now
@@ -77,6 +84,7 @@ class Fault:
             SLOW_DISK: f"{self.delay * 1000:g}ms delay on the disk of {target}",
             FULL_DISK: f"full disk of {target}",
             PAUSE: f"paused {target}",
+            API: f"API fault {target}: {self.rule}",
             KILL: f"killed {target}",
         }[self.kind]
 

@@ -93,13 +93,17 @@ class FaultBoard:
         names = [
             name
             for name in self._processes.running()
-            if name.startswith(("replica-", "node-", HOLLOW_NODES))
-            and not name.endswith(SHIM_SUFFIX)
+            if name.startswith(("replica-", "node-", HOLLOW_NODES)) and not self._is_deaf_shim(name)
         ]
         for pid in filter(None, map(self._processes.pid, names)):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, faults.SIGNAL)
         return names
+
+    def _is_deaf_shim(self, name: str) -> bool:
+        """Return whether this is a shim that is still starting, or that an upgrade left running."""
+        pid = self._processes.pid(name) if name.endswith(SHIM_SUFFIX) else None
+        return pid is not None and process_table.disposition(pid, faults.SIGNAL) != "handled"
 
     def _receipt(self, name: str) -> int:
         try:

@@ -7,7 +7,7 @@ import asyncio
 import contextlib
 import functools
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from ipaddress import ip_address, ip_network
 
 from podling.aiokit import ids
@@ -29,7 +29,12 @@ class FaultWatch:
 
     name = "fault-watch"
 
-    def __init__(self, layout: Layout, process: str) -> None:
+    def __init__(
+        self, layout: Layout, process: str, on_change: Callable[[], None] = lambda: None
+    ) -> None:
+        self._on_change = on_change
+        self.networks: Mapping[str, str] = {}
+        """The member to which each address or pod CIDR belongs."""
         self._layout = layout
         self._process = process
         self._timer: asyncio.TimerHandle | None = None
@@ -39,6 +44,10 @@ class FaultWatch:
         """The fault of this member's disk."""
 
     async def start(self) -> None:
+        self.follow()
+
+    def follow(self) -> None:
+        """Start, in a process that has no components."""
         asyncio.get_running_loop().add_signal_handler(faults.SIGNAL, self._load)
         self._load()
 
@@ -49,11 +58,13 @@ class FaultWatch:
 
     def _load(self) -> None:
         content, now, member = faults.load(self._layout), system_wall_clock(), self._member
-        current = [each for each in content.faults if not each.processes and not each.is_over(now)]
+        current = [each for each in content.faults if each.is_announced and not each.is_over(now)]
         links = [each for each in current if each.kind in faults.LINK_KINDS]
         self.links.replace(_rules(links, content.networks, member) if links else None)
         disks = (each for each in current if each.kind in faults.DISK_KINDS)
         self.disk = next((each for each in disks if each.target == member), None)
+        self.networks = content.networks
+        self._on_change()
         if current != self._in_force:
             self._in_force = current
             log.warning("injected faults: %s", "; ".join(map(str, current)) or "none")

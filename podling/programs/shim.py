@@ -2,15 +2,19 @@
 
 import os
 import sys
+from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.links import HERE
 from podling.cluster.clock_file import FileClock
 from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
 from podling.cluster.layout import Layout
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
 from podling.node.runtime.shim.process_files import migrate_launcher_state
+from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
+from podling.programs.fault_watch import FaultWatch
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
@@ -23,7 +27,14 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
         wall_clock=system_wall_clock if cluster.machine else FileClock(layout, system_wall_clock),
     )
     migrate_launcher_state(config.state_dir)
-    return run_shim(config)
+    cuts = PodCuts()
+
+    def cut_pods() -> None:
+        cidrs = [(cidr, owner) for cidr, owner in faults.networks.items() if "/" in cidr]
+        cuts.replace([IPv4Network(c) for c, owner in cidrs if faults.links.is_cut(owner, HERE)])
+
+    faults = FaultWatch(layout, name, cut_pods)
+    return run_shim(config, faults.follow)
 
 
 def node_files(hidden: Path) -> NodeFiles:

@@ -160,7 +160,7 @@ class Chaos:
                 signals.send(filter(is_stopped, fault.pids), signal.SIGCONT)
             elif fault.kind in faults.LINK_KINDS:
                 self._cluster.stop(fault.processes)
-        if any(map(_is_announced, ended)):
+        if any(fault.is_announced for fault in ended):
             self._board.announce()
         for fault in ended:
             if fault.kind in (faults.KILL, faults.FULL_DISK):
@@ -231,7 +231,7 @@ class Chaos:
 
     def _begin(self, new: Sequence[Fault], seconds: float | None) -> str:
         """Record faults of one kind, have them carried out and ended, and describe them."""
-        is_announced, kind = _is_announced(new[0]), new[0].kind
+        is_announced, kind = new[0].is_announced, new[0].kind
         if is_announced and not self._cluster.running():
             raise ChaosError("the cluster is down; start it with: podling up")
         networks = self._targets.networks() if is_announced and new[0].peer else None
@@ -269,11 +269,6 @@ class Chaos:
         if chosen := [name for name, named in roles.items() if role in named]:
             return [targets.replica(name, f"{name} (paused as {role})") for name in chosen]
         return [targets.replica(n, n) for n, named in roles.items() if not {*named} & {*ROLES}]
-
-
-def _is_announced(fault: Fault) -> bool:
-    """Return whether the cluster's own processes carry the fault out."""
-    return fault.kind in (*faults.LINK_KINDS, *faults.DISK_KINDS) and not fault.processes
 
 
 def _names(fault: Fault) -> set[str]:

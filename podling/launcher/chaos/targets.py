@@ -31,6 +31,10 @@ REPLICA_SECONDS = 2.0
 """How long one replica may take to tell what it has in memory."""
 LEASES = {"scheduler": "kube-scheduler", "controllers": "kube-controller-manager"}
 ROLES = ("leader", "follower", *LEASES)
+IN_MEMORY = (
+    "an in-memory cluster is a single process, without replicas, links or disks to break; inject "
+    "faults into its API instead, or use a cluster of real processes"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +77,7 @@ class Targets:
     def load(self) -> Cluster:
         cluster = self._launcher.load()
         if cluster.in_memory:
-            raise ChaosError(
-                "an in-memory cluster is a single process, without replicas, links or disks to "
-                "break; inject API faults (podling chaos api), or use a cluster of real processes"
-            )
+            raise ChaosError(IN_MEMORY)
         return cluster
 
     def resolve(self, target: str, namespace: str = "default") -> Target:
