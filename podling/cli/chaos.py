@@ -11,6 +11,7 @@ import click
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
+from podling.cli import chaos_api
 from podling.cli.cluster import local_cluster
 from podling.cli.options import completing, directory, duration, output_format
 from podling.cluster import cluster_file
@@ -55,6 +56,9 @@ def chaos() -> None:
     (including its pods), pod/NAME, or a role: `leader` or `follower` in Raft, or the replica that
     runs the `scheduler` or the `controllers`.
     """
+
+
+chaos.add_command(chaos_api.api)
 
 
 def _chaos(layout: Layout) -> Chaos:
@@ -199,7 +203,7 @@ def full_disk(layout: Layout, target: str, seconds: float | None) -> None:
 def heal(layout: Layout, names: tuple[str, ...]) -> None:
     """End all faults of this machine, those of one target, or those between NAMES.
 
-    Paused processes continue, and killed ones are started.
+    Paused processes continue, and killed ones are started. An API fault is named by its ID.
     """
     ended = _chaos(layout).heal(*names)
     click.echo("\n".join(f"healed: {fault}" for fault in ended) or "nothing to heal")
@@ -227,7 +231,7 @@ def list_faults(layout: Layout, output: str) -> None:
 @directory
 @click.option(
     "--seconds",
-    type=click.IntRange(1, 3600),
+    type=click.IntRange(1, 900),
     default=60,
     show_default=True,
     metavar="SECONDS",

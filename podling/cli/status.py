@@ -12,6 +12,7 @@ from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit import durations
 from podling.aiokit.clock import system_wall_clock
+from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, output_format
 from podling.cluster import clock_file, cluster_file, optional_parts, roster, secret_keys
 from podling.cluster.admin_client import AdminClient, Unreachable
@@ -19,6 +20,7 @@ from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
 from podling.launcher import blocking_webhooks, health, machine_limits, strays
+from podling.launcher.chaos import api_rules
 from podling.launcher.status import ClusterStatus, observe
 
 OVERDUE = "scheduled backups are overdue; see the log of the first replica's store"
@@ -61,6 +63,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
         well = _resilience(cluster, machines)
     if any(replica.serves for replica in seen.replicas):
         problems += blocking_webhooks.problems(layout, cluster)
+    if all(replica.serves for replica in seen.replicas):  # Otherwise this takes seconds.
+        problems += map(health.in_force, api_rules.in_force(local_cluster(layout), ()))
     content |= {"version": podling.__version__, "problems": problems}
     abilities = machine_limits.of_nodes(layout, cluster)
     content["limits"] = machine_limits.limits(abilities)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from podling.cluster import membership
 from podling.cluster.cluster_file import Cluster, member_of
+from podling.cluster.faults import Fault
 from podling.cluster.layout import Layout
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
@@ -32,7 +33,7 @@ class Host:
     """An explanation if the machine no longer has its advertised address, otherwise empty."""
     misplaced_service: str = ""
     """The installed systemd unit, if it starts the cluster of a different directory."""
-    faults: tuple[str, ...] = ()
+    faults: tuple[Fault, ...] = ()
     """The injected faults, except the killed and paused processes named above."""
 
 
@@ -57,7 +58,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         lost_address=membership.lost_address(cluster),
         misplaced_service=str(supervision.misplaced_service(layout) or ""),
         faults=tuple(
-            str(fault)
+            fault
             for fault in FaultBoard(layout).in_force()
             if not set(fault.processes) & set(names)
         ),
@@ -68,8 +69,7 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
     """Yield the problems that a machine can have in a single- or multi-machine cluster. No I/O."""
     if host.lost_address:
         yield host.lost_address
-    for fault in host.faults:
-        yield f"a fault is in force: {fault}; end it with: podling chaos heal"
+    yield from map(in_force, host.faults)
     if host.outdated:
         yield (
             f"old code is running: the processes have Podling {host.outdated.version}, and a "
@@ -111,6 +111,10 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
     for node in seen.nodes:
         if serving and node.name not in explained and node.ready != "True":
             yield f"{node.name} is not Ready; see: podling kubectl describe node {node.name}"
+
+
+def in_force(fault: Fault) -> str:
+    return f"a fault is in force: {fault}; end it with: podling chaos heal"
 
 
 def notes(host: Host) -> Iterator[str]:

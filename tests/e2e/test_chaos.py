@@ -3,14 +3,18 @@
 import json
 import signal
 import subprocess
+from random import Random
 
 import pytest
 
 from podling.cluster import faults
 from podling.cluster.api_client import ApiProbe, ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.layout import Layout
 from podling.kube import kinds
-from podling.launcher.chaos import ChaosError
+from podling.launcher.chaos import Chaos, ChaosError
+from podling.launcher.fault_board import FaultBoard
+from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.status import STATE_PATH, observe
 from tests.e2e.shell import PODLING, Shell
 from tests.e2e.waiting import eventually
@@ -128,12 +132,12 @@ def test_faults_end_after_their_time_or_with_the_cluster(podling):
     assert podling("chaos", "list") == "no fault is in force\n"
 
     podling("chaos", "kill", "replica-1", "--for", "1h")
+    assert "a fault is in force" in podling("chaos", "run", fails=True)
     podling("chaos", "delay", "node-1", "replica-2", "--by", "5ms", "--loss", "10")
     described = "5ms delay and 10% loss between node-1 and replica-2"
     listed = json.loads(podling("chaos", "list", "-o", "json"))["faults"]
     assert [each["description"] for each in listed] == ["killed replica-1", described]
     assert f"a fault is in force: {described}" in podling("status", "--check", fails=True)
-    assert "a fault is in force" in podling("chaos", "run", fails=True)
     podling("down")
     podling.wait_until_gone()
     assert podling("chaos", "list") == "no fault is in force\n"
@@ -162,11 +166,19 @@ def test_mistakes_are_refused_and_change_nothing(podling_cluster):
 
 
 @pytest.mark.slow
-def test_an_in_memory_cluster_has_no_processes_to_break(podling):
+def test_an_in_memory_cluster_has_only_api_faults(podling):
     podling("up", "--in-memory")
-    for command in "kill leader", "pause replica-1", "cut replica-1", "full-disk leader", "run":
-        assert "an in-memory cluster" in podling("chaos", *command.split(), fails=True)
-    assert podling("chaos", "list") == "no fault is in force\n"
+    chaos = Chaos(LocalCluster(Layout.at(podling.root), Random(1), print), Random(1))
+    for fault in chaos.kill, chaos.pause, chaos.restart, chaos.cut, chaos.full_disk:
+        with pytest.raises(ChaosError, match="an in-memory cluster"):
+            fault("replica-1")
+    for resource in "secrets", "configmaps":
+        podling("chaos", "api", "add", "fail", "--code", "500", "--resource", resource)
+    first, second = chaos.list()
+    assert f"a fault is in force: API fault {first.target}: " in podling("status")
+    assert chaos.heal(first.target) == (first,)
+    assert chaos.heal() == (second,)
+    assert chaos.list() == ()
 
 
 def leftovers(cluster):
@@ -187,7 +199,9 @@ def test_a_run_passes_and_cleans_up_also_when_interrupted(podling_cluster):
 
     root = podling_cluster.launcher.layout.root
     with subprocess.Popen([PODLING, "--dir", root, "chaos", "run", "--seed", "1"]) as run:
-        eventually(podling_cluster.chaos.list, 60, lambda: "the first fault")
+        eventually(
+            FaultBoard(podling_cluster.launcher.layout).in_force, 60, lambda: "the first fault"
+        )
         assert "another" in Shell(root)("chaos", "run", fails=True)
         run.send_signal(signal.SIGINT)
     assert run.returncode

@@ -21,7 +21,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.faults import ChaosError as ChaosError
 from podling.cluster.faults import Fault
 from podling.compat import old_names
-from podling.launcher.chaos import links, signals, targets
+from podling.launcher.chaos import api_rules, links, signals, targets
 from podling.launcher.chaos.targets import ROLES, Target
 from podling.launcher.fault_board import FaultBoard, is_stopped
 from podling.launcher.local_cluster import LocalCluster
@@ -137,23 +137,28 @@ class Chaos:
     def heal(self, *names: str) -> tuple[Fault, ...]:
         """End all faults, those of one target, or those between it and the others named.
 
-        Paused processes continue, and killed ones are started. Returns the faults that it ended.
+        Paused processes continue, and killed ones are started. An API fault is named by its ID.
+        Returns the faults that it ended.
         """
-        cluster = self._cluster.load()
-        known = {*targets.names(cluster), *(n for f in self.list() for n in _names(f))}
-        for name in names:
-            if name not in known and not name.startswith("pod/") and cluster.machine is None:
-                raise ChaosError(f"no target {name!r}; see: podling chaos list")
+        cluster, own = self._cluster.load(), self._own_faults()
+        known = {*targets.names(cluster), *(name for fault in own for name in _names(fault))}
+        if unknown := [name for name in names if name not in known and "pod/" not in name]:
+            if len(names) == 1 and (rules := api_rules.remove(self._cluster, own, names[0])):
+                return tuple(rules)
+            if cluster.machine is None:
+                raise ChaosError(f"no target {unknown[0]!r}; see: podling chaos list")
 
         def is_meant(fault: Fault) -> bool:
-            own = _names(fault)
-            return not names or (names[0] in own and (len(names) == 1 or bool(own & {*names[1:]})))
+            ends = _names(fault)
+            return names[0] in ends and (len(names) == 1 or not ends.isdisjoint(names[1:]))
 
-        return self.end(is_meant)
+        if names:
+            return self.end(is_meant)
+        return (*self.end(lambda _: True), *api_rules.remove(self._cluster, own))
 
     def end(self, chosen: Callable[[Fault], bool]) -> tuple[Fault, ...]:
-        """End the chosen faults, and return those that were in force."""
-        in_force = [fault for fault in self.list() if chosen(fault)]
+        """End the chosen faults, except those of the API, and return those that were in force."""
+        in_force = [fault for fault in self._own_faults() if chosen(fault)]
         ended = dict.fromkeys([*in_force, *self._board.remove(chosen)])
         for fault in ended:
             if fault.kind == faults.PAUSE:
@@ -169,17 +174,8 @@ class Chaos:
 
     def list(self) -> tuple[Fault, ...]:
         """Return the faults in force, including processes that somebody else has paused."""
-        found = self._board.in_force()
-        recorded = {pid for fault in found for pid in fault.pids}
-        listed = {name for fault in found for name in fault.processes}
-        for name in self._cluster.running():
-            pid = self._cluster.pid(name)
-            if pid and pid not in recorded and is_stopped(pid):
-                found.append(Fault(faults.PAUSE, name, processes=(name,), pids=(pid,)))
-            elif name.startswith(links.PREFIX) and name not in listed:  # by an earlier release
-                peer = name.removeprefix(links.PREFIX)
-                found.append(Fault(faults.CUT, "this machine", peer, processes=(name,)))
-        return tuple(found)
+        own = self._own_faults()
+        return (*own, *api_rules.in_force(self._cluster, own))
 
     def run(
         self,
@@ -196,6 +192,19 @@ class Chaos:
         runner = importlib.import_module(RUNNER)
         verdict: Verdict = runner.run(self._cluster, seconds, chosen, say or (lambda _: None))
         return verdict
+
+    def _own_faults(self) -> Sequence[Fault]:
+        found = self._board.in_force()
+        recorded = {pid for fault in found for pid in fault.pids}
+        listed = {name for fault in found for name in fault.processes}
+        for name in self._cluster.running():
+            pid = self._cluster.pid(name)
+            if pid and pid not in recorded and is_stopped(pid):
+                found.append(Fault(faults.PAUSE, name, processes=(name,), pids=(pid,)))
+            elif name.startswith(links.PREFIX) and name not in listed:  # by an earlier release
+                peer = name.removeprefix(links.PREFIX)
+                found.append(Fault(faults.CUT, "this machine", peer, processes=(name,)))
+        return found
 
     def _break_links(self, fault: Fault, ends: Sequence[str], seconds: float | None) -> str:
         _check(seconds)
@@ -264,7 +273,7 @@ class Chaos:
 
     def _paused_as(self, role: str) -> Sequence[Target]:
         replicas = {replica.name for replica in self._targets.load().replicas}
-        paused = [f for f in self.list() if f.kind == faults.PAUSE]
+        paused = [f for f in self._own_faults() if f.kind == faults.PAUSE]
         roles = {member_of(f.target): f.named for f in paused if member_of(f.target) in replicas}
         if chosen := [name for name, named in roles.items() if role in named]:
             return [targets.replica(name, f"{name} (paused as {role})") for name in chosen]

@@ -7,9 +7,11 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from random import Random
-from typing import Any
+from typing import Any, TypeVar
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_stopwatch
@@ -30,13 +32,16 @@ from podling.launcher.chaos.verdict import Traffic, Verdict
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.local_cluster import LocalCluster
 
-SECONDS_MIN, SECONDS_MAX = 1, 3600
+SECONDS_MIN, SECONDS_MAX = 1, 900
+"""The memory that the check of the history needs grows with the square of its length."""
 READY_SECONDS, RECOVERY_SECONDS, CLEANUP_SECONDS = 60.0, 90.0, 30.0
 ASK_SECONDS, POLL_SECONDS = 5.0, 0.1
 GRACE_SECONDS = 10.0
 """How much later than planned a fault ends by itself, in case this process is killed."""
 PODS_MAX = 3
 IMAGE = "podling-chaos-web"
+
+Result = TypeVar("Result")
 
 
 def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], None]) -> Verdict:
@@ -129,14 +134,15 @@ class _Run:
             for step in episode.steps:
                 began = system_stopwatch() - start
                 try:
-                    hit = self._inject(step, episode.end - episode.start + GRACE_SECONDS)
+                    limit = episode.end - episode.start + GRACE_SECONDS
+                    hit = _uninterrupted(partial(self._inject, step, limit))
                 except ChaosError as error:  # An earlier fault may have left its role vacant.
                     hit = f"skipped {step}: {str(error).partition(';')[0]}"
                 self._hits.append(f"{began:.1f}s {hit}")
                 self._say(f"{began:5.1f}s  {hit}")
             _wait_until(start + episode.end)
         finally:
-            self._chaos.heal()
+            _uninterrupted(lambda: self._chaos.end(lambda _: True))
 
     def _inject(self, step: schedule.Step, seconds: float) -> str:
         chaos, names = self._chaos, step.names
@@ -225,6 +231,12 @@ class _Run:
         data = b"" if body is None else json.dumps(body).encode()
         address, port = self._cluster.api_address, self._cluster.api_port
         return json.loads(self._probe.send(method, address, port, path, data, ASK_SECONDS))
+
+
+def _uninterrupted(action: Callable[[], Result]) -> Result:
+    """Let Ctrl-C take effect only after `action`, so that no fault is left half made or ended."""
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(action).result()
 
 
 def _wait_until(time: float) -> None:

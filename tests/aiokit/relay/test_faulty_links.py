@@ -87,7 +87,9 @@ async def test_a_new_connection_goes_to_an_endpoint_that_its_client_can_reach(ri
 async def test_a_cut_loses_datagrams(rig):
     loop, client = asyncio.get_running_loop(), await rig.connect("UDP")
     client.send(b"first")
-    _, relay = await loop.sock_recvfrom(rig.server, 100)
+    rig.server.settimeout(60)
+    _, relay = await loop.run_in_executor(None, rig.server.recvfrom, 100)
+    rig.server.setblocking(False)
     rig.break_link(CLIENT, SERVER, CUT)
     client.send(b"lost")
     for _ in range(3):

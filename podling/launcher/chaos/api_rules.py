@@ -1,0 +1,65 @@
+"""Lists and removes the fault rules of the API, through a replica that other faults have spared."""
+
+import logging
+from collections.abc import Callable, Sequence
+
+from podling.aiokit.clock import system_wall_clock
+from podling.cluster import faults
+from podling.cluster.admin_client import AdminClient, Unreachable
+from podling.cluster.api_client import ApiProbe
+from podling.cluster.api_faults import Faults
+from podling.cluster.cluster_file import member_of
+from podling.cluster.faults import Fault
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+from podling.launcher.local_cluster import LocalCluster
+
+log = logging.getLogger(__name__)
+
+ASK_SECONDS = 5.0
+
+
+def in_force(launcher: LocalCluster, others: Sequence[Fault]) -> list[Fault]:
+    """Return the rules in force. `others` are the faults that are or just were in force."""
+    return _ask(launcher, others, Faults.in_force)
+
+
+def remove(launcher: LocalCluster, others: Sequence[Fault], rule: str = "") -> list[Fault]:
+    """Remove one rule by its ID, or else all, and return those that were in force."""
+
+    def act(api: Faults) -> list[Object]:
+        found = [each for each in api.in_force() if rule in ("", each["id"])]
+        if not rule:
+            api.clear()
+        elif found:
+            api.remove(rule)
+        return found
+
+    return _ask(launcher, others, act)
+
+
+def _ask(
+    launcher: LocalCluster, others: Sequence[Fault], act: Callable[[Faults], list[Object]]
+) -> list[Fault]:
+    """The rules are in the store, so without a majority this warns and returns nothing."""
+    hit = {member_of(fault.target) for fault in others}
+    running = [each for each in launcher.load().replicas if launcher.pid(each.name)]
+    if not running:
+        return []
+    replica = min(running, key=lambda each: each.name in hit)
+    api = AdminClient(replica.api_url, ApiProbe.of(launcher.layout).tls)
+    try:
+        rules = act(Faults(api, timeout=ASK_SECONDS))
+    except (ApiError, Unreachable) as error:
+        log.warning("API faults are left out, because the API does not serve: %s", error)
+        return []
+    now = system_wall_clock()
+    return [
+        Fault(
+            faults.API,
+            rule["id"],
+            until=now + rule["secondsLeft"] if "secondsLeft" in rule else None,
+            rule=rule["description"],
+        )
+        for rule in rules
+    ]
