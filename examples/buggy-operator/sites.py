@@ -44,7 +44,7 @@ def call(method, path, body=None):
         "User-Agent": "site-operator",
     }
     data = body and json.dumps(body).encode()
-    with opener.open(Request(server + path, data, headers, method=method)) as response:  # noqa: S310
+    with opener.open(Request(server + path, data, headers, method=method)) as response:
         yield from map(json.loads, response)
 
 

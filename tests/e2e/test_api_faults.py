@@ -1,13 +1,14 @@
 """Fault rules and role suggestions with real replicas and real clients."""
 
 import json
+import os
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.admin_client import AdminClient, Unreachable
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
 from podling.testing.cluster import TestCluster
@@ -19,6 +20,13 @@ from tests.e2e.waiting import eventually
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 USER = "system:serviceaccount:default:default"
+GRANT_EVERYTHING = (
+    "create",
+    "clusterrolebinding",
+    "wide",
+    "--clusterrole=cluster-admin",
+    f"--user={USER}",
+)
 MAPS = "/api/v1/namespaces/default/configmaps"
 
 
@@ -30,30 +38,40 @@ def status_of(api: AdminClient) -> int:
     return 200
 
 
+def is_ready(api: AdminClient) -> bool:
+    try:
+        return bool(api.request("GET", "/readyz"))
+    except (ApiError, Unreachable):
+        return False
+
+
+def each_replica(cluster: TestCluster) -> list[AdminClient]:
+    return [AdminClient(each.api_url, cluster.api.tls) for each in cluster.launcher.load().replicas]
+
+
 @pytest.mark.podling(fresh=True, replicas=3, nodes=1)
 def test_three_replicas_obey_and_count_together(podling_cluster: TestCluster) -> None:
     layout: Layout = podling_cluster.launcher.layout
     podling, entries = Shell(layout.root), podling_cluster.launcher.load().replicas
-    replicas = [AdminClient(each.api_url, podling_cluster.api.tls) for each in entries]
+    replicas = each_replica(podling_cluster)
     mine = {"user_agent": "podling", "verb": "list", "resource": "configmaps"}
     with podling_cluster.faults.fail(429, nth=2, times=3, **mine) as rule:
         assert [status_of(each) for each in replicas * 2] == [200, 429, 429, 429, 200, 200]
     assert rule.fired == 3
 
-    with podling_cluster.faults.fail(500, **mine) as rule:
+    with podling_cluster.faults.stale(**mine):
+        podling_cluster.kubectl("create", "configmap", "new")
+        assert not any("'new'" in str(each.request("GET", MAPS)) for each in replicas)
+    assert all("'new'" in str(each.request("GET", MAPS)) for each in replicas)
+
+    with podling_cluster.faults.fail(500, **mine):
         podling("chaos", "restart", "replica-2")
-        eventually(
-            lambda: (
-                rule.fired == 0
-                and "ok"
-                in podling("kubectl", "get", "--raw=/readyz", f"--server={replicas[1].url}")
-            ),
-            60,
-            str,
-        )
+        eventually(lambda: is_ready(replicas[1]), 60, lambda: "replica-2 to be ready")
         assert status_of(replicas[1]) == 500
 
-    assert "fail code=503" in podling("chaos", "api", "add", "fail", "--code=503", "--for=1h")
+    assert "fail code=503 forSeconds=3600" in podling(
+        "chaos", "api", "add", "fail", "--code=503", "--for=1h"
+    )
     assert "ServiceUnavailable" in podling("kubectl", "get", "pods", fails=True)
     podling_cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "spared"}})
     podling_cluster.wait_until_quiet(2, timeout=60)
@@ -68,9 +86,11 @@ def test_three_replicas_obey_and_count_together(podling_cluster: TestCluster) ->
 
     eventually(lambda: f"{listed['id']} fail code=503" in audited(), 30, audited)
 
-    podling_cluster.kubectl(
-        "create", "clusterrolebinding", "wide", "--clusterrole=edit", f"--user={USER}"
-    )
+
+@pytest.mark.podling(fresh=True, replicas=3, nodes=0)
+def test_a_suggestion_covers_the_requests_to_all_replicas(podling_cluster: TestCluster) -> None:
+    podling, replicas = Shell(podling_cluster.launcher.layout.root), each_replica(podling_cluster)
+    podling_cluster.kubectl(*GRANT_EVERYTHING)
     reads = [
         (f"--as={USER}", f"--server={replica.url}", "get", resource)
         for replica, resource in zip(replicas, ("pods", "secrets", "deployments"), strict=True)
@@ -127,3 +147,26 @@ def test_an_operator_recovers_from_each_fault(
                     answered(f"guest-{number}")
         finally:
             operator.kill()
+
+
+@pytest.mark.foreign("operator")
+def test_a_go_operator_works_with_only_the_suggested_roles(podling_api: ClusterHandle) -> None:
+    environment = os.environ | {"KUBECONFIG": str(podling_api.kubeconfig_for("default"))}
+
+    def live_through_a_greeting() -> None:
+        with subprocess.Popen(controller_runtime("default"), env=environment) as operator:
+            try:
+                podling_api.apply(GREETING)
+                podling_api.wait_for("greeting/a", lambda obj: "answer" in obj.get("status", {}))
+                podling_api.delete("greeting/a")
+                podling_api.wait_for_deletion("greeting/a")
+            finally:
+                operator.kill()
+        podling_api.kubectl("delete", "leases", "--all")
+
+    podling_api.apply(Path(__file__).with_name("greetings.yaml"))
+    podling_api.kubectl(*GRANT_EVERYTHING)
+    live_through_a_greeting()
+    podling_api.apply(podling_api.rbac.suggest(USER).yaml)
+    podling_api.delete("clusterrolebinding/wide")
+    live_through_a_greeting()

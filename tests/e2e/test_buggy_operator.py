@@ -23,7 +23,7 @@ def outcomes(folder: Path, *arguments: str) -> dict[str, str]:
     command = [sys.executable, "-m", "pytest", *arguments, f"--junitxml={report}"]
     command += ["-p", "no:cacheprovider", f"--basetemp={folder / 'inner'}"]
     subprocess.run(command, cwd=EXAMPLE, check=False)
-    cases = ElementTree.parse(report).iter("testcase")  # noqa: S314 - it is our own file
+    cases = ElementTree.parse(report).iter("testcase")
     return {case.attrib["name"]: "".join(each.attrib["message"] for each in case) for case in cases}
 
 

@@ -13,6 +13,7 @@ Action = Literal[
     "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events"
 ]
 Verb = Literal["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"]
+EventType = Literal["ADDED", "MODIFIED", "DELETED"]
 Text = Annotated[str, Meta(max_length=512)]
 Count = Annotated[int, Meta(ge=1, le=1 << 31)]
 
@@ -76,10 +77,10 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
     retry_after: Annotated[int, Meta(ge=0, le=3600)] | None = None
     seconds: Annotated[float, Meta(gt=0, le=300)] | None = None
     resource_version: Annotated[str, Meta(pattern=r"\A[1-9][0-9]{0,17}\Z")] | None = None
-    event_types: frozenset[Literal["ADDED", "MODIFIED", "DELETED"]] = frozenset()
+    event_types: Annotated[tuple[EventType, ...], Meta(max_length=3)] = ()
     user: Text = ""
     user_agent: Text = ""
-    verbs: frozenset[Verb] = frozenset()
+    verbs: Annotated[tuple[Verb, ...], Meta(max_length=8)] = ()
     resource: Text = ""
     namespace: Text = ""
     name: Text = ""
@@ -91,7 +92,7 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
 
     def __post_init__(self) -> None:
         for option, actions in _OPTIONS.items():
-            if getattr(self, option) not in (None, frozenset()) and self.action not in actions:
+            if getattr(self, option) not in (None, ()) and self.action not in actions:
                 raise ValueError(f"{option.replace('_', ' ')} is only for {' and '.join(actions)}")
         if self.action == "fail" and self.code is None:
             raise ValueError("fail needs a code")
@@ -99,7 +100,7 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
             raise ValueError("delay needs seconds")
         if self.seconds and self.resource_version:
             raise ValueError("a view either lags by seconds or is frozen at a resource version")
-        if self.action in VERBS and not self.verbs.issubset(VERBS[self.action]):
+        if self.action in VERBS and not set(self.verbs).issubset(VERBS[self.action]):
             raise ValueError(f"{self.action} applies only to {', '.join(VERBS[self.action])}")
         if self.seed is not None and self.probability is None:
             raise ValueError("a seed needs a probability")

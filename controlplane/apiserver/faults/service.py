@@ -187,7 +187,7 @@ class FaultService:
 def _describe(rule: Rule) -> str:
     fields = msgspec.to_builtins(rule)
     words = [
-        f"{name}={value if isinstance(value, str | int | float) else ','.join(sorted(value))}"
+        f"{name}={value if isinstance(value, str | int | float) else ','.join(value)}"
         for name, value in fields.items()
         if name != "action"
     ]

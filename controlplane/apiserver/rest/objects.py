@@ -162,6 +162,10 @@ class RestObjects:
         query = dict(request.http.query)
         if request.name:
             query["fieldSelector"] = f"metadata.name={request.name}"
+        if routes.is_true(query.get("sendInitialEvents")):
+            # Such a client falls back on a list whenever it cannot stream one.
+            listing = replace(request.route, verb="list")
+            self._access.note(routes.attributes(request.http.user, listing))
         form = rendering.watch_format(request.form)
         waits = request.resource.waits
         stream = await self._watches.open(

@@ -223,10 +223,26 @@ class RequestHandler:
 
         Raises errors.Forbidden. Frontends that bypass `handle` call this themselves.
         """
+        user_agent.set(request.header("user-agent"))
         if request.impersonated is not None:
             request = await self._impersonate(request, request.impersonated, route)
         await self._access.authorize(routes.attributes(request.user, route))
         return request
+
+    async def intercepted(self, request: ApiRequest, route: Route) -> ApiRequest:
+        """Return a read as the interceptor passes it on, for frontends that bypass `handle`.
+
+        Raises the ApiError that it injects.
+        """
+        passed = [request]
+
+        async def serve(changed: ApiRequest, _: Body | None) -> ApiResponse:
+            passed.append(changed)
+            return ApiResponse(200)
+
+        if self.interceptor is not None:
+            await self.interceptor(request, route, None, serve)
+        return passed[-1]
 
     async def _impersonate(self, request: ApiRequest, wanted: User, route: Route) -> ApiRequest:
         user = await self._access.impersonate(wanted, routes.attributes(request.user, route))

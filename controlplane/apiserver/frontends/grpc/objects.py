@@ -6,6 +6,7 @@ served from the same watch cache.
 
 from collections.abc import AsyncIterator, Callable, Hashable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 from urllib.parse import unquote
@@ -29,7 +30,7 @@ from podling.controlplane.apiserver.rest import serving
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
-from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
+from podling.controlplane.apiserver.watch_cache.watchers import Caller, WatchFormat
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
@@ -104,8 +105,12 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             continue_token=request.continue_token,
         )
         try:
-            async with self._authorized(context, resource, request, "list"):
-                _check_version(options)
+            async with self._authorized(context, resource, request, "list") as caller:
+                if match := caller.request.query.get("resourceVersionMatch"):  # A stale view
+                    version = caller.request.query["resourceVersion"]
+                    options = replace(
+                        options, resource_version=version, resource_version_match=match
+                    )
                 # A client that sets no limit never reads the continue token, so it gets everything.
                 bytes_max = PAGE_BYTES if options.limit else 0
                 page: Page = await self._core.lists.page(
@@ -133,9 +138,10 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             timeout_seconds=request.timeout_seconds or None,
         )
         try:
-            async with self._authorized(context, resource, request, "watch"):
-                _check_version(options)
-                stream = await self._core.watches.open(resource, request.namespace, options, FRAMES)
+            async with self._authorized(context, resource, request, "watch") as caller:
+                stream = await self._core.watches.open(
+                    resource, request.namespace, options, FRAMES, caller
+                )
         except (ApiError, StorageError) as error:
             await status_codes.abort(context, error)
         # The first event may be long in coming.
@@ -167,7 +173,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         query: dict[str, str] | None = None,
     ) -> cluster_pb2.ObjectResponse:
         """Pass a call to the REST handler, and return its response."""
-        headers = {"accept": JSON, "content-type": content_type}
+        headers = {"accept": JSON, "content-type": content_type, **_agent(context)}
         try:
             user, impersonated = self._user_of(context), _impersonated(context)
         except ApiError as error:
@@ -202,24 +208,30 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
     @asynccontextmanager
     async def _authorized(
         self, context: Any, resource: Resource, requested: Any, verb: str
-    ) -> AsyncIterator[None]:
+    ) -> AsyncIterator[Caller]:
         """Authorize and audit a list or watch. Raises ApiError, also for an unsupported verb."""
         query = {"watch": "true"} if verb == "watch" else {}
         if requested.field_selector:
             query["fieldSelector"] = requested.field_selector
+        if requested.resource_version:
+            query["resourceVersion"] = requested.resource_version
+        if verb == "list" and requested.continue_token:
+            query["continue"] = requested.continue_token
         request = ApiRequest(
             "GET",
             resource.kind.path(requested.namespace),
             query,
+            _agent(context),
             user=self._user_of(context),
             impersonated=_impersonated(context),
             source=address_of_peer(context),
         )
         route = routes.parse(request.method, request.path, request.query)
         with self._core.handler.audited(request, route):
-            await self._core.handler.authorize(request, route)
+            request = await self._core.handler.authorize(request, route)
             serving.require(resource, route)
-            yield
+            _check_version(requested.resource_version)
+            yield Caller(await self._core.handler.intercepted(request, route), route, resource)
 
 
 class _Frames:
@@ -277,8 +289,12 @@ def _impersonated(context: Any) -> User | None:
     return impersonation.wanted_user(context.invocation_metadata() or ())
 
 
-def _check_version(options: ListOptions) -> None:
-    version = options.resource_version
+def _agent(context: Any) -> dict[str, str]:
+    """The call's user agent, as the header of a request."""
+    return {key: value for key, value in context.invocation_metadata() or () if key == "user-agent"}
+
+
+def _check_version(version: str) -> None:
     if version and not (version.isascii() and version.isdigit()):
         raise errors.BadRequest(f"resource_version must be a number, not {version!r}")
 

@@ -95,3 +95,8 @@ def test_a_flood_is_bounded_and_does_not_displace_other_clients():
     assert sum(map(len, record.clients.values())) <= usage.USES_MAX
     assert record.has_overflowed
     assert OPERATOR.name in {user for user, _ in record.clients}
+
+
+async def test_a_streaming_list_also_counts_as_a_list(cluster):
+    await cluster.client.watch(f"{MAPS}?sendInitialEvents=true&resourceVersionMatch=NotOlderThan")
+    assert rules(await suggested(cluster)) == {("default", "", "configmaps", "list,watch")}

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import grpc
@@ -13,6 +14,9 @@ import pytest
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
+from podling.aiokit.clock import system_wall_clock
+from podling.controlplane.apiserver.client_controls import ClientControls
+from podling.controlplane.apiserver.control_surroundings import Surroundings
 from podling.controlplane.apiserver.frontends.grpc.server import (
     ClusterReport,
     GrpcServer,
@@ -375,3 +379,17 @@ async def test_a_peer_without_a_handshake_is_cut_off(certificates: Certificates)
             assert await reader.read() == b""
         writer.close()
         await server.stop()
+
+
+async def test_fault_rules_apply_to_calls(api: Api, admin: Client) -> None:
+    controls = ClientControls(api.core, Surroundings(system_wall_clock, Random(0)))
+    where: dict[str, Any] = {"kind": CONFIG_MAP, "namespace": "default"}
+    watch = admin.objects.Watch(cluster_pb2.WatchRequest(**where, bookmarks=True))
+    assert (await watch.read()).type == WatchEvent.STATE_COMPLETE
+    for action in ("stale", "lose-response"):
+        await api.create("/podling/v1/faults", {"action": action, "userAgent": "grpc-python"})
+    assert (await refused(admin.create(config_map("a"))))[1]["code"] == 504
+    assert not (await admin.objects.List(cluster_pb2.ListRequest(**where))).objects
+    await api.create("/podling/v1/faults", {"action": "expire"})
+    assert (await refused(watch.read()))[1]["code"] == 410
+    await controls.stop()
