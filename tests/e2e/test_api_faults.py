@@ -106,9 +106,9 @@ def test_a_suggestion_covers_the_requests_to_all_replicas(podling_cluster: TestC
 
 
 def test_client_go_reports_a_lost_response_and_repeats_a_429(podling_api: ClusterHandle) -> None:
-    with podling_api.faults.lose_response(name="a") as rule:
-        with pytest.raises(KubectlError, match="Timeout: request did not complete"):
-            podling_api.kubectl("create", "configmap", "a")
+    timeout = pytest.raises(KubectlError, match="Timeout: request did not complete")
+    with podling_api.faults.lose_response(name="a") as rule, timeout:
+        podling_api.kubectl("create", "configmap", "a")
     assert (rule.fired, podling_api.get("configmap/a")["metadata"]["name"]) == (1, "a")
     with podling_api.faults.fail(429, verb="create", times=1) as rule:
         podling_api.kubectl("create", "configmap", "b")
