@@ -10,6 +10,7 @@ from podling.cluster.api_client import ApiProbe
 from podling.cluster.api_faults import Faults
 from podling.cluster.cluster_file import member_of
 from podling.cluster.faults import Fault
+from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.launcher.local_cluster import LocalCluster
@@ -17,6 +18,8 @@ from podling.launcher.local_cluster import LocalCluster
 log = logging.getLogger(__name__)
 
 ASK_SECONDS = 5.0
+RECOVERY_SECONDS = 15.0
+"""How long the API may take to serve again after other faults were healed."""
 
 
 def in_force(launcher: LocalCluster, others: Sequence[Fault]) -> list[Fault]:
@@ -35,11 +38,11 @@ def remove(launcher: LocalCluster, others: Sequence[Fault], rule: str = "") -> l
             api.remove(rule)
         return found
 
-    return _ask(launcher, others, act)
+    return _ask(launcher, others, act, RECOVERY_SECONDS if others and not rule else 0.0)
 
 
 def _ask(
-    launcher: LocalCluster, others: Sequence[Fault], act: Callable[[Faults], list[Object]]
+    launcher: LocalCluster, others: Sequence[Fault], act: Callable[[Faults], list[Object]], patience: float = 0.0
 ) -> list[Fault]:
     """The rules are in the store, so without a majority this warns and returns nothing."""
     hit = {member_of(fault.target) for fault in others}
@@ -48,11 +51,22 @@ def _ask(
         return []
     replica = min(running, key=lambda each: each.name in hit)
     api = AdminClient(replica.api_url, ApiProbe.of(launcher.layout).tls)
+    rules: list[Object] = []
+    failure = ""
+
+    def responds() -> bool:
+        nonlocal failure
+        try:
+            rules.extend(act(Faults(api, timeout=ASK_SECONDS)))
+        except (ApiError, Unreachable) as error:
+            failure = str(error)
+            return False
+        return True
+
     try:
-        rules = act(Faults(api, timeout=ASK_SECONDS))
-    except (ApiError, Unreachable) as error:
-        log.warning("API faults are left out, because the API does not serve: %s", error)
-        return []
+        Deadline(patience).wait_for(responds, str, interval=0.1)
+    except WaitTimeout:
+        log.warning("API faults are left out, because the API does not serve: %s", failure)
     now = system_wall_clock()
     return [
         Fault(
