@@ -23,6 +23,10 @@ EVERYBODY = "*"
 CUT, DELAY, SLOW_DISK, FULL_DISK = "cut", "delay", "slow-disk", "full-disk"
 PAUSE, KILL, API = "pause", "kill", "api"
 LINK_KINDS, DISK_KINDS = (CUT, DELAY), (SLOW_DISK, FULL_DISK)
+IN_MEMORY = (
+    "an in-memory cluster is a single process, without replicas, links or disks to break; inject "
+    "faults into its API instead, or use a cluster of real processes"
+)
 
 
 class ChaosError(LauncherError):

@@ -8,7 +8,7 @@ from abc import abstractmethod
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Generic, Self, TypeVar
+from typing import Generic, NoReturn, Self, TypeVar
 from urllib.parse import quote
 
 from podling.aiokit import ids
@@ -17,6 +17,7 @@ from podling.cluster import kubectl_program
 from podling.cluster.admin_client import TIMEOUT, AdminClient
 from podling.cluster.api_faults import Faults
 from podling.cluster.client_activity import Rbac, wait_until_quiet
+from podling.cluster.faults import IN_MEMORY, ChaosError
 from podling.cluster.private_files import write_private
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -154,6 +155,11 @@ class ClusterFork(ClusterHandle):
         self._parent = parent
         self._api = AdminClient(server, parent.api.tls)
         self._directory = parent.directory / f"fork-{identifier}"
+
+    @property
+    def chaos(self) -> NoReturn:
+        """Raises ChaosError, which says that a fork has only `faults`."""
+        raise ChaosError(IN_MEMORY)
 
     @property
     def kubeconfig(self) -> Path:

@@ -42,7 +42,10 @@ def remove(launcher: LocalCluster, others: Sequence[Fault], rule: str = "") -> l
 
 
 def _ask(
-    launcher: LocalCluster, others: Sequence[Fault], act: Callable[[Faults], list[Object]], patience: float = 0.0
+    launcher: LocalCluster,
+    others: Sequence[Fault],
+    act: Callable[[Faults], list[Object]],
+    patience: float = 0.0,
 ) -> list[Fault]:
     """The rules are in the store, so without a majority this warns and returns nothing."""
     hit = {member_of(fault.target) for fault in others}

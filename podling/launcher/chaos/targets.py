@@ -20,7 +20,7 @@ from podling.cluster.cluster_file import (
     shim_of,
     store_of,
 )
-from podling.cluster.faults import ChaosError
+from podling.cluster.faults import IN_MEMORY, ChaosError
 from podling.kube.kinds import LEASE, POD
 from podling.launcher import hollow_nodes, outdated
 from podling.launcher.local_cluster import LocalCluster
@@ -31,10 +31,6 @@ REPLICA_SECONDS = 2.0
 """How long one replica may take to tell what it has in memory."""
 LEASES = {"scheduler": "kube-scheduler", "controllers": "kube-controller-manager"}
 ROLES = ("leader", "follower", *LEASES)
-IN_MEMORY = (
-    "an in-memory cluster is a single process, without replicas, links or disks to break; inject "
-    "faults into its API instead, or use a cluster of real processes"
-)
 
 
 @dataclass(frozen=True, slots=True)
