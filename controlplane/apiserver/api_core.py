@@ -366,7 +366,7 @@ class ApiCore:
             system_objects.kubernetes_service(self._range.kubernetes, port),
             *cluster_dns.service(self._config.cluster_dns),
             *system_objects.flow_control(self._dependencies.clock()),
-            *system_objects.storage_classes(),
+            *(system_objects.storage_classes() if self._config.storage_classes else ()),
             system_objects.service_network(self._config.service_range),
             *published_objects.client_ca(
                 self._config.client_ca, self._config.front_proxy, self._dependencies.clock

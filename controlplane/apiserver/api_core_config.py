@@ -45,6 +45,8 @@ class ApiCoreConfig:
     """Whether this machine can connect to pods. If not, aggregation goes through their kubelets."""
     elects_leaders: bool = field(default=True, kw_only=True)
     """False if the scheduler and the controllers run in this process without Leases."""
+    storage_classes: bool = field(default=True, kw_only=True)
+    """Whether the StorageClasses of Podling's own volumes are created."""
     front_proxy: FrontProxy = field(default_factory=FrontProxy, kw_only=True)
     cluster_dns: str = field(default="", kw_only=True)
     """The cluster IP of the Service `kube-system/kube-dns`; if empty, the Service is not created.

@@ -142,6 +142,8 @@ class ControllerConfig:
     discovery_period: float = PERIOD
     concurrent_syncs: int = 5
     """Number of keys that each controller reconciles concurrently."""
+    leaves_test_nodes: bool = field(default=False, kw_only=True)
+    """Whether Nodes get no pod CIDR until a kubelet has registered, whichever controllers run."""
     clock_check_period: float = clock_jumps.INTERVAL
     """Time between checks for a jump of the wall clock."""
 
@@ -232,7 +234,8 @@ class ControllerManager:
         # no other controller is enabled it waits for a real node, so it leaves a test's Nodes
         # alone.
         ipam = NodeIpamController(self._context.named("cidrAllocator"), self._range)
-        found: list[Component] = [ipam if self._enabled else AfterFirstKubelet(self._context, ipam)]
+        at_once = self._enabled and not self._config.leaves_test_nodes
+        found: list[Component] = [ipam if at_once else AfterFirstKubelet(self._context, ipam)]
         if self._provider and (config := self._config.node_autoscaler):
             found.append(NodeAutoscaler(self._context, config, self._provider))
         for area in areas:

@@ -14,7 +14,11 @@ from podling.cli.authentication_options import authentication_options
 from podling.cli.security_options import security_options
 from podling.cluster.errors import LauncherError
 from podling.programs.standalone.apiserver.aggregation_flags import AggregationFlags
-from podling.programs.standalone.apiserver.apiserver_settings import ApiServerFlags, settings
+from podling.programs.standalone.apiserver.apiserver_settings import (
+    ApiServerFlags,
+    ApiServerSettings,
+    settings,
+)
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
@@ -146,20 +150,21 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 def apiserver(**values: Any) -> None:
     """Run an API server in the foreground, on a real etcd or on `podling store`."""
     try:
-        values["aggregated"] = AggregationFlags(
-            **{each.name: values.pop(each.name) for each in fields(AggregationFlags)}
-        )
-        authentication = AuthenticationFlags(
-            **{each.name: values.pop(each.name) for each in fields(AuthenticationFlags)}
-        )
-        security = SecurityFlags(
-            **{each.name: values.pop(each.name) for each in fields(SecurityFlags)}
-        )
-        checked = settings(
-            ApiServerFlags(**values, security=security, authentication=authentication)
-        )
+        checked = checked_settings(values)
         # What goes wrong with a connection is logged by us, once, and not at every attempt.
         os.environ.setdefault("GRPC_VERBOSITY", "NONE")
         sys.exit(importlib.import_module(PROCESS).run(checked))
     except LauncherError as error:
         raise click.ClickException(str(error)) from None
+
+
+def checked_settings(values: dict[str, Any]) -> ApiServerSettings:
+    """Validate the values of the command's flags. Raises LauncherError."""
+    groups = {
+        "aggregated": AggregationFlags,
+        "authentication": AuthenticationFlags,
+        "security": SecurityFlags,
+    }
+    for name, group in groups.items():
+        values[name] = group(**{each.name: values.pop(each.name) for each in fields(group)})
+    return settings(ApiServerFlags(**values))

@@ -40,7 +40,7 @@ _OPTIONS = (
         "--service-account-key-file",
         multiple=True,
         metavar="FILE",
-        help="Additional key that verifies ServiceAccount tokens. Repeatable.",
+        help="Additional key or certificate that verifies ServiceAccount tokens. Repeatable.",
     ),
     click.option(
         "--service-account-jwks-uri",

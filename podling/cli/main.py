@@ -32,6 +32,7 @@ SECTIONS = {
         "clock": "podling.cli.clock:clock",
         "snapshot": "podling.cli.snapshot:snapshot",
         "rbac": "podling.cli.rbac:rbac",
+        "envtest": "podling.cli.envtest:envtest",
         "conformance": "podling.cli.conformance:conformance",
         "simulate": "podling.cli.simulate:simulate",
     },

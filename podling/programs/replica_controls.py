@@ -18,11 +18,7 @@ SNAPSHOTS = "podling.programs.replica_snapshots"
 
 def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[Component]:
     """Register the controls of the replica `name`, and return the components that they need."""
-    components: list[Component] = []
-    if cluster.in_memory:
-        clock_wiring.serve_alone(core)
-    else:
-        components += clock_wiring.of_replica(layout, cluster, name, core)
+    components = clock_wiring.of_replica(layout, cluster, name, core)
     core.handler.controls.on_first_use(
         "snapshots", lambda: importlib.import_module(SNAPSHOTS).control(layout, cluster, core)
     )

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import jwt
+from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from jwt.algorithms import ECAlgorithm, RSAAlgorithm
@@ -115,7 +116,10 @@ def _private(pem: bytes) -> PrivateKey:
 def _public(pem: bytes) -> PublicKey:
     if b"PRIVATE KEY" in pem:
         return _private(pem).public_key()
-    key = serialization.load_pem_public_key(pem)
+    if b"BEGIN CERTIFICATE" in pem:
+        key: object = x509.load_pem_x509_certificate(pem).public_key()
+    else:
+        key = serialization.load_pem_public_key(pem)
     if not isinstance(key, PublicKey) or not _has_name(key):
         raise ValueError("a token verification key must be RSA, or ECDSA on a NIST curve")
     return key

@@ -40,8 +40,8 @@ class Snapshots:
         storage: Storage,
         shelf: MutableMapping[str, Snapshot],
         ids: IdSource,
-        prepare_volume: Callable[[Object], Awaitable[None]],
         catch_up: Callable[[], Awaitable[object]],
+        prepare_volume: Callable[[Object], Awaitable[None]] | None = None,
     ) -> None:
         """A restore calls `prepare_volume` for each PersistentVolume, and `catch_up` at its end."""
         self._storage = storage
@@ -92,7 +92,7 @@ class Snapshots:
                 text = f"the restore would delete these claims, and their data: {', '.join(claims)}"
                 raise errors.ApiError(text, code=409, reason=DELETES_CLAIMS)
             for step in steps:
-                if step.key.startswith(plan.VOLUMES) and step.wanted:
+                if step.key.startswith(plan.VOLUMES) and step.wanted and self._prepare_volume:
                     await self._prepare_volume(step.wanted)
             await restoring.write(self._storage, saved, steps, self._ids)
             await self._catch_up()

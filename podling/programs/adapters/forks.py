@@ -31,7 +31,7 @@ class Forks:
         self,
         loop: ForkableLoop,
         address: str,
-        access: kubeconfigs.Access,
+        access: kubeconfigs.Access | None,
         reset: Callable[[], None],
     ) -> None:
         """Forks listen on `address`. Each first calls `reset`, to renew what it must not share."""
@@ -76,11 +76,14 @@ class Forks:
     async def _fork(self, parent: int) -> dict[str, object]:
         identifier = ids.random_word(12)
         with listen(self._address, 0, BACKLOG) as listener:
-            server = f"https://{self._address}:{listener.getsockname()[1]}"
+            host = f"[{self._address}]" if ":" in self._address else self._address
+            server = f"https://{host}:{listener.getsockname()[1]}"
             if pid := await self._loop.fork(listener, lambda: self._begin(parent)):
                 self._children[identifier] = descriptor = pidfd_open(pid)
                 self._loop.add_reader(descriptor, self._reap, identifier, pid)
-        kubeconfig = kubeconfigs.content({kubeconfigs.CLUSTER: server}, self._access)
+        kubeconfig = self._access and kubeconfigs.content(
+            {kubeconfigs.CLUSTER: server}, self._access
+        )
         return {"id": identifier, "pid": pid, "server": server, "kubeconfig": kubeconfig}
 
     def _begin(self, parent: int) -> None:

@@ -1,0 +1,61 @@
+"""The process that stands in for kube-apiserver: an API server on in-memory storage."""
+
+import asyncio
+import importlib
+import os
+from collections.abc import Sequence
+from dataclasses import replace
+
+from podling.aiokit import components, logs
+from podling.aiokit.components import Component, Shutdown
+from podling.aiokit.forkable_loop import ForkableLoop
+from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.api_server import ApiServerConfig
+from podling.programs.memory_server import MemoryServer
+from podling.programs.standalone.apiserver import apiserver_config
+from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSettings
+from podling.programs.standalone.envtest.etcd import PARENT_SECONDS
+from podling.programs.standalone.envtest.flags import Mode
+
+NAME = "kube-apiserver"
+CONTROLLERS = "podling.programs.standalone.envtest.controllers"
+OFF_UPSTREAM = frozenset({"NodeRestriction"})
+"""The admission plugins that Podling has on by default, but kube-apiserver does not."""
+
+
+def run(settings: ApiServerSettings, mode: Mode, parent: int, *, advertises: bool) -> int:
+    """Run until a signal or the end of the process `parent`. Raises LauncherError."""
+    logs.configure(NAME)
+    config = apiserver_config.read(settings)
+    core = replace(
+        config.core,
+        advertised=config.core.advertised if advertises else None,
+        storage_classes=mode == "cluster",
+        disabled_plugins=settings.disabled_plugins | OFF_UPSTREAM - settings.enabled_plugins,
+    )
+    components.allow_many_files()
+    loop = ForkableLoop()
+    return loop.run(_serve(replace(config, core=core), mode, parent, loop))
+
+
+async def _serve(config: ApiServerConfig, mode: Mode, parent: int, loop: ForkableLoop) -> int:
+    others: Sequence[Component] = ()
+    if mode == "api":
+        server = MemoryServer(config, loop)
+    else:
+        server, others = importlib.import_module(CONTROLLERS).assemble(config, mode, loop)
+    # Forks would lose the threads of auditing and the connections to a KMS plugin.
+    if not (config.core.audit.file or config.core.audit.webhook or config.core.encryption):
+        server.offer_forks(config.http.address, None)
+    async with TaskSet(NAME, server.stop.fail) as tasks:
+        tasks.spawn(_stop_with(parent, server.stop), name="parent")
+        return await server.run(others)
+
+
+async def _stop_with(parent: int, stop: Shutdown) -> None:
+    """PR_SET_PDEATHSIG would not do: it follows a thread, and Go ends threads at any time."""
+    own = os.getpid()
+    while os.getppid() == parent:  # noqa: ASYNC110 - there is no event for this
+        await asyncio.sleep(PARENT_SECONDS)
+    if os.getpid() == own:  # A fork has another parent, and ends with that.
+        stop.request()
