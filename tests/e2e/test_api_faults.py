@@ -75,7 +75,8 @@ def test_three_replicas_obey_and_count_together(podling_cluster: TestCluster) ->
     assert "ServiceUnavailable" in podling("kubectl", "get", "pods", fails=True)
     podling_cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "spared"}})
     podling_cluster.wait_until_quiet(2, timeout=60)
-    assert not podling.status()["problems"]
+    (problem,) = podling.status()["problems"]
+    assert "a fault is in force" in str(problem)
     (listed,) = json.loads(podling("chaos", "api", "list", "-o", "json"))
     assert (listed["fired"], listed["active"]) == (1, True)
     assert "fired 1 time" in podling("chaos", "api", "remove", listed["id"])

@@ -1,5 +1,7 @@
 import asyncio
 
+import pytest
+
 from podling.controlplane.apiserver.faults.service import RULES_MAX
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from tests.controlplane.apiserver.api import config_map
@@ -121,6 +123,7 @@ async def test_only_administrators_have_the_controls_and_a_forbidden_call_is_not
     assert ({reply.status for reply in replies}, await cluster.fired(rule)) == ({403}, 0)
 
 
+@pytest.mark.slow
 async def test_bad_rules_and_too_many_are_refused(cluster):
     async def refusal(**fields):
         reply = await cluster.admin.post(FAULTS, {"action": "stale", **fields})
