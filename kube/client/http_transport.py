@@ -144,6 +144,8 @@ class _Server:
     async def send(self, request: HttpRequest, connect_timeout: float) -> aiohttp.ClientResponse:
         query = f"?{urlencode(request.query)}" if request.query else ""
         if self.links.rules:
+            if not self.answered:
+                await self._shake_hands(connect_timeout)
             await self.cross(HERE, self.host)
         return await self._session.request(
             request.method,
@@ -160,6 +162,15 @@ class _Server:
         await self.links.cross(source, destination, self._abandoned)
         if self._abandoned.done():
             raise ConnectionAbortedError("the client failed over to another server")
+
+    async def _shake_hands(self, seconds: float) -> None:
+        """Fail as a new connection would, if a round trip over a faulty link takes too long."""
+        try:
+            async with asyncio.timeout(seconds):
+                await self.cross(HERE, self.host)
+                await self.cross(self.host, HERE)
+        except TimeoutError:
+            raise aiohttp.ConnectionTimeoutError(f"cannot connect within {seconds:g} s") from None
 
     def alive(self) -> None:
         self.answered = True
