@@ -16,7 +16,7 @@ from random import Random
 import http_load
 import orjson
 import uvloop
-from measuring import Goal, ProcessorTime, fresh_cluster, memory, patient_client, report
+from measuring import ProcessorTime, fresh_cluster, memory, patient_client, report
 
 from podling.cluster import tls
 from podling.cluster.cluster_file import HOLLOW_NODES
@@ -32,7 +32,6 @@ from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.testing.cluster import TestCluster
 
-THROUGHPUT = Goal(1000, "pods/s")
 CONNECTIONS = 64
 DECISIONS = 500
 PATIENCE = 300.0
@@ -84,7 +83,7 @@ async def throughput(cluster: TestCluster, kubelets: str, count: int) -> None:
     async with asyncio.timeout(PATIENCE):
         bound = matching(cluster, kubelets, "spec.nodeName!=", count)
         await asyncio.gather(bound, http_load.send_all(connections, requests))
-        report(f"created and bound, kubelets {kubelets}", [count / used.wall()], "/s", THROUGHPUT)
+        report(f"created and bound, kubelets {kubelets}", [count / used.wall()], "/s")
         used.report(count, "pod")
         if kubelets == "running":
             await matching(cluster, kubelets, "status.phase=Running", count)

@@ -5,9 +5,8 @@
 
 Each run creates a cluster without a warm fork server, stops it, restarts it with its data, and
 purges it. It then creates two more with a warm fork server: one of the same size, and one with a
-single replica and node, as tests use. For comparison it measures how long Python takes to import
-the largest libraries. The first run is not counted, because it compiles bytecode and fills the page
-cache.
+single replica and node, as tests use. The first run is not counted, because it compiles bytecode
+and fills the page cache. The goals for starting are in `beside_kubernetes.py`.
 """
 
 import argparse
@@ -18,13 +17,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from measuring import Goal, report
+from measuring import report
 
-UP = Goal(1.5, "s")
-COLD_RATIO = Goal(2.0, "x")
-NEXT = Goal(0.5, "s")
 SECONDS_MAX = 120.0
-IMPORTS = "import grpc, aiohttp, cryptography.x509, uvloop"
 
 
 class Stopwatch:
@@ -35,7 +30,7 @@ class Stopwatch:
         self._command = [str(Path(sys.executable).with_name("podling")), "--dir", str(folder)]
         self._environment = os.environ | {"LC_BENCHMARK": surroundings}
         # Some images set this, which would make every command recompile its modules.
-        self._environment.pop("PYTHONDONTWRITEBYTECODE", None)
+        self._environment.pop("PYTHONDONTWRITEBYTECODE")
 
     def __call__(self, *arguments: str) -> float:
         began = time.perf_counter()
@@ -60,38 +55,25 @@ def main() -> None:
     parser.add_argument("--nodes", default="3")
     options = parser.parse_args()
     size = ("--replicas", options.replicas, "--nodes", options.nodes)
-    steps = [("podling up, a new cluster", ("up", *size), UP), ("podling down", ("down",), None)]
-    steps += [("podling up, the same again", ("up",), UP), ("", ("down", "--purge"), None)]
-    steps += [
-        ("podling up, the next cluster", ("up", *size), None),
-        ("", ("down", "--purge"), None),
-    ]
-    steps += [("the next, of one replica and node", ("up", "--replicas=1", "--nodes=1"), NEXT)]
-    times: dict[str, list[float]] = {name: [] for name, _, _ in steps if name}
-    ratios = []
+    steps = [("podling up, a new cluster", ("up", *size)), ("podling down", ("down",))]
+    steps += [("podling up, the same again", ("up",)), ("", ("down", "--purge"))]
+    steps += [("podling up, the next cluster", ("up", *size)), ("", ("down", "--purge"))]
+    steps += [("the next, of one replica and node", ("up", "--replicas=1", "--nodes=1"))]
+    times: dict[str, list[float]] = {name: [] for name, _ in steps if name}
     for run in range(options.runs + 1):
-        imported = import_seconds()
         with tempfile.TemporaryDirectory(prefix="podling-") as scratch:
             podling = Stopwatch(Path(scratch) / "c", f"{os.getpid()}-{run}")
             try:
-                taken = [podling(*command) for _, command, _ in steps]
+                taken = [podling(*command) for _, command in steps]
             finally:
                 podling("down", "--purge")
         if run:
-            ratios.append(taken[0] / imported)
-            for (name, _, _), seconds in zip(steps, taken, strict=True):
+            for (name, _), seconds in zip(steps, taken, strict=True):
                 if name:
                     times[name].append(seconds)
-    for name, _, goal in steps:
+    for name, _ in steps:
         if name:
-            report(name, times[name], "s", goal)
-    report("a new cluster / importing the libraries", ratios, "x", COLD_RATIO)
-
-
-def import_seconds() -> float:
-    began = time.perf_counter()
-    subprocess.run([sys.executable, "-I", "-c", IMPORTS], check=True)
-    return time.perf_counter() - began
+            report(name, times[name], "s")
 
 
 if __name__ == "__main__":
