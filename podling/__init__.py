@@ -6,12 +6,12 @@ The repository's top-level directories are linked into this package, so
 """
 
 import importlib
-from typing import TYPE_CHECKING
 
 from podling.compat import import_hook
 
 import_hook.install()
 
+TYPE_CHECKING = False  # Importing it from `typing` would slow down every command.
 if TYPE_CHECKING:
     __version__: str
 else:

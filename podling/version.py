@@ -21,13 +21,24 @@ def current() -> str:
     if BUILT.exists():
         return BUILT.read_text().strip()
     try:
-        shallow, commit = _git("rev-parse", "--is-shallow-repository", "--short", "HEAD").split()
+        shallow, commit = revision().split()
         if shallow == "true":
             # The commits cannot be counted, but two of them must not get the same version.
             return f"{SERIES}.0+g{commit}"
-        return f"{SERIES}.{int(_git('rev-list', '--count', 'HEAD'))}"
+        return f"{SERIES}.{int(_git('rev-list', '--count', commit))}"
     except (OSError, ValueError, subprocess.CalledProcessError):
         return f"{SERIES}.0"
+
+
+@functools.cache
+def revision() -> str:
+    """Return a text that changes when the version does, but is quicker to find."""
+    if BUILT.exists():
+        return BUILT.read_text()
+    try:
+        return _git("rev-parse", "--is-shallow-repository", "--short", "HEAD")
+    except (OSError, subprocess.CalledProcessError):
+        return ""
 
 
 def _git(*arguments: str) -> str:

@@ -40,7 +40,7 @@ from podling.launcher.forking import (
     fork_client,
     process_lock,
     process_logs,
-    warm_server,
+    warm_client,
 )
 from podling.launcher.pod_stopping import PodStopping
 from podling.launcher.startup import Startup
@@ -106,7 +106,7 @@ class LocalCluster:
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
             cluster = self._reconfigure(cluster, changes)
-            self._start_fork_server(cluster, listener, tether, deadline)
+            is_new = self._start_fork_server(cluster, listener, tether, deadline)
             self._ensure_credentials(cluster)
             for fault in FaultBoard(self.layout).in_force():
                 if not fault.processes:
@@ -114,12 +114,16 @@ class LocalCluster:
             Startup(self.layout, cluster, self._say).run(deadline)
             if cluster.established and spec.hollow_nodes is not None:
                 hollow_nodes.delete_surplus(self.layout, cluster)
-            if self._fork_server and not cluster.machine and (address := warm_server.address()):
-                self._fork.keep_warm(address)
+            if is_new and not cluster.machine:
+                self._leave_warm_server()
             if not cluster.established:
                 cluster = dataclasses.replace(cluster, established=True)
                 cluster_file.save(cluster, self.layout.cluster_file)
         return cluster
+
+    def _leave_warm_server(self) -> None:
+        if (address := warm_client.address()) and not warm_client.is_taken(address):
+            self._fork.keep_warm(address)
 
     def _check_in_memory(self, spec: ClusterSpec, changes: Mapping[str, Any]) -> None:
         """Refuse to pass a stored cluster off as an in-memory one, or to restart one of those."""
@@ -328,16 +332,17 @@ class LocalCluster:
         listener: socket.socket | None,
         tether: int | None,
         deadline: Deadline,
-    ) -> None:
-        """Ensure that a responding fork server runs. A new one holds its lock from the moment it
-        starts.
+    ) -> bool:
+        """Ensure that a responding fork server runs, and return whether it is a new one.
+
+        A new one holds its lock from the moment it starts.
         """
         deadline.wait_for(
             lambda: self._fork.answers() or self.pid(fork_client.NAME) is None,
             lambda: f"the fork server (pid {self.pid(fork_client.NAME)}) to answer, or to end",
         )
         if self._fork.answers():
-            return
+            return False
         self._reap_fork_server()
         if listener is None:
             listener = self._find_listener(cluster)
@@ -352,6 +357,7 @@ class LocalCluster:
         if self.pid(fork_client.NAME) is None:
             why = process_logs.reason(self.layout, fork_client.NAME, said_before)
             raise ClusterError(f"the fork server ended at once:\n{why}")
+        return True
 
     def _reap_fork_server(self) -> None:
         """Reap the fork server if this process started it. It has released its lock, so it is

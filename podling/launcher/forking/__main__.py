@@ -1,10 +1,11 @@
 """Runs the fork server.
 
     python -m podling.launcher.forking DIRECTORY LISTENER LOCK [TETHER]
+    python -m podling.launcher.forking --ahead SOCKET
 
-The last three are file descriptors. LISTENER is the shared API listener, and LOCK this process's
+All but DIRECTORY are file descriptors. LISTENER is the shared API listener, and LOCK this process's
 lock, which is already held. TETHER is a pipe: when its other end closes, all processes are killed
-and DIRECTORY is removed.
+and DIRECTORY is removed. With `--ahead`, the other arguments arrive later, through SOCKET.
 """
 
 import sys

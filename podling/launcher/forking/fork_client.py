@@ -9,15 +9,12 @@ from typing import Any
 
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.launcher.forking import process_lock, warm_server
+from podling.launcher.forking import process_lock, warm_client
 from podling.launcher.forking.warm_server import Descriptors
 
 NAME = "forkserver"
 PROTOCOL = 2
 """A copy of `fork_server.PROTOCOL`, so that the command line need not import that module."""
-MODULE = "podling.launcher.forking"
-READ_ONLY = ("-I", "-m", "podling.node.runtime.shim.read_only_python")
-"""Runs Python from a read-only mount, so that containers cannot overwrite the shim's executable."""
 TIMEOUT = 60.0
 """The timeout of a request in seconds. It normally takes milliseconds, but the machine may be
 busy.
@@ -117,13 +114,13 @@ def start_fork_server(
     lock = process_lock.take(layout.lock(NAME))
     descriptors = Descriptors(listener.fileno(), lock, tether)
     try:
-        if warm_server.request_fork(warm_server.address(), layout.root, descriptors):
-            return None
-        python = (sys.executable, *READ_ONLY)
+        warm = warm_client.address()
+        for address in (warm, warm_client.address_ahead(warm)):
+            if warm_client.request_fork(address, layout.root, descriptors):
+                return None
         with layout.log(NAME).open("ab") as output:
             process = subprocess.Popen(
-                # Isolated from the user's PYTHON* variables, so that byte-code is used and kept.
-                [*python, "-I", "-m", MODULE, layout.root, *map(str, descriptors)],
+                [sys.executable, *warm_client.SERVER, layout.root, *map(str, descriptors)],
                 pass_fds=list(descriptors),
                 start_new_session=True,
                 stdin=subprocess.DEVNULL,

@@ -4,11 +4,13 @@ import gc
 import logging
 import os
 import socket
+from functools import partial
 from pathlib import Path
 from typing import Protocol, cast
 
 from setproctitle import setproctitle
 
+from podling import version
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
@@ -20,6 +22,7 @@ from podling.launcher.forking import (
     preloading,
     process_lock,
     running_code,
+    warm_client,
     warm_server,
 )
 from podling.launcher.forking.fork_server import ForkServer
@@ -31,6 +34,7 @@ from podling.node.runtime.shim.process_files import StateError
 log = logging.getLogger(__name__)
 
 PROGRAMS = "podling.programs"
+COMMAND_LINE, UP = "podling.cli.main", "podling.cli.cluster"
 COLLECT_AFTER = (50_000, 20, 50)
 """Thresholds of Python's cyclic garbage collector. Podling creates few cycles, and each pass
 pauses.
@@ -108,11 +112,16 @@ class Processes:
         """Become a warm fork server, which offers the loaded imports to this user's next
         cluster.
         """
-        warm_server.serve(address, serve)
+        warm_server.serve(address, serve, _load_command_line)
 
     def _cluster(self) -> Cluster:
         """Load the cluster file. It is read on each call because processes can be added."""
         return cluster_file.load(self._layout.cluster_file)
+
+
+def _load_command_line() -> warm_server.Command:
+    preloading.preload(UP)
+    return partial(preloading.preload(COMMAND_LINE).main, prog_name="podling")
 
 
 def _program(cluster: Cluster, name: str) -> str:
@@ -160,4 +169,8 @@ def serve(root: Path, descriptors: Descriptors) -> int:
 
 def main(root: str, *descriptors: str) -> int:
     """Call `serve` with the command-line arguments from `__main__`."""
+    if root == warm_client.AHEAD:
+        version.current()  # In a checkout this runs git, for which the cluster should not wait.
+        warm_server.serve_ahead(socket.socket(fileno=int(descriptors[0])), serve)
+        return 0
     return serve(Path(root), Descriptors(*map(int, descriptors)))

@@ -2,7 +2,8 @@
 
 A running cluster leaves one behind. `podling up` finds it at an address in Linux's abstract socket
 namespace, which leaves no stale file, and sends it a directory, an environment and file
-descriptors. A process forked from it becomes the fork server of that directory.
+descriptors. A process forked from it becomes the fork server of that directory. In the same way
+it runs the command `podling up` itself, which then need not import anything.
 
 It only serves clients that could have started it themselves. The address depends on the user,
 privileges, limits, namespaces and installation, and each side checks the other's user and
@@ -12,16 +13,17 @@ or when the code that it imported has changed.
 """
 
 import contextlib
-import hashlib
 import json
 import logging
 import os
 import signal
 import socket
-import struct
 import sys
-from collections.abc import Callable, Mapping
+import threading
+import traceback
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -29,29 +31,21 @@ from setproctitle import setproctitle
 
 import podling
 from podling.launcher.forking import process_lock
+from podling.launcher.forking.warm_client import (
+    ANSWER_SECONDS,
+    GO,
+    LENGTH_BYTES,
+    STREAMS,
+    is_our_like,
+)
 
 log = logging.getLogger(__name__)
 
 IDLE_SECONDS = 300.0
-ANSWER_SECONDS = 5.0
-"""Seconds to wait for the warm server before starting a new fork server. A fork takes
-milliseconds.
-"""
+AHEAD_SECONDS = 10.0
+DESCRIPTORS_MAX = 4
 REQUEST_MAX = 4 * 1024 * 1024
 """Maximum request size in bytes. A process's environment can be this large."""
-NAMESPACES = ("mnt", "pid", "user")
-LENGTH_BYTES = 4
-"""Size of the length prefix of a request, which is sent together with the file descriptors."""
-GO = b"!"
-"""The client's confirmation, after the server's response, that it still waits for this fork
-server.
-"""
-STATUS = ("Umask", "Uid", "Gid", "Groups", "Cap", "NoNewPrivs", "Seccomp", "Cpus_allowed")
-"""Prefixes of the lines in /proc/self/status that describe what a child process inherits."""
-READ_AT_START = ("GRPC_", "LANG", "LC_", "LD_", "MALLOC_", "OPENSSL_", "PYTHON", "SSL_", "TZ")
-"""Prefixes of environment variables that libraries read at load time, so later changes are
-ignored.
-"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,59 +65,17 @@ class Descriptors:
 
 #: Is the fork server of that folder, and returns the exit code.
 Serve = Callable[[Path, Descriptors], int]
+#: Runs the `podling` command with these arguments, and raises SystemExit.
+Command = Callable[[Sequence[str]], object]
 
 
-def address() -> str:
-    """Return the socket address of the warm server for processes like this one, or "" if
-    unsupported.
-    """
-    try:
-        status = Path("/proc/self/status").read_text().splitlines()
-        own = Path("/proc/self")
-        parts = [
-            *(line for line in status if line.startswith(STATUS)),
-            *(os.readlink(each) for each in sorted(own.joinpath("ns").iterdir())),
-            *(own.joinpath(name).read_text() for name in ("limits", "cgroup", "oom_score_adj")),
-        ]
-    except OSError:  # another system, or a /proc of which parts are hidden
-        return ""
-    root = os.stat("/")
-    variables = sorted(each for each in os.environ.items() if each[0].startswith(READ_AT_START))
-    parts += map(str, (root.st_dev, root.st_ino, os.nice(0), variables))
-    parts += [sys.executable, str(podling.__file__), podling.__version__]
-    digest = hashlib.sha256("\0".join(parts).encode(errors="surrogateescape")).hexdigest()
-    return f"podling-fork-server-{digest[:32]}"
-
-
-def request_fork(address: str, root: Path, descriptors: Descriptors) -> int | None:
-    """Ask the warm server to fork a fork server for `root`. Return its PID, or None if that fails.
-
-    The new server gets duplicates of the descriptors, and the caller closes its own.
-    """
-    request = json.dumps({"root": str(root), "environment": dict(os.environ)}).encode()
-    try:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(ANSWER_SECONDS)
-            connection.connect(f"\0{address}")
-            if not _is_our_like(connection):
-                return None
-            socket.send_fds(
-                connection, [len(request).to_bytes(LENGTH_BYTES, "big")], list(descriptors)
-            )
-            connection.sendall(request)
-            answer = connection.recv(64)
-            if not answer:
-                return None
-            connection.sendall(GO)
-            return int(answer)
-    except OSError:
-        return None
-
-
-def serve(address: str, serve_cluster: Serve, idle: float = IDLE_SECONDS) -> None:
-    """Serve fork requests at `address`, and return after `idle` seconds without one."""
-    files = _imported_files()  # once: what the standard library imports on first use is no change
-    code = _stamps(files)
+def serve(
+    address: str,
+    serve_cluster: Serve,
+    load_command: Callable[[], Command],
+    idle: float = IDLE_SECONDS,
+) -> None:
+    """Serve requests at `address`, and return after `idle` seconds without one."""
     os.chdir("/")
     setproctitle("podling: warm fork server, for the next cluster")
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # so that the kernel reaps
@@ -134,37 +86,54 @@ def serve(address: str, serve_cluster: Serve, idle: float = IDLE_SECONDS) -> Non
             return
         server.listen()
         server.settimeout(idle)
-        while code == _stamps(files):
+        command = load_command()
+        files = _imported_files()  # once: what is imported on first use is no change
+        code = _stamps(files)
+        while True:
             try:
                 connection, _ = server.accept()
             except TimeoutError:
                 return
-            with connection, contextlib.suppress(OSError, ValueError, LookupError, TypeError):
-                if _is_our_like(connection) and code == _stamps(files):
-                    _serve_one(server, connection, serve_cluster)
+            with connection:
+                if is_our_like(connection):
+                    if code != _stamps(files):
+                        return
+                    _serve_one(server, connection, serve_cluster, command)
 
 
-def _serve_one(server: socket.socket, connection: socket.socket, serve_cluster: Serve) -> None:
-    connection.settimeout(ANSWER_SECONDS)
-    length, received, _, _ = socket.recv_fds(connection, LENGTH_BYTES, 3)
-    try:
-        request = json.loads(_receive(connection, int.from_bytes(length, "big")))
-        descriptors = Descriptors(*received)
-        pid = os.fork()
-        if pid == 0:
-            server.close()
-            _become(
-                connection,
-                Path(request["root"]),
-                request["environment"],
-                serve_cluster,
-                descriptors,
-            )
-        process_lock.name_holder(descriptors.lock, process_lock.Holder(pid, descriptors.listener))
-        connection.sendall(str(pid).encode())
-    finally:
+def serve_ahead(server: socket.socket, serve_cluster: Serve) -> None:
+    """Fork one fork server for the command that has started this process, if it soon asks."""
+    server.settimeout(AHEAD_SECONDS)
+    with server, contextlib.suppress(TimeoutError), server.accept()[0] as connection:
+        if is_our_like(connection):
+            _serve_one(server, connection, serve_cluster, None)
+
+
+def _serve_one(
+    server: socket.socket, connection: socket.socket, serve_cluster: Serve, command: Command | None
+) -> None:
+    """Fork the process that a client asks for. A malformed request is dropped."""
+    with (
+        contextlib.suppress(OSError, ValueError, LookupError, TypeError),
+        contextlib.ExitStack() as stack,
+    ):
+        connection.settimeout(ANSWER_SECONDS)
+        length, received, _, _ = socket.recv_fds(connection, LENGTH_BYTES, DESCRIPTORS_MAX)
         for descriptor in received:
-            os.close(descriptor)
+            stack.callback(os.close, descriptor)
+        request = json.loads(_receive(connection, int.from_bytes(length, "big")))
+        environment, held = request["environment"], None
+        if command and "arguments" in request:
+            run = partial(_run_command, connection, command, request["arguments"], received)
+        else:
+            held = Descriptors(*received)
+            run = partial(_run_cluster, connection, serve_cluster, Path(request["root"]), held)
+        if (pid := os.fork()) == 0:
+            server.close()
+            _become(connection, environment, run)
+        if held:
+            process_lock.name_holder(held.lock, process_lock.Holder(pid, held.listener))
+        connection.sendall(str(pid).encode())
 
 
 def _receive(connection: socket.socket, length: int) -> bytes:
@@ -181,42 +150,68 @@ def _receive(connection: socket.socket, length: int) -> bytes:
 
 
 def _become(
-    connection: socket.socket,
-    root: Path,
-    environment: Mapping[str, str],
-    serve_cluster: Serve,
-    descriptors: Descriptors,
+    connection: socket.socket, environment: Mapping[str, str], run: Callable[[], int]
 ) -> None:
-    """Run as the fork server of `root` in the forked child. Never returns."""
+    """In the forked child, take on the client's environment and call `run`. Never returns."""
     code = 1
     try:
         os.setsid()
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.environ.clear()
         os.environ.update(environment)
-        with connection:
-            # A client that timed out has started another fork server.
-            wanted = connection.recv(1) == GO
-        code = serve_cluster(root, descriptors) if wanted else 0
+        # A client that timed out has done without us.
+        code = run() if connection.recv(1) == GO else 0
     except Exception:  # the last frame of this process
-        log.exception("the fork server of %s failed", root)
+        log.exception("a process that was forked from the warm server failed")
     finally:
         logging.shutdown()
         os._exit(code)
 
 
-def _is_our_like(connection: socket.socket) -> bool:
-    """Return whether the peer is a process of this user outside any pod (unix(7), SO_PEERCRED)."""
-    credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
-    pid, user, _ = struct.unpack("3i", credentials)
+def _run_cluster(
+    connection: socket.socket, serve_cluster: Serve, root: Path, descriptors: Descriptors
+) -> int:
+    connection.close()
+    return serve_cluster(root, descriptors)
+
+
+def _run_command(
+    connection: socket.socket, command: Command, arguments: list[str], received: Sequence[int]
+) -> int:
+    """Run a command on the client's streams and in its directory, and send it the exit code."""
+    *streams, directory = received
+    os.fchdir(directory)
+    for source, target in zip(streams, STREAMS, strict=True):
+        os.dup2(source, target)
+    for descriptor in received:
+        os.close(descriptor)
+    setproctitle("podling: a command")
+    logging.getLogger().handlers.clear()  # They would write to the log of an earlier cluster.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    connection.settimeout(None)
+    threading.Thread(target=_follow_client, args=[connection], daemon=True).start()
+    code = 0
     try:
-        same = all(
-            os.readlink(f"/proc/{pid}/ns/{name}") == os.readlink(f"/proc/self/ns/{name}")
-            for name in NAMESPACES
-        )
-    except OSError:  # it has gone, or may not be looked at
-        return False
-    return same and user == os.geteuid()
+        command(arguments)
+    except SystemExit as ended:
+        code = int(ended.code or 0)
+    except BaseException:  # noqa: BLE001 - reported as the interpreter would
+        traceback.print_exc()
+        code = 1
+    with contextlib.suppress(OSError):
+        sys.stdout.flush()
+    # Whoever reads the client's output must not have to wait for this process to be gone.
+    os.closerange(0, len(STREAMS))
+    connection.sendall(bytes([code]))
+    return code
+
+
+def _follow_client(connection: socket.socket) -> None:
+    """Raise the signals that the client passes on, and die with it."""
+    with contextlib.suppress(OSError):
+        while number := connection.recv(1):
+            signal.pthread_kill(threading.main_thread().ident or 0, number[0])
+    os._exit(1)
 
 
 def _imported_files() -> set[str]:

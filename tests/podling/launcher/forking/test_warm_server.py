@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -12,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.waiting import wait_for
-from podling.launcher.forking import process_lock, warm_server
+from podling.launcher.forking import process_lock, warm_client
 from podling.launcher.forking.warm_server import Descriptors
 
 PROGRAM = """
@@ -28,10 +29,24 @@ def serve(root, descriptors):
     os.read(descriptors.tether, 1)
     return 0
 
-warm_server.serve(sys.argv[1], serve, float(sys.argv[2]))
+def command(arguments):
+    try:
+        print(os.getppid(), os.getcwd(), os.environ["COLOUR"], *arguments, input(), flush=True)
+        input()
+    except KeyboardInterrupt:
+        sys.exit(4)
+    sys.exit(3)
+
+warm_server.serve(sys.argv[1], serve, lambda: command, float(sys.argv[2]))
 """
 
-ADDRESS = "from podling.launcher.forking import warm_server; print(warm_server.address())"
+CLIENT = """
+import sys
+from podling.launcher.forking import warm_client
+print("exit code", warm_client.run_command(sys.argv[1], ["a", "b"]))
+"""
+
+ADDRESS = "from podling.launcher.forking import warm_client; print(warm_client.address())"
 
 
 @contextlib.contextmanager
@@ -63,7 +78,7 @@ def test_it_forks_a_fork_server_with_the_callers_environment_and_descriptors(
     lock_file = tmp_path / "forkserver.lock"
     lock, (read, write) = process_lock.take(lock_file), os.pipe()
     with running(tmp_path) as (address, server), socket.socket() as listener:
-        pid = warm_server.request_fork(
+        pid = warm_client.request_fork(
             address, tmp_path, Descriptors(listener.fileno(), lock, read)
         )
         os.close(lock)
@@ -81,13 +96,49 @@ def test_it_forks_a_fork_server_with_the_callers_environment_and_descriptors(
     os.close(read)
 
 
+@pytest.mark.parametrize(
+    ("sent", "said"),
+    [(None, "exit code 3\n"), (signal.SIGINT, "exit code 4\n"), (signal.SIGKILL, "")],
+)
+def test_it_runs_a_command_in_the_place_of_its_client(
+    tmp_path: Path, sent: int | None, said: str
+) -> None:
+    with (
+        running(tmp_path) as (address, server),
+        subprocess.Popen(
+            ["env", "--default-signal", "COLOUR=red", sys.executable, "-c", CLIENT, address],
+            cwd=tmp_path,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        ) as client,
+    ):
+        assert client.stdin and client.stdout
+        print("typed", file=client.stdin, flush=True)
+        assert client.stdout.readline() == f"{server.pid} {tmp_path} red a b typed\n"
+        if sent:
+            client.send_signal(sent)
+        else:
+            print(file=client.stdin, flush=True)
+        assert client.stdout.read() == said  # This returns only once the command has ended too.
+
+
+def test_a_command_with_more_than_the_standard_streams_is_left_to_its_client(
+    tmp_path: Path,
+) -> None:
+    with running(tmp_path) as (address, _), socket.socket() as other:
+        command = [sys.executable, "-c", CLIENT, address]
+        said = subprocess.check_output(command, stdin=subprocess.DEVNULL, pass_fds=[other.fileno()])
+    assert said == b"exit code None\n"
+
+
 @pytest.mark.slow
 def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
     request_fork = (
         "import sys, tempfile; from pathlib import Path; "
-        "from podling.launcher.forking import warm_server; lock = tempfile.TemporaryFile(); "
-        "held = warm_server.Descriptors(0, lock.fileno(), 0); "
-        "print(warm_server.request_fork(sys.argv[1], Path(sys.argv[2]), held))"
+        "from podling.launcher.forking import warm_client; lock = tempfile.TemporaryFile(); "
+        "held = 0, lock.fileno(), 0; "
+        "print(warm_client.request_fork(sys.argv[1], Path(sys.argv[2]), held))"
     )
     alone = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "--user", "--mount"]
     if subprocess.run([*alone, "true"], capture_output=True, check=False).returncode:
@@ -110,7 +161,7 @@ def test_it_ends_when_what_it_imported_has_changed(tmp_path: Path) -> None:
     with running(tmp_path) as (address, server), socket.socket() as listener:
         (tmp_path / "imported.py").write_text("CHANGED = True")
         assert (
-            warm_server.request_fork(address, tmp_path, Descriptors(listener.fileno(), 0)) is None
+            warm_client.request_fork(address, tmp_path, Descriptors(listener.fileno(), 0)) is None
         )
         assert server.wait(30) == 0
 
@@ -121,7 +172,7 @@ def test_it_ends_when_idle(tmp_path: Path) -> None:
 
 
 def test_without_one_there_is_no_answer(tmp_path: Path) -> None:
-    assert warm_server.request_fork(f"podling-test-{tmp_path}", tmp_path, Descriptors(0, 0)) is None
+    assert warm_client.request_fork(f"podling-test-{tmp_path}", tmp_path, Descriptors(0, 0)) is None
 
 
 @pytest.mark.slow

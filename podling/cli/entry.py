@@ -1,0 +1,36 @@
+"""The `podling` program. It avoids waiting for imports in `podling up`, where they take longest."""
+
+import importlib
+import sys
+from collections.abc import Sequence
+
+COMMAND_LINE = "podling.cli.main"
+WARM_CLIENT = "podling.launcher.forking.warm_client"
+
+
+def main() -> None:
+    """Run the command in `sys.argv`, and exit."""
+    arguments = sys.argv[1:]
+    if _command(arguments) == "up":
+        warm_client = importlib.import_module(WARM_CLIENT)
+        if address := warm_client.address():
+            if (code := warm_client.run_command(address, arguments)) is not None:
+                sys.exit(code)
+            with warm_client.started_ahead(address):
+                _run_here()
+    _run_here()
+
+
+def _run_here() -> None:
+    importlib.import_module(COMMAND_LINE).main()
+
+
+def _command(arguments: Sequence[str]) -> str:
+    """Return the first argument, apart from `--dir`."""
+    words = iter(arguments)
+    for word in words:
+        if word == "--dir":
+            next(words, "")
+        elif not word.startswith("--dir="):
+            return word
+    return ""
