@@ -10,6 +10,7 @@ on 127.0.0.1. Figures are medians. On a busy machine, trust only CPU times.
 import argparse
 import asyncio
 import os
+import signal
 import statistics
 import sys
 import tempfile
@@ -199,6 +200,7 @@ def main() -> None:
     options = parser.parse_args()
     if unknown := set(options.only) - set(MEASUREMENTS):
         parser.error(f"there is no measurement {', '.join(sorted(unknown))}")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # So that the servers are stopped.
     with tempfile.TemporaryDirectory(prefix="beside-") as scratch:
         comparison = Comparison(options, Path(scratch))
         try:
