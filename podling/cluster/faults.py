@@ -11,7 +11,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from podling.aiokit.links import Effect
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
@@ -103,12 +102,12 @@ class FaultFile:
     """The member to which each address or pod CIDR belongs."""
 
 
-def effect(faults: Iterable[Fault], source: str, destination: str) -> Effect | None:
-    """Return the worst that the faults do to what one member sends to another."""
+def effect(faults: Iterable[Fault], source: str, destination: str) -> tuple[float, float] | None:
+    """Return the longest delay and the highest loss of what one member sends to another."""
     found = [fault for fault in faults if fault.affects(source, destination)]
     if not found:
         return None
-    return Effect(max(each.delay for each in found), max(each.loss for each in found))
+    return max(each.delay for each in found), max(each.loss for each in found)
 
 
 def load(layout: Layout) -> FaultFile:

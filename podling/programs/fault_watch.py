@@ -97,6 +97,7 @@ def _rules(links: list[Fault], networks: Mapping[str, str], here: str) -> Rules:
     @functools.lru_cache(REMEMBERED_LINKS)
     def effect(source: str, destination: str) -> Effect | None:
         ends = member(source), member(destination)
-        return faults.effect(links, *ends) if all(ends) else None
+        worst = faults.effect(links, *ends) if all(ends) else None
+        return None if worst is None else Effect(*worst)
 
     return effect

@@ -18,6 +18,7 @@ TRACKED = {str(path) for name in FILES for path in (name, *PurePosixPath(name).p
 PAGES = [name for name in FILES if name.endswith(".md") and not name.startswith("tests/")]
 TOP = "|".join(sorted({re.escape(name.split("/")[0]) for name in FILES if "/" in name}))
 PATH = re.compile(rf"(?<![\w/.~-])(?:{TOP})/[\w./-]*\w")
+WORD = re.compile(r"[A-Za-z]+(-[a-z]+)*")
 COMMAND = re.compile(r"(?:^|[ /])podling ((?:[a-z-][\w=-]* ?)(?:[^\n#&|]|(?<=\\)\n)*)", re.M)
 PYTHON_NAME = re.compile(r"podling(\.\w+)+")
 NOT_PYTHON = {"podling.cluster.v1", "podling.io"}
@@ -59,7 +60,7 @@ def unknown_words(arguments):
             flags = [flag for each in command.params for flag in (*each.opts, *each.secondary_opts)]
             if word.partition("=")[0] not in (*flags, "--help", "--"):
                 unknown.append(word)
-        elif isinstance(command, click.Group) and word.isalpha() and previous[:1] != "-":
+        elif isinstance(command, click.Group) and WORD.fullmatch(word) and previous[:1] != "-":
             command = command.get_command(click.Context(command), word)
             if command is None or command.name == "kubectl":
                 return [*unknown, word] if command is None and word.islower() else unknown

@@ -163,7 +163,9 @@ def test_on_each_side_of_a_cut_a_service_answers_from_what_is_there(lan: Lan, ne
     one("podling chaos cut vm2")
     wait_for_pods(one, "a")
     wait_for_pods(two, "b")
-    one("podling chaos heal")
+    assert one("podling chaos list") == "cut between vm1 and vm2\n"
+    one("podling chaos delay vm2 --for 1s")
+    eventually(lambda: "no fault" in one("podling chaos list"), 60, lambda: "the delay to end")
     wait_for_pods(one, "ab")
 
 
