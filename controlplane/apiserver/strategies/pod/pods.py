@@ -1,9 +1,10 @@
 """Defaults, preparation and validation of Pods."""
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
-from podling.controlplane.apiserver.strategies.base import BaseStrategy, restore
+from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
 from podling.controlplane.apiserver.strategies.pod.pod_annotation_validation import (
     validate_pod_annotation_update,
     validate_pod_annotations,
@@ -13,16 +14,17 @@ from podling.controlplane.apiserver.strategies.pod.pod_subresources import POD_P
 from podling.controlplane.apiserver.strategies.pod.pod_update_validation import (
     validate_pod_spec_update,
 )
-from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_spec
 from podling.controlplane.apiserver.strategies.pod.pod_warnings import pod_warnings
 from podling.controlplane.apiserver.strategies.pod.security_annotations import (
     copy_app_armor_to_fields,
     validate_profiles_match,
 )
+from podling.controlplane.apiserver.strategies.pod.valid_specs import ValidSpecs
 from podling.controlplane.apiserver.strategies.pod.volume_validation import (
     validate_ephemeral_claim_names,
 )
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, pod_state
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -52,6 +54,10 @@ class PodStrategy(BaseStrategy):
     status_metadata = ("annotations", "labels", "finalizers")
     parts = POD_PARTS
 
+    def __init__(self, kind: Kind) -> None:
+        super().__init__(kind)
+        self._specs = ValidSpecs()
+
     def default(self, obj: Object) -> None:
         default_pod(obj)
 
@@ -72,11 +78,11 @@ class PodStrategy(BaseStrategy):
             restore(new["spec"], old["spec"], "resources")
         super().prepare_update(new, old, context)
 
-    def validate(self, obj: Object) -> list[FieldError]:
+    def validate(self, obj: Object, *, skip_spec: bool = False) -> list[FieldError]:
         spec = obj.get("spec") or {}
         return [
             *super().validate(obj),
-            *validate_pod_spec(spec, "spec", is_pod=True),
+            *([] if skip_spec else self._specs.validate(spec)),
             *validate_pod_annotations(obj, "metadata.annotations"),
             *validate_profiles_match(obj, "spec"),
             *validate_ephemeral_claim_names(obj),
@@ -84,8 +90,10 @@ class PodStrategy(BaseStrategy):
         ]
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
+        # An unchanged spec has no new errors.
+        validate = partial(self.validate, skip_spec=new.get("spec") == old.get("spec"))
         return [
-            *super().validate_update(new, old),
+            *new_errors(validate, new, old),
             *validate_pod_annotation_update(new, old),
             *validate_pod_spec_update(new.get("spec") or {}, old.get("spec") or {}),
         ]
