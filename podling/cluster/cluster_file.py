@@ -6,6 +6,7 @@ that kubeconfigs and bookmarks stay valid across restarts.
 
 import dataclasses
 import difflib
+import functools
 import ipaddress
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -270,13 +271,19 @@ def _named(entries: tuple[Entry, ...], name: str) -> Entry:
 def load(path: Path) -> Cluster:
     """Read the file; raises ClusterFileError."""
     try:
-        return parse(path.read_bytes(), str(path))
+        return _parse_unless_known(path.read_bytes(), str(path))
     except FileNotFoundError:
         raise ClusterFileError(
             f"no cluster in {path.parent} (there is no {path.name}); make one with: podling up"
         ) from None
     except OSError as error:
         raise ClusterFileError(f"cannot read {path}: {error.strerror}") from error
+
+
+@functools.lru_cache(maxsize=1)
+def _parse_unless_known(text: bytes, path: str) -> Cluster:
+    """A starting cluster's processes load the file many times, and inherit this result."""
+    return parse(text, path)
 
 
 def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Cluster:
@@ -378,4 +385,5 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
-    write_private(path, yaml.safe_dump(content, sort_keys=False), durable=True)
+    dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+    write_private(path, yaml.dump(content, Dumper=dumper, sort_keys=False), durable=True)

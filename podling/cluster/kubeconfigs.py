@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
-import yaml
-
 from podling.cluster.private_files import write_private
 from podling.kube.encoding import config_files, yaml_writer
 
@@ -55,7 +53,7 @@ def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
 
 def write(path: Path, server: str, access: Access) -> None:
     """Write a new kubeconfig that only its owner can read."""
-    write_private(path, yaml.safe_dump(content({CLUSTER: server}, access)))
+    write_private(path, yaml_writer.dumps(content({CLUSTER: server}, access)))
 
 
 def update(path: Path, access: Access) -> bool:

@@ -13,16 +13,10 @@ from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.roster_watch import RosterWatch
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
-from podling.controlplane.apiserver.resources.built_in import built_in
-from podling.controlplane.apiserver.strategies import StrategyConfig
-from podling.kube import kinds
-from podling.kube.encoding.protobuf_encoder import has_message
-from podling.programs import replica_api, replica_managers
+from podling.programs import replica_api, replica_managers, type_tables
 from podling.programs.memory_cluster import MemoryCluster
 
-# Have the tables of all types read and cached once, in the fork server, for every cluster.
-built_in(StrategyConfig())
-has_message(kinds.POD.api_version, kinds.POD.kind)
+type_tables.build()
 
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:

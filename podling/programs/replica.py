@@ -26,15 +26,11 @@ from podling.controlplane.apiserver.frontends.grpc.server import (
     GrpcServer,
     GrpcServerConfig,
 )
-from podling.controlplane.apiserver.resources.built_in import built_in
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
-from podling.controlplane.apiserver.strategies import StrategyConfig
-from podling.kube import kinds
-from podling.kube.encoding.protobuf_encoder import has_message
 from podling.launcher.forking import process_lock
-from podling.programs import replica_api, replica_controls, replica_managers
+from podling.programs import replica_api, replica_controls, replica_managers, type_tables
 from podling.programs.adapters import cluster_report
 from podling.programs.adapters.external_etcd import ExternalEtcd
 from podling.programs.adapters.local_cloud_provider import ThisMachine
@@ -43,9 +39,7 @@ from podling.programs.clock import wiring as clock_wiring
 from podling.programs.fault_watch import FaultWatch
 from podling.programs.managers import Election, Managers, ManagersConfig
 
-# Have the tables of all types read and cached once, in the fork server, for every replica.
-built_in(StrategyConfig())
-has_message(kinds.POD.api_version, kinds.POD.kind)
+type_tables.build()
 
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:

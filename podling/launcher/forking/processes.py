@@ -35,6 +35,8 @@ log = logging.getLogger(__name__)
 
 PROGRAMS = "podling.programs"
 COMMAND_LINE, UP = "podling.cli.main", "podling.cli.cluster"
+ON_FIRST_USE = "cryptography.hazmat.backends.openssl", "encodings.idna"
+"""Modules that libraries would import in the middle of each cluster's start."""
 COLLECT_AFTER = (50_000, 20, 50)
 """Thresholds of Python's cyclic garbage collector. Podling creates few cycles, and each pass
 pauses.
@@ -120,7 +122,8 @@ class Processes:
 
 
 def _load_command_line() -> warm_server.Command:
-    preloading.preload(UP)
+    for module in (UP, *ON_FIRST_USE):
+        preloading.preload(module)
     return partial(preloading.preload(COMMAND_LINE).main, prog_name="podling")
 
 
