@@ -103,6 +103,8 @@ def serve(
 
 def serve_ahead(server: socket.socket, serve_cluster: Serve) -> None:
     """Fork one fork server for the command that has started this process, if it soon asks."""
+    # The library finds the title's memory by the environment, so only before a fork replaces that.
+    setproctitle("podling: fork server, waiting for its cluster")
     server.settimeout(AHEAD_SECONDS)
     with server, contextlib.suppress(TimeoutError), server.accept()[0] as connection:
         if is_our_like(connection):
