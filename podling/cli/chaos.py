@@ -80,7 +80,7 @@ def _by(what: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
 @_target
 @click.pass_obj
 def kill(layout: Layout, target: str, namespace: str, seconds: float | None) -> None:
-    """Kill TARGET with SIGKILL. A replica or node stays down until `heal` or `podling up`, unless
+    """Kill TARGET with SIGKILL. A replica or node stays down until `podling up`, unless
     the cluster is supervised. A pod's containers are restarted according to its restartPolicy.
     """
     _say(f"killed {_chaos(layout).kill(target, namespace, seconds=seconds)}", seconds)
@@ -201,9 +201,10 @@ def full_disk(layout: Layout, target: str, seconds: float | None) -> None:
 @click.argument("names", nargs=-1, shell_complete=_complete)
 @click.pass_obj
 def heal(layout: Layout, names: tuple[str, ...]) -> None:
-    """End all faults of this machine, those of one target, or those between NAMES.
+    """End the faults of links, disks and the API, those of one target, or those between NAMES.
 
-    Paused processes continue, and killed ones are started. An API fault is named by its ID.
+    A target that is named also continues if it is paused, and is started if it was killed. An API
+    fault is named by its ID.
     """
     ended = _chaos(layout).heal(*names)
     click.echo("\n".join(f"healed: {fault}" for fault in ended) or "nothing to heal")

@@ -135,10 +135,10 @@ class Chaos:
         return self._break_disk(Fault(faults.FULL_DISK, target), seconds)
 
     def heal(self, *names: str) -> tuple[Fault, ...]:
-        """End all faults, those of one target, or those between it and the others named.
+        """End the faults of one target, or those between it and the others named, and return them.
 
-        Paused processes continue, and killed ones are started. An API fault is named by its ID.
-        Returns the faults that it ended.
+        A paused target continues, and a killed one is started. An API fault is named by its ID.
+        Without names, this ends all faults of links, disks and the API, but revives no process.
         """
         cluster, own = self._cluster.load(), self._own_faults()
         known = {*targets.names(cluster), *(name for fault in own for name in _names(fault))}
@@ -154,7 +154,8 @@ class Chaos:
 
         if names:
             return self.end(is_meant)
-        return (*self.end(lambda _: True), *api_rules.remove(self._cluster, own))
+        ended = self.end(lambda fault: fault.kind not in (faults.KILL, faults.PAUSE))
+        return (*ended, *api_rules.remove(self._cluster, own))
 
     def end(self, chosen: Callable[[Fault], bool]) -> tuple[Fault, ...]:
         """End the chosen faults, except those of the API, and return those that were in force."""
