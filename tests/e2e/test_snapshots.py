@@ -196,3 +196,37 @@ def test_a_name_must_be_plain(podling_api, name):
         podling_api.snapshot(name)
     with pytest.raises(errors.NotFound, match="the cluster has: none"):
         podling_api.restore(name)
+
+
+def test_the_deletion_of_a_crd_ends_when_the_crd_is_restored(cluster):
+    held = GREETING | {"metadata": {"name": "held", "finalizers": ["example.com/never"]}}
+    cluster.apply(CRD, GREETING, held)
+    cluster.snapshot()
+    cluster.delete("crd/greetings.example.com")
+    cluster.wait_for_deletion("greeting/ada")
+    cluster.restore()
+    cluster.wait_until_quiet()
+    assert [meta.is_deleting(each) for each in cluster.get_all("greetings")] == [False, False]
+
+
+@pytest.mark.parametrize("requests_between", [0, 2, 6])
+@pytest.mark.parametrize("owner", ["namespace/shop", "secret/owner"])
+def test_a_deletion_under_way_spares_what_is_restored(cluster, owner, requests_between):
+    def contents():
+        return cluster.get_all("configmaps", namespace="shop")
+
+    cluster.apply(config_map(name="shop") | {"kind": "Namespace"})
+    [secret] = cluster.apply(config_map(name="owner", namespace="shop") | {"kind": "Secret"})
+    owners = [{"apiVersion": "v1", "kind": "Secret", "name": "owner", "uid": meta.uid(secret)}]
+    owned = (config_map(name=f"a{n}", ownerReferences=owners) for n in range(20))
+    cluster.apply(*owned, service("web"), CLAIM, namespace="shop")
+    cluster.snapshot()
+    before = list(map(meta.uid, contents()))
+    cluster.delete(owner, namespace="shop")
+    for _ in range(requests_between):
+        cluster.api.request("GET", "/livez")
+    cluster.restore()
+    cluster.clock.wait_until_idle()
+    assert list(map(meta.uid, contents())) == before
+    for reference in ("namespace/shop", "secret/owner", "service/web", "pvc/data"):
+        assert not meta.is_deleting(cluster.get(reference, namespace="shop"))

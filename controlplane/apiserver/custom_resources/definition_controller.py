@@ -179,7 +179,7 @@ class DefinitionController:
 
     async def _is_empty(self, name: str) -> bool:
         """Delete the CRD's remaining objects. Returns True if none was left and it was
-        finalized.
+        finalized, or if the restore of a snapshot has ended its deletion.
         """
         await self._cache.refresh(REFRESH_SECONDS)
         call = self._registry.call(self._user)
@@ -187,6 +187,8 @@ class DefinitionController:
             stored, turn = resource.stored, self._heavy.turn()
             await self._cache.encoded(stored)
             entries = self._cache.of(stored).snapshot(stored.storage_range())
+            if not self._is_terminating(name):
+                return True
             fresh = []
             for entry in entries:
                 await turn.step()
@@ -195,7 +197,16 @@ class DefinitionController:
             if fresh:
                 # As upstream: the operator whose webhook guards them may be gone already.
                 exempt = self._registry.exempt_call(self._user)
-                await delete_all(self._registry, stored, fresh, DeleteOptions(), exempt, turn)
+                # A restore rewrites the objects that it brings back, and so spares them.
+                await delete_all(
+                    self._registry,
+                    stored,
+                    fresh,
+                    DeleteOptions(),
+                    exempt,
+                    turn,
+                    only_unchanged=True,
+                )
             elif entries:
                 await asyncio.sleep(HELD_SECONDS)
             if entries:
@@ -204,7 +215,13 @@ class DefinitionController:
             await self._registry.update(self._definitions, "", name, _without_finalizer, call)
         return True
 
+    def _is_terminating(self, name: str) -> bool:
+        entry = self._cache.of(self._definitions).get(self._definitions.storage_key("", name))
+        return entry is not None and meta.is_deleting(entry.decode())
+
 
 def _without_finalizer(crd: Object) -> Object:
+    if not meta.is_deleting(crd):
+        return crd
     finalizers = [each for each in meta.finalizers(crd) if each != establishment.FINALIZER]
     return {**crd, "metadata": {**crd["metadata"], "finalizers": finalizers}}

@@ -1,6 +1,7 @@
 """Implements deletecollection: deletes several objects at a time, since each waits on the store."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 import orjson
 
@@ -25,13 +26,16 @@ async def delete_all(
     options: DeleteOptions,
     call: Call,
     turn: Turn,
+    *,
+    only_unchanged: bool = False,
 ) -> list[bytes]:
     """Delete the objects, and return the final state of each as JSON, in key order.
 
-    An object that disappears meanwhile is skipped. The first failure is raised, and objects that
-    were deleted by then stay deleted.
+    An object that disappears meanwhile is skipped, and with `only_unchanged` so is one that
+    changes. The first failure is raised, and objects that were deleted by then stay deleted.
     """
     work = _Work(registry, resource, options, call, turn, iter(entries))
+    work.only_unchanged = only_unchanged
     async with TaskSet("deletecollection") as tasks:
         for worker in [tasks.spawn(work.run(), name=str(number)) for number in range(WORKERS)]:
             await worker
@@ -54,6 +58,7 @@ class _Work:
     ) -> None:
         self.done: dict[bytes, bytes] = {}
         self.failure: ApiError | StorageError | None = None
+        self.only_unchanged = False
         self._registry = registry
         self._resource = resource
         self._options = options
@@ -72,11 +77,17 @@ class _Work:
                 return
 
     async def _delete(self, entry: Encoded) -> None:
-        obj = entry.decode()
+        obj, options = entry.decode(), self._options
+        if self.only_unchanged:
+            options = replace(options, resource_version=meta.resource_version(obj))
         try:
             deleted = await self._registry.delete(
-                self._resource, meta.namespace(obj), meta.name(obj), self._options, self._call
+                self._resource, meta.namespace(obj), meta.name(obj), options, self._call
             )
         except errors.NotFound:
             return
+        except errors.Conflict:
+            if self.only_unchanged:
+                return
+            raise
         self.done[entry.key] = orjson.dumps(deleted.obj)

@@ -98,6 +98,8 @@ class Snapshots:
             await self._catch_up()
         return {
             "created": sum(step.current is None for step in steps),
-            "updated": sum(bool(step.current and step.wanted) for step in steps),
+            "updated": sum(
+                bool(step.current and step.wanted and step.current != step.wanted) for step in steps
+            ),
             "deleted": sum(step.wanted is None for step in steps),
         }

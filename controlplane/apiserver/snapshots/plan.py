@@ -4,6 +4,7 @@ The writes bypass admission, finalizers and allocators, whose state is among the
 running processes report about themselves is not put back, because it would not be true.
 """
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
@@ -27,6 +28,7 @@ SERVER_ENDPOINTS = (
     ROOT + b"services/endpoints/default/kubernetes",
     ROOT + b"endpointslices/default/kubernetes",
 )
+_UID = re.compile(rb'"uid":"([^"]+)"')
 MIRROR = "kubernetes.io/config.mirror"
 
 #: The stored value of each key.
@@ -127,6 +129,7 @@ def steps(
     go. Raises ValueError if a value is not an object.
     """
     found = list(_Planner(saved, stored, new_uid).steps())
+    found += _rewrites(found, saved, stored)
     objects = {meta.uid(obj): obj for step in found for obj in (step.current, step.wanted) if obj}
 
     def rank(step: Step) -> tuple[int, int, bytes]:
@@ -136,6 +139,31 @@ def steps(
         return (0 if step.key.startswith(NAMESPACES) else 1), depth, step.key
 
     return sorted(found, key=rank)
+
+
+def _rewrites(found: list[Step], saved: Snapshot, stored: Mapping[bytes, KeyValue]) -> list[Step]:
+    """Write the unchanged dependents of what comes back, which may be about to be deleted.
+
+    The controllers that empty a namespace or CRD, or collect garbage, delete an object only at the
+    revision at which they have read it.
+    """
+    back = {s.key: s.wanted for s in found if s.wanted and (s.deletes or s.current is None)}
+    uids = {meta.uid(obj).encode() for obj in back.values()}
+    namespaces = {key.removeprefix(NAMESPACES) for key in back if key.startswith(NAMESPACES)}
+    prefixes = tuple(
+        ROOT + f"{obj['spec']['group']}/{obj['spec']['names']['plural']}/".encode()
+        for key, obj in back.items()
+        if key.startswith(DEFINITIONS)
+    )
+    unchanged = (stored.keys() & saved.keys()) - {step.key for step in found} if back else ()
+    rewrites = []
+    for key in unchanged:
+        value = stored[key].value
+        is_owned = b'"ownerReferences"' in value and not uids.isdisjoint(_UID.findall(value))
+        is_inside = key.startswith(prefixes) or key.rsplit(b"/", 2)[1] in namespaces
+        if (is_owned or is_inside) and not key.startswith((EVENTS, SERVER_LEASES)):
+            rewrites.append(Step(key, stored[key].mod_revision, False, obj := _decode(value), obj))
+    return rewrites
 
 
 def deleted_claims(planned: list[Step]) -> list[str]:

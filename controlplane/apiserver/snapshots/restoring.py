@@ -54,7 +54,7 @@ async def write(storage: Storage, saved: Snapshot, steps: list[Step], ids: IdSou
         # A controller that had not seen all writes yet may have created or deleted an object.
         # Its updates are its response to the restored state, and stay.
         again = plan.steps(saved, await read(storage), ids)
-        steps = [s for s in again if s.key in conflicts or not (s.wanted and s.current)]
+        steps = [s for s in again if s.key in conflicts or s.deletes or not s.current]
     key = min(conflicts).decode()
     raise errors.ApiError(f"the restore is incomplete: {key} keeps changing", code=409)
 

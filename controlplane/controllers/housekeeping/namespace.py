@@ -132,23 +132,45 @@ class NamespaceController:
         if not fresh:
             return found
 
+        # The restore of a snapshot can bring the namespace back. It then rewrites the contents,
+        # so a deletion that is conditional on their listed versions spares them.
+        if not await self._is_terminating(namespace):
+            return found
+
         async def delete(obj: Object) -> None:
-            try:
-                await self._client.delete(
-                    kind,
-                    meta.name(obj),
-                    namespace,
-                    uid=meta.uid(obj),
-                    propagation_policy="Background",
-                )
-            except (NotFound, Conflict):
-                return
+            if not await self._delete(kind, obj, meta.resource_version(obj)) and (
+                await self._is_terminating(namespace)
+            ):
+                await self._delete(kind, obj, None)
 
         for start in range(0, len(fresh), AT_A_TIME):
             failure = await batches.all_of(fresh[start : start + AT_A_TIME], delete, self.name)
             if failure is not None:
                 raise failure
         return (await self._client.list(kind, namespace)).items
+
+    async def _is_terminating(self, namespace: str) -> bool:
+        try:
+            return meta.is_deleting(await self._client.get(kinds.NAMESPACE, namespace))
+        except NotFound:
+            return False
+
+    async def _delete(self, kind: Kind, obj: Object, resource_version: str | None) -> bool:
+        """Return False if the object has changed."""
+        try:
+            await self._client.delete(
+                kind,
+                meta.name(obj),
+                meta.namespace(obj),
+                uid=meta.uid(obj),
+                resource_version=resource_version,
+                propagation_policy="Background",
+            )
+        except NotFound:
+            return True
+        except Conflict:
+            return False
+        return True
 
     async def _report(
         self,
