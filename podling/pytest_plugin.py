@@ -25,6 +25,7 @@ This module is imported by every pytest run on a machine that has Podling instal
 nothing but pytest until a fixture is used.
 """
 
+import contextlib
 import importlib
 from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any
@@ -111,8 +112,9 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     fixtures = getattr(item, "funcargs", None) or {}
     name = next((each for each in REPORTED if fixtures.get(each) is not None), None)
     if name is not None:
-        handle = fixtures[name]
-        namespace = "" if name == "podling_api" else handle.default_namespace
-        reports = importlib.import_module("podling.testing.reports")
-        for title, text in reports.of_namespace(handle.api, namespace):
-            report.sections.append((f"Podling: {title}", text))
+        # The test may have removed its cluster, and a project may have overridden the fixture.
+        with contextlib.suppress(Exception):
+            namespace = "" if name == "podling_api" else fixtures[name].default_namespace
+            reports = importlib.import_module("podling.testing.reports")
+            for title, text in reports.of_namespace(fixtures[name].api, namespace):
+                report.sections.append((f"Podling: {title}", text))

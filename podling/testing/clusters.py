@@ -1,9 +1,12 @@
 """The clusters of one test process, created on first use and removed when the process ends."""
 
+import asyncio
 import contextlib
+import inspect
 import os
 import tempfile
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -94,7 +97,9 @@ class Clusters:
         try:
             cluster.up(spec)
             if prepare is not None:
-                prepare(cluster)
+                if inspect.iscoroutine(result := prepare(cluster)):
+                    with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
+                        thread.submit(asyncio.run, result).result()
                 cluster.clock.wait_until_idle()  # Or else each fork would repeat the rest.
         except BaseException:
             cluster.remove()

@@ -247,7 +247,7 @@ def _meets(obj: Object | None, condition: Condition) -> bool:
         return False
     # A condition from before the latest change of the spec says nothing about that change.
     observed = found.get("observedGeneration", obj["status"].get("observedGeneration"))
-    return observed is None or observed >= obj["metadata"].get("generation", 0)
+    return not isinstance(observed, int) or observed >= obj["metadata"].get("generation", 0)
 
 
 def _target_port(service: Object, pod: Object, port: int) -> int:

@@ -17,7 +17,7 @@ def named(api: AdminClient, name: str) -> Kind:
     """Return the preferred version of the kind with this name. Raises UnknownKind."""
     wanted, _, group = name.lower().partition(".")
     for kind, names in _served(api):
-        if wanted in names and group in ("", kind.group):
+        if wanted in names and group in ("", kind.group, f"{kind.version}.{kind.group}"):
             return kind
     raise UnknownKind(f"the cluster has no resource type {name!r}")
 

@@ -45,6 +45,12 @@ spec: {selector: {app: web}, ports: [{port: 80, targetPort: http}]}
 """
 
 
+def fetch(port):
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://127.0.0.1:{port}/?forwarded", timeout=30) as response:
+        return response.read()
+
+
 def test_a_directory_is_applied_with_its_crds_and_namespaces_first(podling_api, tmp_path):
     inside = GREETING | {"metadata": {"name": "ada", "namespace": "shop"}}
     (tmp_path / "a.json").write_text(repr(inside).replace("'", '"'))
@@ -110,13 +116,26 @@ def test_the_kubeconfig_of_a_service_account_has_only_its_rights(podling_api):
 def test_a_port_forward_reaches_a_real_pod_by_its_service(podling_namespace):
     podling_namespace.apply(SERVER)
     podling_namespace.wait_for("pod/web", "Ready", timeout=60)
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with podling_namespace.port_forward("service/web", 80) as port:
         for _ in range(2):
-            with direct.open(f"http://127.0.0.1:{port}/?forwarded", timeout=30) as response:
-                assert b"Directory listing" in response.read()
+            assert b"Directory listing" in fetch(port)
     podling_namespace.wait_for(
         "pod/web", lambda _: "?forwarded" in podling_namespace.logs("pod/web")
     )
     with pytest.raises(LookupError, match="no port 81"):
         podling_namespace.port_forward("service/web", 81)
+
+
+def test_a_refused_port_forward_is_explained(podling_api):
+    podling_api.apply(pod())
+    podling_api.wait_for("pod/web", "Ready")
+    with (
+        pytest.raises(OSError, match="run no process"),
+        podling_api.port_forward("pod/web", 80) as port,
+    ):
+        fetch(port)
+
+
+def test_a_reference_may_name_a_version(podling_api):
+    [created] = podling_api.apply(workload("Deployment"))
+    assert meta.uid(podling_api.get("deployments.v1.apps/web")) == meta.uid(created)

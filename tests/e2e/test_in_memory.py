@@ -191,6 +191,7 @@ def test_the_command_starts_a_cluster_that_keeps_its_objects_only_while_it_runs(
     assert "nothing is wrong" in podling("status", "--check")
     assert "would lose its objects" in podling("up", "--controllers=", fails=True)
     assert "no store to back up" in podling("backup", str(podling.root / "x"), fails=True)
+    assert "encrypts nothing" in podling("encryption", "rotate", fails=True)
     podling("up")
     assert "kept" in podling("kubectl", "get", "configmaps")
     assert not list(podling.root.glob("data/*"))

@@ -84,3 +84,30 @@ def test_forks_and_their_files_are_gone_after_pytest_is_killed(tmp_path):
         inner.kill()
     clusters.wait_until_gone()
     eventually(lambda: not list(clusters.root.glob("podling-*")), 60, lambda: "the files to go")
+
+
+UNUSUAL = """
+import pytest
+
+@pytest.fixture(scope="session")
+def podling_prepare():
+    async def prepare(cluster):
+        cluster.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shared"}})
+    return prepare
+
+@pytest.fixture
+def podling_namespace():
+    return "a project's own"
+
+def test_fails(podling_namespace):
+    assert False
+
+def test_passes(podling_api):
+    podling_api.get("secret/shared")
+"""
+
+
+def test_an_overridden_fixture_and_an_async_preparation_do_no_harm(tmp_path):
+    with inner_pytest(tmp_path, UNUSUAL) as (inner, _):
+        report, _ = inner.communicate(timeout=120)
+    assert "1 failed, 1 passed" in report

@@ -35,6 +35,8 @@ class Keys:
     def __init__(self, layout: Layout, patience: float, say: Callable[[str], None]) -> None:
         """`patience` is the number of seconds to wait for each machine and request."""
         self._cluster = cluster_file.load(layout.cluster_file)
+        if self._cluster.in_memory:
+            raise LauncherError("an in-memory cluster stores nothing, so it encrypts nothing")
         layout.check_owner()
         check_administers(layout, self._cluster)
         self._file = KeyFile(layout)
