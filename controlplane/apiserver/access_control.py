@@ -77,9 +77,16 @@ class AccessControl:
             try:
                 await self.settle(attributes.user, lambda: self._require(attributes))
             except errors.Forbidden:
-                self.note(attributes, allowed=False)
+                self._note_request(attributes, allowed=False)
                 raise
-        self.note(attributes)
+        self._note_request(attributes, allowed=True)
+
+    def _note_request(self, attributes: Attributes, *, allowed: bool) -> None:
+        # A star in a URL names nothing, but in a suggested role it would grant everything.
+        if self.observer is not None:
+            named = attributes.group, attributes.resource, attributes.subresource, attributes.path
+            if "*" not in "".join(named):
+                self.note(attributes, allowed=allowed)
 
     def note(self, attributes: Attributes, *, allowed: bool = True) -> None:
         """Tell the observer of a permission that a user needed."""

@@ -2,6 +2,7 @@
 
 import contextlib
 from collections.abc import Sequence
+from datetime import timedelta
 from typing import Any, Self, TypedDict, Unpack
 from urllib.parse import quote
 
@@ -11,8 +12,8 @@ from podling.cluster.waiting import wait_for
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
-#: Seconds, or a text such as "1m30s".
-Duration = float | str
+#: Seconds, a text such as "1m30s", or a timedelta.
+Duration = float | str | timedelta
 
 
 class Match(TypedDict, total=False):
@@ -111,6 +112,8 @@ class Faults:
 
     def cut_off(self, *, after: int, **match: Unpack[Match]) -> FaultRule:
         """Refuse all requests of a client once it has made that many matching writes."""
+        if after < 1:
+            raise ValueError("after must be at least 1; to refuse every request, use fail(503)")
         return self.add("cut-off", **{**match, "nth": after})
 
     def drop_watch(self, **match: Unpack[Match]) -> FaultRule:
@@ -133,12 +136,14 @@ class Faults:
 
     def add(self, action: str, **fields: Any) -> FaultRule:
         """Set a rule from the keys of `Match` and the options of its action."""
-        verbs = fields.pop("verb", None) or ()
+        verbs = fields.pop("verb", None) or fields.get("verbs") or ()
         fields["verbs"] = verbs.split(",") if isinstance(verbs, str) else verbs
-        fields["for_seconds"] = fields.pop("duration", None)
+        fields["for_seconds"] = fields.pop("duration", fields.get("for_seconds"))
         for name in ("seconds", "for_seconds"):
             if isinstance(fields.get(name), str):
                 fields[name] = durations.parse(fields[name])
+            elif isinstance(fields.get(name), timedelta):
+                fields[name] = fields[name].total_seconds()
         rule = {_camel(name): value for name, value in fields.items() if value is not None}
         return FaultRule(self, self._control("POST", "", {"action": action, **rule}))
 

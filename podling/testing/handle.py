@@ -59,14 +59,16 @@ class ClusterHandle(ObjectHelpers):
         self,
         seconds: float = 1.0,
         *,
-        timeout: float = 10.0,
+        timeout: float | None = None,
         namespace: str = "",
         ignore: Sequence[str] = (),
     ) -> None:
         """Return once no object has changed for `seconds`, apart from heartbeats and `ignore`.
 
         Raises NotQuiet after `timeout`, naming the objects, fields and managers that keep changing.
+        By default, that is 9 seconds more than `seconds`.
         """
+        timeout = seconds + 9 if timeout is None else timeout
         wait_until_quiet(self.api, seconds, timeout, namespace, ignore)
 
     @abstractmethod

@@ -16,6 +16,7 @@ from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 from podling.testing.handle import ClusterHandle
 from tests.e2e.shell import Shell
+from tests.e2e.test_in_memory import workload
 from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
@@ -376,3 +377,13 @@ def test_the_status_of_an_in_memory_cluster_shows_the_offset(podling: Shell) -> 
     podling("up", "--in-memory")
     podling("clock", "advance", "90s")
     assert podling.status()["clock_offset_seconds"] == 90
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "DaemonSet", "StatefulSet"])
+def test_pods_that_are_rejected_forever_do_not_hold_up_an_advance(podling_api, kind):
+    rejected = workload(kind)
+    sysctls = [{"name": "kernel.msgmax", "value": "1"}]
+    rejected["spec"]["template"]["spec"]["securityContext"] = {"sysctls": sysctls}
+    podling_api.apply(rejected)
+    podling_api.clock.advance("30d", timeout=60)
+    assert podling_api.clock.offset() == timedelta(days=30)

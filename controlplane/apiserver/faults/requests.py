@@ -20,6 +20,7 @@ from podling.controlplane.apiserver.rest import serving
 from podling.controlplane.apiserver.rest.request_handler import Serve
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
 
 ANNOTATION = "podling.io/fault"
 """The audit annotation that names the rule which fired on a request."""
@@ -53,16 +54,18 @@ class RequestFaults:
             return await serve(request, body)
         # A request that is forbidden anyway is not counted, and its body is not read.
         await self._core.access.authorize(routes.attributes(request.user, route))
-        if route.verb == "create" and not route.name:
+        sent: Object = {}
+        if (route.verb == "create" and not route.name) or route.verb.startswith("delete"):
             data = await body.read() if body else request.body
-            body = body and _ReadBody(data)
-            call = replace(call, name=await self._created_name(request, data))
+            body, sent = body and _ReadBody(data), await self._decoded(request, data)
+            call = replace(call, name=_created_name(sent)) if route.verb == "create" else call
         entries = [entry for entry in entries if entry.rule.matches_object(call)]
         for entry in entries:
             request = await self._before(entry, request, call)
         work: Callable[[], Awaitable[ApiResponse]] = partial(serve, request, body)
-        # A dry run and a review store nothing.
-        if "dryRun" not in request.query and (resource is None or resource.is_stored):
+        # A dry run, a review and a request for a token store nothing.
+        is_dry = "dryRun" in request.query or (route.verb != "create" and sent.get("dryRun"))
+        if not is_dry and route.subresource != "token" and (not resource or resource.is_stored):
             for entry in entries:
                 if entry.rule.action == "lose-response":
                     work = partial(self._losing_response, entry, work)
@@ -140,20 +143,23 @@ class RequestFaults:
         await self._ledger.change(entry.id, lambda old: replace(old, fired=1))
         await self._publish()
 
-    async def _created_name(self, request: ApiRequest, data: bytes) -> str:
-        """Return the name or `generateName` in a body. The server itself reports a bad body."""
+    async def _decoded(self, request: ApiRequest, data: bytes) -> Object:
+        """Return the object in a body, or an empty one. The server itself reports a bad body."""
         content_type = request.header("content-type")
         weight = bodies.weigh(content_type, data)
         try:
-            obj = await self._core.heavy.run(weight, bodies.decode_optional, content_type, data)
+            return await self._core.heavy.run(weight, bodies.decode_optional, content_type, data)
         except ApiError:
-            return ""
-        match obj.get("metadata"):
-            case {"name": str(name)} if name:
-                return name
-            case {"generateName": str(name)}:
-                return name
-        return ""
+            return {}
+
+
+def _created_name(obj: Object) -> str:
+    match obj.get("metadata"):
+        case {"name": str(name)} if name:
+            return name
+        case {"generateName": str(name)}:
+            return name
+    return ""
 
 
 class _ReadBody:

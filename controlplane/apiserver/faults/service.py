@@ -115,15 +115,21 @@ class FaultService:
         return f"{self._around.rng.getrandbits(24):06x}"
 
     def _check_resource(self, rule: Rule) -> None:
-        """Refuse a kind or a singular, which would never match. Any other name may be that of a
-        CRD which is yet to come.
+        """Refuse the other names of a served resource, which would never match. An unknown name
+        may be that of a CRD which is yet to come.
         """
-        wanted = rule.resource.partition("/")[0].partition(".")[0]
-        kinds = [resource.kind for resource in self._core.catalogue]
-        if all(kind.plural != wanted for kind in kinds):
-            for kind in kinds:
-                if wanted.lower() in (kind.kind.lower(), kind.plural):
-                    raise errors.BadRequest(f"write the resource {wanted!r} as {kind.plural!r}")
+        first, _, second = rule.resource.partition("/")
+        name = first.partition(".")[0]
+        is_served = any(each.kind.plural == name for each in self._core.catalogue)
+        for resource in self._core.catalogue:
+            kind = resource.kind
+            aliases = () if is_served else (kind.kind.lower(), kind.plural, *resource.names.short)
+            if (
+                name.lower() in aliases
+                or (first, second) == (kind.group, kind.plural)
+                or first == f"{kind.plural}.{kind.version}.{kind.group}"
+            ):
+                raise errors.BadRequest(f"write the resource {first!r} as {kind.plural!r}")
 
     async def _make_room(self) -> None:
         """Rules that have ended are kept for their counts, until their room is needed."""

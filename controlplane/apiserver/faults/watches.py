@@ -13,6 +13,7 @@ from podling.controlplane.apiserver.request.options import ListOptions
 from podling.controlplane.apiserver.watch_cache.kind_cache import Change
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import Caller, End, Watcher
+from podling.kube.objects import errors
 
 HELD_BYTES_MAX = 16 << 20
 """Bytes of events that are held back for one watch. Beyond them, it is dropped as too slow."""
@@ -136,6 +137,8 @@ class WatchFaults:
         watch = FaultyWatch(self, caller)
         await watch.review()
         if options.wants_state and (revision := watch.horizon()) is not None:
+            if (seen := int(options.resource_version or "0")) > revision:
+                raise errors.too_large_resource_version(seen, revision)
             wanted = exactly(revision, options.label_selector, options.field_selector)
             watch.past = await self._core.lists.page(
                 caller.resource, caller.route.namespace, wanted

@@ -80,7 +80,7 @@ class DaemonSetController(Controller):
             if pod_state.is_active(pod)
         ]
         waits = [seconds for seconds in (behind, postponed, *times) if seconds]
-        return RequeueAfter(min(waits)) if waits else DONE
+        return RequeueAfter(min(waits), repeats=min(waits) == postponed) if waits else DONE
 
     async def _carry_out(
         self, daemon_set: Object, plan: DaemonPlan, current: str

@@ -149,7 +149,7 @@ class ReplicaSetController(Controller):
             raise failure
         available = next_availability(owner, mine, self.context.clock())
         waits = [wait for wait in (behind, available, plan.wait) if wait]
-        return RequeueAfter(min(waits)) if waits else DONE
+        return RequeueAfter(min(waits), repeats=min(waits) == plan.wait) if waits else DONE
 
     def _related(self, owner: Object) -> list[Object]:
         """Pods of all ReplicaSets that have the same controller."""

@@ -100,7 +100,7 @@ class StatefulSetController(Controller):
         wait = stateful_set["spec"].get("minReadySeconds") or 0
         times = [pod_state.available_in(pod, wait, now) for pod in pods]
         waits = [one for one in (behind, postponed, CLAIM_RETRY if stale else 0, *times) if one]
-        return RequeueAfter(min(waits)) if waits else DONE
+        return RequeueAfter(min(waits), repeats=min(waits) == postponed) if waits else DONE
 
     async def _carry_out(self, stateful_set: Object, plan: StatefulPlan) -> Failure | None:
         claim = partial(self._make_claims, stateful_set)

@@ -66,9 +66,12 @@ class Report:
     def is_held_back(self) -> bool:
         """Whether only a stabilization window or a policy keeps the target from being scaled."""
         found = self.status.get("conditions") or ()
-        return conditions.is_true(found, "ScalingActive") and any(
-            each.get("reason") in HELD_BACK for each in found
-        )
+        reasons = {each.get("reason") for each in found}
+        for direction in ("Up", "Down"):
+            rules = (self.spec.get("behavior") or {}).get(f"scale{direction}") or {}
+            if rules.get("selectPolicy") == "Disabled":  # That limit never passes.
+                reasons.discard(f"Scale{direction}Limit")
+        return conditions.is_true(found, "ScalingActive") and not reasons.isdisjoint(HELD_BACK)
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition."""

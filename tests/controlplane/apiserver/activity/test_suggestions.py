@@ -100,3 +100,10 @@ def test_a_flood_is_bounded_and_does_not_displace_other_clients():
 async def test_a_streaming_list_also_counts_as_a_list(cluster):
     await cluster.client.watch(f"{MAPS}?sendInitialEvents=true&resourceVersionMatch=NotOlderThan")
     assert rules(await suggested(cluster)) == {("default", "", "configmaps", "list,watch")}
+
+
+async def test_a_star_in_a_url_does_not_become_a_wildcard(cluster):
+    for path in ("/apis/*/v1/*", "/api/v1/*", "/*", MAPS):
+        await cluster.client.get(path)
+    everything = await suggested(cluster, "&includeDenied=true")
+    assert rules(everything) == {("default", "", "configmaps", "list")}

@@ -154,3 +154,16 @@ async def test_faults_can_be_turned_off():
     async with running_replicas(1, allows_faults=False) as cluster:
         reply = await cluster.admin.post(FAULTS, {"action": "expire"})
         assert (reply.status, "--api-faults" in reply.json["message"]) == (404, True)
+
+
+async def test_a_delete_whose_body_asks_for_a_dry_run_is_no_write(cluster):
+    await cluster.admin.create(MAPS, config_map("a"))
+    await cluster.rule("lose-response")
+    assert (await cluster.client.delete(f"{MAPS}/a", {"dryRun": ["All"]})).status == 200
+    assert (await cluster.client.delete(f"{MAPS}/a", {"dryRun": []})).status == 504
+
+
+@pytest.mark.parametrize("resource", ["deploy", "apps/deployments", "deployments.v1.apps"])
+async def test_a_name_of_a_resource_that_would_never_match_is_refused(cluster, resource):
+    reply = await cluster.admin.post(FAULTS, {"action": "expire", "resource": resource})
+    assert reply.status == 400 and "as 'deployments" in reply.json["message"]

@@ -72,3 +72,10 @@ async def test_a_lagging_view_follows_later(cluster):
         await asyncio.sleep(0.001)
     assert cluster.now >= 1030
     assert (await cluster.client.get(f"{MAPS}/b")).status == 200
+
+
+async def test_a_stale_view_does_not_stream_a_state_older_than_the_client_has_seen(cluster):
+    await cluster.rule("stale")
+    seen = (await cluster.admin.create(MAPS, config_map("b")))["metadata"]["resourceVersion"]
+    reply = await cluster.client.get(f"{MAPS}{STREAMING}&watch=true&resourceVersion={seen}")
+    assert "Too large resource version" in reply.json["message"]
