@@ -49,6 +49,8 @@ from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
 
 LISTENER_SECONDS = 3.0
+FORK_POLL_SECONDS = 0.002
+"""A fork server that comes from a warm server answers within a few milliseconds."""
 DOWN_SECONDS = 120.0
 """Seconds that `down` waits for another command on the same cluster to finish."""
 
@@ -353,6 +355,7 @@ class LocalCluster:
         deadline.wait_for(
             lambda: self._fork.answers() or self.pid(fork_client.NAME) is None,
             lambda: f"the fork server to answer; its log is {log}",
+            FORK_POLL_SECONDS,
         )
         if self.pid(fork_client.NAME) is None:
             why = process_logs.reason(self.layout, fork_client.NAME, said_before)

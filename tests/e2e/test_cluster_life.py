@@ -107,11 +107,13 @@ def test_only_podling_writes_into_the_logs(podling: Shell) -> None:
 
 @pytest.mark.slow
 def test_clusters_run_side_by_side_and_the_second_is_forked_from_a_warm_server(
-    podling: Shell, tmp_path: Path
+    podling: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv("LC_TEST", str(os.getpid()))  # No earlier warm server has this variable.
     other = Shell(tmp_path / "d")
     try:
         podling("up", "--replicas", "1", "--nodes", "1")
+        assert len(podling.processes()) >= 5, "each has the cluster's directory in its title"
         other("up", "--replicas", "1", "--nodes", "1")
         other("kubectl", "create", "configmap", "mine")
         assert "mine" not in podling("kubectl", "get", "configmaps")
@@ -119,6 +121,7 @@ def test_clusters_run_side_by_side_and_the_second_is_forked_from_a_warm_server(
         parent = process_table.stat(lock["pid"])
         assert parent is not None
         assert "warm fork server" in Path(f"/proc/{parent.parent}/cmdline").read_text()
+        os.kill(parent.parent, signal.SIGTERM)
     finally:
         other("down", "--purge")
 
