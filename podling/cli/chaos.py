@@ -253,9 +253,12 @@ def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, outp
     """Inject random faults under a workload, and judge what its clients saw.
 
     The exit status is 1 if an acknowledged write was lost, if the history is not linearizable, or
-    if the cluster does not recover. The faults also hit whatever else runs in the cluster.
+    if the cluster does not recover. The faults also hit whatever else runs in the cluster, and
+    can evict its pods: those without a controller, and the data in emptyDir volumes, are then lost.
     """
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Clean up, as after Ctrl-C.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
+            signal.signal(number, signal.default_int_handler)  # Clean up, as after Ctrl-C.
     with contextlib.ExitStack() as stack:
         launcher = local_cluster(layout)
         if inject:

@@ -11,7 +11,8 @@ WARM_CLIENT = "podling.launcher.forking.warm_client"
 def main() -> None:
     """Run the command in `sys.argv`, and exit."""
     arguments = sys.argv[1:]
-    if _command(arguments) == "up":
+    # A restore may prompt, and only a process of the terminal's own session obeys job control.
+    if _command(arguments) == "up" and not any(each.startswith("--restore") for each in arguments):
         warm_client = importlib.import_module(WARM_CLIENT)
         if address := warm_client.address():
             if (code := warm_client.run_command(address, arguments)) is not None:

@@ -188,7 +188,7 @@ def leftovers(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.podling(fresh=True, replicas=3, nodes=1)
+@pytest.mark.podling(fresh=True, replicas=3, nodes=1, hollow_nodes=5)
 def test_a_run_passes_and_cleans_up_also_when_interrupted(podling_cluster):
     verdict = podling_cluster.chaos.run(seconds=4, seed=int(CUTS_THE_LEADER))
     assert verdict, str(verdict)
@@ -217,3 +217,23 @@ def test_a_run_detects_an_injected_bug_in_a_cluster_of_its_own(podling):
     assert not verdict["passed"] and not verdict["linearizable"]
     assert "not linearizable" in verdict["violations"][0]
     assert not podling.root.exists()
+
+
+@pytest.mark.slow
+def test_a_run_fails_if_a_register_disappears(podling_cluster):
+    def delete_a_register(text):
+        if " cut between " in text:
+            podling_cluster.chaos.heal()
+            [namespace] = leftovers(podling_cluster)
+            podling_cluster.delete("configmap/register-a", namespace=namespace)
+
+    verdict = podling_cluster.chaos.run(4, int(CUTS_THE_LEADER), delete_a_register)
+    assert (verdict.lost_writes, verdict.linearizable) == (("register-a",), False)
+
+
+@pytest.mark.slow
+def test_heal_revives_a_process_only_if_it_is_named(podling_cluster):
+    chaos = podling_cluster.chaos
+    chaos.kill("replica-3")
+    assert chaos.heal() == () and podling_cluster.launcher.pid("replica-3") is None
+    assert len(chaos.heal("replica-3")) == 1 and podling_cluster.launcher.pid("replica-3")

@@ -62,7 +62,9 @@ def test_only_the_larger_side_of_a_cut_accepts_writes(three: list[Machine]) -> N
             workload.answers_among(*rest)
             workload.follows_the_api_on(*rest)
             assert register.written[alone] == written
-            alone("podling chaos heal")
+            alone(
+                f"podling chaos heal {rest[0].name} {rest[1].name}" if how else "podling chaos heal"
+            )
             register.is_written_from(*three)
             assert "NFQUEUE" not in alone("iptables -t mangle -S")
             three[0].wait_until_well()

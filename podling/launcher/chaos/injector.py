@@ -150,6 +150,8 @@ class Chaos:
 
         def is_meant(fault: Fault) -> bool:
             ends = _names(fault)
+            if cluster.machine is not None:  # As for `cut`, each name is another machine.
+                return not ends.isdisjoint(names)
             return names[0] in ends and (len(names) == 1 or not ends.isdisjoint(names[1:]))
 
         if names:

@@ -25,10 +25,12 @@ from podling.cluster.layout import Layout
 from podling.cluster.private_files import try_lock
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
-from podling.launcher import status
+from podling.kube.objects import meta, pod_state
+from podling.launcher import outdated, status
 from podling.launcher.chaos import schedule, verdict, workload
 from podling.launcher.chaos.injector import Chaos
 from podling.launcher.chaos.verdict import Traffic, Verdict
+from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.local_cluster import LocalCluster
 
@@ -52,6 +54,8 @@ def run(launcher: LocalCluster, seconds: float, seed: int, say: Callable[[str], 
         )
     if launcher.load().machine is not None:
         raise ChaosError("a run needs a cluster whose replicas and nodes are all on one machine")
+    if old := outdated.find(launcher.layout, launcher.load()):
+        raise ChaosError(f"the cluster runs Podling {old.version}; restart it with: podling up")
     if (lock := try_lock(launcher.layout.busy("chaos-run"))) is None:
         raise ChaosError("another `podling chaos run` is using this cluster")
     with lock:
@@ -88,6 +92,8 @@ class _Run:
         self._service = ""
         """The cluster IP of the workload's Service, once there is one."""
         self._hits: list[str] = []
+        self._begun: set[float] = set()
+        """When each fault of this run began, by which it is told from those of the user."""
 
     def judge(self, seconds: float) -> Verdict:
         cluster = self._cluster
@@ -98,6 +104,7 @@ class _Run:
         replicas, nodes = [r.name for r in cluster.replicas], [n.name for n in cluster.nodes]
         episodes = schedule.plan(self._seed, seconds, replicas, nodes, stores=bool(cluster.stores))
         self._say("\n".join([f"the schedule of seed {self._seed}:", *map(str, episodes), ""]))
+        self._warn_of_bare_pods()
         clients = workload.Workload(
             self._probe, cluster.replicas, self._namespace, Random(self._seed)
         )
@@ -109,7 +116,10 @@ class _Run:
                 healed = system_stopwatch()
                 problem = self._wait_until_well(RECOVERY_SECONDS)
                 end = system_stopwatch()
-            lost = clients.lost()
+            lost, silent = clients.lost()
+        if episodes and not self._begun:
+            raise ChaosError(f"no fault could be injected: {self._hits[0]}")
+        problem = problem or ", ".join(f"{name} did not list the writes" for name in silent)
         order = verdict.check(clients.recorder.history())
         traffic = {kind: Traffic.of(ends, start, end) for kind, ends in clients.ends.items()}
         return Verdict(
@@ -142,9 +152,29 @@ class _Run:
                 self._say(f"{began:5.1f}s  {hit}")
             _wait_until(start + episode.end)
         finally:
-            _uninterrupted(lambda: self._chaos.end(lambda _: True))
+            _uninterrupted(lambda: self._chaos.end(lambda fault: fault.since in self._begun))
+
+    def _warn_of_bare_pods(self) -> None:
+        pods = self._request("GET", kinds.POD.path())["items"]
+        if bare := [
+            meta.key(pod)
+            for pod in pods
+            if pod_state.is_active(pod)
+            and not pod["metadata"].get("ownerReferences")
+            and meta.namespace(pod) != "kube-system"
+        ]:
+            names = ", ".join(bare[: verdict.NAMES_SHOWN])
+            self._say(f"warning: nothing replaces these pods if a fault evicts them: {names}")
 
     def _inject(self, step: schedule.Step, seconds: float) -> str:
+        board = FaultBoard(self._layout)
+        before = {fault.since for fault in board.in_force()}
+        try:
+            return self._begin(step, seconds)
+        finally:
+            self._begun |= {fault.since for fault in board.in_force()} - before
+
+    def _begin(self, step: schedule.Step, seconds: float) -> str:
         chaos, names = self._chaos, step.names
         match step.kind:
             case faults.KILL:

@@ -18,7 +18,7 @@ from typing import Any
 
 from podling.aiokit.clock import system_stopwatch
 from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
-from podling.cluster.cluster_file import ReplicaEntry
+from podling.cluster.cluster_file import HOLLOW_LABEL, ReplicaEntry
 from podling.kube import kinds
 from podling.launcher.chaos.verdict import INITIAL, Access
 from podling.simulate.checkers.histories import Recorder
@@ -58,7 +58,13 @@ def deployment(image: str, replicas: int) -> dict[str, Any]:
         "env": [{"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}],
         "readinessProbe": {"tcpSocket": {"port": PORT}, "periodSeconds": 1},
     }
-    pod = {"containers": [container], "terminationGracePeriodSeconds": 1}
+    real = {"matchExpressions": [{"key": HOLLOW_LABEL, "operator": "DoesNotExist"}]}
+    nodes = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [real]}}
+    pod = {
+        "containers": [container],
+        "terminationGracePeriodSeconds": 1,
+        "affinity": {"nodeAffinity": nodes},
+    }
     template = {"metadata": {"labels": labels}, "spec": pod}
     spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template}
     return {"metadata": {"name": "web"}, "spec": spec}
@@ -112,19 +118,24 @@ class Workload:
         for client in started:
             client.result()
 
-    def lost(self) -> list[str]:
-        """Return the acknowledged objects that a replica lacks, and read each register again.
+    def lost(self) -> tuple[list[str], list[str]]:
+        """Read everything again from every replica.
 
-        A replica that does not respond is skipped; it counts as not recovered.
+        Returns the acknowledged objects that one lacks, and the replicas that did not respond.
         """
+        expected, silent = [*REGISTERS, *self.acknowledged], []
         missing: set[str] = set()
         for replica in self._replicas:
-            with self._probe.session(FINAL_SECONDS) as session, contextlib.suppress(ProbeError):
-                found = session.get_json(replica.address, replica.api_port, self._path)["items"]
-                missing |= {*self.acknowledged} - {each["metadata"]["name"] for each in found}
+            with self._probe.session(FINAL_SECONDS) as session:
+                try:
+                    found = session.get_json(replica.address, replica.api_port, self._path)["items"]
+                except ProbeError:
+                    silent.append(replica.name)
+                    continue
+                missing |= {*expected} - {each["metadata"]["name"] for each in found}
                 for key in REGISTERS:
                     self._access(session, replica, Access(key))
-        return [name for name in self.acknowledged if name in missing]
+        return [name for name in expected if name in missing], silent
 
     def _create(self, replica: ReplicaEntry) -> None:
         with self._probe.session(REQUEST_SECONDS) as session:
@@ -172,7 +183,11 @@ class Workload:
             # A conflict is the correct response to a swap that came too late.
             conflict = error.status == http.HTTPStatus.CONFLICT
             with self._lock:
-                (self.recorder.failed if conflict else self.recorder.unknown)(number, error.message)
+                if error.status == http.HTTPStatus.NOT_FOUND:  # No register is ever deleted.
+                    self.recorder.returned(number, "not found")
+                else:
+                    record = self.recorder.failed if conflict else self.recorder.unknown
+                    record(number, error.message)
             if not conflict:
                 self._ended(kind, False)
             return None
