@@ -29,7 +29,7 @@ from podling.cluster import (
 from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import ClusterError
-from podling.cluster.layout import LAUNCHER, Layout
+from podling.cluster.layout import LAUNCHER, DirectoryError, Layout
 from podling.cluster.private_files import UNFINISHED, try_lock
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
@@ -281,7 +281,10 @@ class LocalCluster:
         """
 
         def take() -> BinaryIO | None:
-            self.layout.create(any_owner=any_owner)  # Each time: `down --purge` removes it.
+            try:
+                self.layout.create(any_owner=any_owner)  # Each time: `down --purge` removes it.
+            except DirectoryError:  # It may have done so just now. Any other error repeats.
+                self.layout.create(any_owner=any_owner)
             with contextlib.suppress(FileNotFoundError):  # just now
                 return try_lock(self.layout.busy(LAUNCHER))
             return None
