@@ -127,7 +127,8 @@ class Comparison:
     async def writes(self) -> None:
         for side, server in (
             ("real", self._real()),
-            ("stored", self._podling(*ONE_REPLICA, NO_CONTROLLERS)),
+            # The real server writes no audit log either.
+            ("stored", self._podling(*ONE_REPLICA, NO_CONTROLLERS, "--audit-log=false")),
             ("in memory", self._podling("--in-memory", "--nodes=0", NO_CONTROLLERS)),
         ):
             with server:
