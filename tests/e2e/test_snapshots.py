@@ -77,9 +77,11 @@ def names(cluster, kind):
 
 
 def ready(cluster, count):
-    cluster.wait_for("deploy/web", lambda d: d["status"]["readyReplicas"] == count)
-    for name in names(cluster, "pods"):
-        cluster.wait_for(f"pod/{name}", "Ready")
+    def has_only_that_many(deployment):
+        pods = cluster.get_all("pods")
+        return deployment["status"]["readyReplicas"] == len(pods) == count
+
+    cluster.wait_for("deploy/web", has_only_that_many, timeout=90)
 
 
 def test_a_running_watch_sees_the_difference_at_rising_revisions(cluster):
@@ -138,22 +140,38 @@ def test_addresses_and_node_ports_return_to_their_owners(cluster):
     cluster.apply(service("fourth", clusterIP=other["clusterIP"], port=port))
 
 
-def test_pods_keep_running_if_they_can_and_start_again_if_not(cluster):
+def test_a_pod_keeps_running_if_it_can_and_starts_again_if_not(cluster):
+    spec = {"terminationGracePeriodSeconds": 0, "containers": [SLEEPER]}
+    pods = [config_map(name=name) | {"kind": "Pod", "spec": spec} for name in ("kept", "deleted")]
+    cluster.apply(*pods)
+    kept, deleted = (cluster.wait_for(f"pod/{name}", "Ready") for name in ("kept", "deleted"))
+    cluster.snapshot()
+    cluster.patch("pod/kept", {"metadata": {"labels": {"changed": "yes"}}})
+    cluster.delete("pod/deleted")
+    cluster.wait_for_deletion("pod/deleted")
+    cluster.restore()
+    still = cluster.get("pod/kept")
+    assert (meta.uid(still), meta.labels(still)) == (meta.uid(kept), meta.labels(kept))
+    assert still["status"]["containerStatuses"] == kept["status"]["containerStatuses"]
+    assert meta.uid(cluster.wait_for("pod/deleted", "Ready")) != meta.uid(deleted)
+
+
+def test_a_deployment_returns_to_its_size_with_its_replica_set(cluster):
+    """Which pods it keeps is up to its controller, which may see the restore half done."""
     cluster.apply(deployment(2))
     ready(cluster, 2)
-    before = {meta.name(pod): meta.uid(pod) for pod in cluster.get_all("pods")}
+    [before] = cluster.get_all("replicasets")
     cluster.snapshot()
     cluster.apply(deployment(4))
     ready(cluster, 4)
     cluster.restore()
-    assert {meta.name(pod): meta.uid(pod) for pod in cluster.get_all("pods")} == before
+    ready(cluster, 2)
     for _ in range(2):  # The garbage collector has learned that the owners are gone.
         cluster.delete("deploy/web")
-        for name in before:
-            cluster.wait_for_deletion(f"pod/{name}")
+        cluster.wait_for_deletion(f"replicaset/{meta.name(before)}")
         cluster.restore()
         ready(cluster, 2)
-        assert names(cluster, "pods") == sorted(before)
+        assert names(cluster, "replicasets") == [meta.name(before)]
 
 
 def test_a_deleted_volume_comes_back_and_a_newer_one_is_reclaimed(cluster):
