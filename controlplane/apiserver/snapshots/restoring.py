@@ -54,9 +54,14 @@ async def write(storage: Storage, saved: Snapshot, steps: list[Step], ids: IdSou
         # A controller that had not seen all writes yet may have created or deleted an object.
         # Its updates are its response to the restored state, and stay.
         again = plan.steps(saved, await read(storage), ids)
-        steps = [s for s in again if s.key in conflicts or s.deletes or not s.current]
+        steps = [step for step in again if step.key in conflicts or not _is_update(step)]
     key = min(conflicts).decode()
     raise errors.ApiError(f"the restore is incomplete: {key} keeps changing", code=409)
+
+
+def _is_update(step: Step) -> bool:
+    """An unchanged rewrite is none: it protects an object whose owner comes back only now."""
+    return step.current is not None and not step.deletes and step.wanted != step.current
 
 
 async def _write_all(storage: Storage, steps: Sequence[Step]) -> set[bytes]:
