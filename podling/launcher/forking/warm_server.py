@@ -84,11 +84,14 @@ def serve(
             server.bind(f"\0{address}")
         except OSError:  # there is one
             return
+        # Before any client can find this server, and then change a file.
+        inherited = _imported_files()
+        code = _stamps(inherited)
         server.listen()
         server.settimeout(idle)
         command = load_command()
-        files = _imported_files()  # once: what is imported on first use is no change
-        code = _stamps(files)
+        files = inherited | _imported_files()  # once: what is imported on first use is no change
+        code |= _stamps(files - inherited)
         while True:
             try:
                 connection, _ = server.accept()
