@@ -14,7 +14,8 @@ from urllib.parse import quote
 from podling.aiokit import ids
 from podling.aiokit.file_trees import remove_tree
 from podling.cluster import kubectl_program
-from podling.cluster.admin_client import TIMEOUT, AdminClient
+from podling.cluster.admin_client import TIMEOUT, AdminClient, Unreachable
+from podling.cluster.api_client import ProbeError
 from podling.cluster.api_faults import Faults
 from podling.cluster.client_activity import Rbac, wait_until_quiet
 from podling.cluster.faults import IN_MEMORY, ChaosError
@@ -35,6 +36,17 @@ Handle = TypeVar("Handle", bound="ClusterHandle")
 
 class KubectlError(Exception):
     """kubectl failed. The message contains its arguments, exit code and output."""
+
+
+@contextlib.contextmanager
+def _as_probe_error() -> Iterator[None]:
+    """Programs written for earlier releases catch this error from `namespace`."""
+    try:
+        yield
+    except errors.ApiError as error:
+        raise ProbeError(error.message, error.code) from error
+    except Unreachable as error:
+        raise ProbeError(str(error)) from error
 
 
 class ClusterHandle(ObjectHelpers):
@@ -106,14 +118,17 @@ class ClusterHandle(ObjectHelpers):
         finish.
 
         It has its ServiceAccount and `kube-root-ca.crt`, unless their controller is turned off.
+        Raises ProbeError if the cluster does not respond, or refuses.
         """
         name = "test-" + "".join(ids.system_rng().choices(NAME_LETTERS, k=8))
-        self.api.request("POST", kinds.NAMESPACE.path(), {"metadata": {"name": name}})
-        self._wait_usable(kinds.NAMESPACE, name)
+        with _as_probe_error():
+            self.api.request("POST", kinds.NAMESPACE.path(), {"metadata": {"name": name}})
+            self._wait_usable(kinds.NAMESPACE, name)
         try:
             yield ClusterNamespace(self, name)
         finally:
-            self.api.request("DELETE", kinds.NAMESPACE.path("", name))
+            with _as_probe_error():
+                self.api.request("DELETE", kinds.NAMESPACE.path("", name))
 
     @property
     def clock(self) -> Clock:

@@ -5,6 +5,7 @@ import urllib.request
 
 import pytest
 
+from podling.cluster.api_client import ProbeError
 from podling.kube.objects import errors, meta
 from podling.testing.cluster import ManifestError, UnknownKind, WaitError
 from tests.e2e.test_in_memory import CRD, GREETING, config_map, pod, workload
@@ -139,3 +140,10 @@ def test_a_refused_port_forward_is_explained(podling_api):
 def test_a_reference_may_name_a_version(podling_api):
     [created] = podling_api.apply(workload("Deployment"))
     assert meta.uid(podling_api.get("deployments.v1.apps/web")) == meta.uid(created)
+
+
+def test_a_namespace_that_cannot_be_created_raises_the_error_of_earlier_releases(podling_api):
+    podling_api.faults.fail(503, user_agent="podling", resource="namespaces")
+    with pytest.raises(ProbeError) as failure, podling_api.namespace():
+        pass
+    assert failure.value.status == 503
