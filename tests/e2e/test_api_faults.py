@@ -117,10 +117,15 @@ def test_client_go_reports_a_lost_response_and_repeats_a_429(podling_api: Cluste
 
 
 @pytest.mark.parametrize(
-    "command", [kopf, pytest.param(controller_runtime, marks=pytest.mark.foreign("operator"))]
+    ("command", "conflicting"),
+    [
+        # kopf marks a change as handled before it writes the status, and does not repeat a 409.
+        (kopf, "greetings"),
+        pytest.param(controller_runtime, "greetings/status", marks=pytest.mark.foreign("operator")),
+    ],
 )
 def test_an_operator_recovers_from_each_fault(
-    podling_api: ClusterHandle, command: Callable[[str], list[str]]
+    podling_api: ClusterHandle, command: Callable[[str], list[str]], conflicting: str
 ) -> None:
     def greet(name: str) -> None:
         podling_api.apply(GREETING.replace("NAME", name))
@@ -134,7 +139,7 @@ def test_an_operator_recovers_from_each_fault(
     faults, once = podling_api.faults, {"resource": "greetings", "times": 1}
     rules = [
         lambda: faults.lose_response(resource="greetings/status", times=1),
-        lambda: faults.fail(409, resource="greetings/status", times=1),
+        lambda: faults.fail(409, resource=conflicting, times=1, verb=("patch", "update")),
         lambda: faults.drop_watch(**once),
         lambda: faults.expire(**once),
         lambda: faults.stale(lag=0.3, resource="greetings"),

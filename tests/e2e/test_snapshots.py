@@ -156,16 +156,16 @@ def test_a_pod_keeps_running_if_it_can_and_starts_again_if_not(cluster):
     assert meta.uid(cluster.wait_for("pod/deleted", "Ready")) != meta.uid(deleted)
 
 
-def test_a_deployment_returns_to_its_size_with_its_replica_set(cluster):
-    """Which pods it keeps is up to its controller, which may see the restore half done."""
+def test_a_deployment_returns_to_its_size_with_its_replica_set_and_running_pods(cluster):
     cluster.apply(deployment(2))
     ready(cluster, 2)
-    [before] = cluster.get_all("replicasets")
+    [before], pods = cluster.get_all("replicasets"), set(map(meta.uid, cluster.get_all("pods")))
     cluster.snapshot()
     cluster.apply(deployment(4))
     ready(cluster, 4)
     cluster.restore()
     ready(cluster, 2)
+    assert set(map(meta.uid, cluster.get_all("pods"))) == pods
     for _ in range(2):  # The garbage collector has learned that the owners are gone.
         cluster.delete("deploy/web")
         cluster.wait_for_deletion(f"replicaset/{meta.name(before)}")

@@ -125,14 +125,18 @@ def steps(
 ) -> list[Step]:
     """Return the steps in an order that gives running controllers the least to react to.
 
-    Namespaces and owners come first. A CRD is deleted after its objects, so that watches see them
-    go. Raises ValueError if a value is not an object.
+    Namespaces and owners come first, but after the surplus pods of an owner that is scaled down,
+    which would otherwise choose itself which pods to delete. A CRD is deleted after its objects, so
+    that watches see them go. Raises ValueError if a value is not an object.
     """
     found = list(_Planner(saved, stored, new_uid).steps())
     found += _rewrites(found, saved, stored)
     objects = {meta.uid(obj): obj for step in found for obj in (step.current, step.wanted) if obj}
+    staying = {meta.uid(step.wanted) for step in found if step.wanted and not step.deletes}
 
     def rank(step: Step) -> tuple[int, int, bytes]:
+        if step.key.startswith(PODS) and not step.wanted and _owners(step.current or {}) & staying:
+            return -1, 0, step.key
         if step.key.startswith(DEFINITIONS):
             return (0 if step.wanted else 2), 0, step.key
         depth = _depth(step.wanted or step.current or {}, objects)
@@ -181,17 +185,14 @@ def _depth(obj: Object, objects: Mapping[str, Object]) -> int:
     """Count the generations of owners that are among `objects`."""
     seen: set[str] = set()
     generation, depth = [obj], 0
-    while (
-        owners := {
-            owner["uid"]
-            for each in generation
-            for owner in meta.metadata(each).get("ownerReferences") or ()
-        }
-        & objects.keys() - seen
-    ):
+    while owners := {uid for each in generation for uid in _owners(each) if uid in objects} - seen:
         seen |= owners
         generation, depth = [objects[uid] for uid in owners], depth + 1
     return depth
+
+
+def _owners(obj: Object) -> set[str]:
+    return {owner["uid"] for owner in meta.metadata(obj).get("ownerReferences") or ()}
 
 
 def _decode(value: bytes) -> Object:
