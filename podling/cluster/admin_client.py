@@ -9,11 +9,13 @@ from urllib.parse import urlsplit
 from podling.cluster import cluster_file
 from podling.cluster.api_client import ApiProbe
 from podling.cluster.errors import LauncherError
+from podling.cluster.idle_connections import IdleConnections
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
 
 CONTROLS = "/podling/v1/"
 TIMEOUT = 60.0
+IDLE_SECONDS = 2.0
 JSON = "application/json"
 
 
@@ -22,16 +24,20 @@ class Unreachable(LauncherError):
 
 
 class AdminClient:
-    """Sends each request on a new connection, so it outlives any replica and suits any thread."""
+    """A client that outlives any replica and suits any thread."""
 
-    def __init__(self, url: str, tls: ssl.SSLContext) -> None:
+    def __init__(self, url: str, tls: ssl.SSLContext, *, one_server: bool = False) -> None:
+        """Connections are reused only with `one_server`: a new one avoids a paused replica."""
         self.url = url
         self.tls = tls
+        self._idle = IdleConnections(IDLE_SECONDS if one_server else 0)
 
     @classmethod
     def of(cls, layout: Layout) -> Self:
         """Return the client of the cluster in `layout`. Raises LauncherError if there is none."""
-        return cls(cluster_file.load(layout.cluster_file).api_url, ApiProbe.of(layout).tls)
+        cluster = cluster_file.load(layout.cluster_file)
+        one_server = cluster.machine is None and len(cluster.replicas) <= 1
+        return cls(cluster.api_url, ApiProbe.of(layout).tls, one_server=one_server)
 
     def control(self, method: str, path: str, body: object = None, timeout: float = TIMEOUT) -> Any:
         """Request one of Podling's own paths, such as `clock`. Raises as `request` does."""
@@ -51,7 +57,9 @@ class AdminClient:
 
         Raises ApiError for an error status, and Unreachable if there is no response.
         """
-        connection = self.connect(timeout)
+        connection = self._idle.take() or self.connect(timeout)
+        if connection.sock is not None:
+            connection.sock.settimeout(timeout)
         data = None if body is None else json.dumps(body, separators=(",", ":")).encode()
         headers = {"Content-Type": content_type, "Accept": accept, "User-Agent": "podling"}
         try:
@@ -59,9 +67,12 @@ class AdminClient:
             response = connection.getresponse()
             text = response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
-            raise Unreachable(f"the cluster at {self.url} does not respond: {error}") from error
-        finally:
             connection.close()
+            raise Unreachable(f"the cluster at {self.url} does not respond: {error}") from error
+        except BaseException:
+            connection.close()
+            raise
+        self._idle.keep(connection)
         is_json = bool(text) and response.getheader("Content-Type", "").startswith(JSON)
         answer = json.loads(text) if is_json else text
         if response.status >= http.HTTPStatus.BAD_REQUEST:

@@ -170,7 +170,7 @@ class ClusterFork(ClusterHandle):
 
     def __init__(self, parent: ClusterHandle, identifier: str, server: str) -> None:
         self._parent = parent
-        self._api = AdminClient(server, parent.api.tls)
+        self._api = AdminClient(server, parent.api.tls, one_server=True)
         self._directory = parent.directory / f"fork-{identifier}"
 
     @property

@@ -1,6 +1,7 @@
 """The fixture `podling_api`: an in-memory cluster for each test, forked from a prepared one."""
 
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
@@ -9,6 +10,7 @@ from podling.cluster.waiting import wait_for
 from podling.kube import kinds
 from podling.kube.objects import errors, meta
 from podling.testing.cluster import KubectlError
+from tests.e2e.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -214,3 +216,16 @@ def test_a_job_that_sleeps_ends_by_the_clusters_clock(podling_api):
     assert podling_api.get("job/web")["status"]["ready"] == 1
     podling_api.clock.advance("2m")
     assert podling_api.get("job/web")["status"]["failed"] == 1
+
+
+def test_a_client_keeps_its_connection_until_the_server_ends(podling_api):
+    def connections(fork):
+        port = int(fork.api.url.rpartition(":")[2])
+        rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
+        return {row[1] for row in rows if row[2].endswith(f":{port:04X}") and row[3] == "01"}
+
+    with podling_api.fork() as fork:
+        fork.api.request("GET", "/healthz")
+        assert len(connections(fork)) == 1
+    with pytest.raises(Unreachable):
+        eventually(lambda: not fork.api.request("GET", "/healthz"), 30, lambda: "the fork to end")
