@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 import uuid
+from abc import ABC, abstractmethod
 from pathlib import Path
 from typing import Self
 from urllib.parse import urlsplit
@@ -29,7 +30,7 @@ IDLE = 0.08
 """A server counts as idle when it uses fewer CPU cores than this."""
 
 
-class Server:
+class Server(ABC):
     """Server processes, and the way to their API. Leaving the `with` block stops them."""
 
     url: str
@@ -47,12 +48,13 @@ class Server:
             connection.close()
         self.stop()
 
+    @abstractmethod
     async def start(self) -> None:
         """Start the processes, and return when they report that they are ready."""
-        raise NotImplementedError
 
+    @abstractmethod
     def stop(self) -> None:
-        raise NotImplementedError
+        """End the processes."""
 
     async def connect(self, url: str = "") -> Connection:
         parts = urlsplit(url or self.url)

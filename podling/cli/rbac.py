@@ -52,6 +52,6 @@ def suggest(layout: Layout, /, user: str, **options: Any) -> None:
 @click.argument("user")
 @click.pass_obj
 def forget(layout: Layout, user: str) -> None:
-    """Forget the requests that USER has made so far."""
+    """Forget the recorded requests of USER."""
     Rbac(AdminClient.of(layout)).forget(user)
     click.echo(f"forgot the requests of {user}")

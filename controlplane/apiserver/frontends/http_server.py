@@ -356,7 +356,10 @@ async def _stream(
         answer.enable_chunked_encoding()
     else:
         answer.force_close()
-    await answer.prepare(request)
+    try:
+        await answer.prepare(request)
+    except ConnectionError:  # The client left while its request was handled.
+        return answer
     if request.method == "HEAD" or request.transport is None:
         return answer
     # Clients wait for the head of the answer, which aiohttp would send with the first event.

@@ -40,6 +40,17 @@ HELD_BACK = ("ScaleUpStabilized", "ScaleDownStabilized", "ScaleUpLimit", "ScaleD
 """The reasons of conditions that pass with time."""
 
 
+def is_held_back(spec: Object, status: Object) -> bool:
+    """Whether only a stabilization window or a policy keeps the target from being scaled."""
+    found = status.get("conditions") or ()
+    reasons = {each.get("reason") for each in found}
+    for direction in ("Up", "Down"):
+        rules = (spec.get("behavior") or {}).get(f"scale{direction}") or {}
+        if rules.get("selectPolicy") == "Disabled":  # That limit never passes.
+            reasons.discard(f"Scale{direction}Limit")
+    return conditions.is_true(found, "ScalingActive") and not reasons.isdisjoint(HELD_BACK)
+
+
 class CannotScale(Exception):
     """The HPA cannot scale in this sync. Its status and an Event already report why."""
 
@@ -61,17 +72,6 @@ class Report:
             "observedGeneration": meta.generation(autoscaler),
         }
         self.status.setdefault("desiredReplicas", 0)
-
-    @property
-    def is_held_back(self) -> bool:
-        """Whether only a stabilization window or a policy keeps the target from being scaled."""
-        found = self.status.get("conditions") or ()
-        reasons = {each.get("reason") for each in found}
-        for direction in ("Up", "Down"):
-            rules = (self.spec.get("behavior") or {}).get(f"scale{direction}") or {}
-            if rules.get("selectPolicy") == "Disabled":  # That limit never passes.
-                reasons.discard(f"Scale{direction}Limit")
-        return conditions.is_true(found, "ScalingActive") and not reasons.isdisjoint(HELD_BACK)
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition."""
@@ -150,7 +150,8 @@ class HorizontalPodAutoscalerController:
             updated = {**autoscaler, "status": report.status}
             with suppress(Conflict, NotFound):  # the next look will see what has changed
                 await self._context.client.update(self._autoscalers.kind, updated, "status")
-        return RequeueAfter(self._config.sync_period, repeats=not report.is_held_back)
+        repeats = not is_held_back(report.spec, report.status)
+        return RequeueAfter(self._config.sync_period, repeats=repeats)
 
     async def _scale(self, report: Report, history: History) -> None:
         """Compute the desired replicas and scale the target. Raises CannotScale."""

@@ -9,6 +9,7 @@ import orjson
 import pytest
 
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
+from podling.controlplane.controllers.autoscaling.autoscaler import is_held_back
 from podling.controlplane.controllers.autoscaling.autoscaler_limits import History, limit
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     AutoscalerConfig,
@@ -50,6 +51,13 @@ def wanted(
     groups = group(pods, metrics, "cpu", AutoscalerConfig(), NOW)
     target = Utilization(percent, requests)
     return replicas(groups, target, len(pods) if current is None else current, TOLERANCES)
+
+
+def test_an_advance_waits_for_a_limit_that_passes_but_not_for_disabled_scaling() -> None:
+    limited = {"type": "ScalingLimited", "status": "True", "reason": "ScaleDownLimit"}
+    status = {"conditions": [{"type": "ScalingActive", "status": "True"}, limited]}
+    assert is_held_back({"behavior": {"scaleUp": {"selectPolicy": "Disabled"}}}, status)
+    assert not is_held_back({"behavior": {"scaleDown": {"selectPolicy": "Disabled"}}}, status)
 
 
 def test_replicas_follow_usage_outside_the_tolerance() -> None:
