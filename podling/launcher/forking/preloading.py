@@ -7,10 +7,11 @@ import importlib
 import importlib.util
 import marshal
 import os
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from types import CodeType, ModuleType
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from podling.cluster.private_files import write_private
@@ -30,7 +31,7 @@ def preload(module: str) -> ModuleType:
     cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
     gc.disable()
     try:
-        with cached_dataclasses(cache):
+        with cached_dataclasses(cache), cached_patterns(Path(f"{cache}.re")):
             return importlib.import_module(module)
     finally:
         gc.freeze()
@@ -59,21 +60,60 @@ def cached_dataclasses(path: Path) -> Iterator[None]:
     `dataclasses` writes each method as text and hands it to `exec`, at every start. The text is the
     key, so nothing is ever stale; a Python that works differently only loses the gain.
     """
-    compiled: dict[str, CodeType] = {}
+    with _kept(path) as compiled:
+
+        def execute(source: str, *namespaces: Any) -> None:
+            if source not in compiled:
+                compiled[source] = compile(source, "<string>", "exec")
+            exec(compiled[source], *namespaces)  # noqa: S102
+
+        vars(dataclasses)["exec"] = execute
+        try:
+            yield
+        finally:
+            del vars(dataclasses)["exec"]
+
+
+@contextlib.contextmanager
+def cached_patterns(path: Path) -> Iterator[None]:
+    """Keep the code of regular expressions in `path`. No other thread may be running.
+
+    `re` translates each pattern in Python, at every start, and hands the code to its engine in C.
+    """
+    compiler = vars(re)["_compiler"]
+    translate, engine = compiler.compile, compiler._sre
+    # With this in the engine's place, a translation returns what it would have handed over.
+    recorder = SimpleNamespace(**vars(engine) | {"compile": lambda *arguments: arguments})
+    with _kept(path) as translated:
+
+        def compile_pattern(pattern: Any, flags: int = 0) -> Any:
+            if type(pattern) not in (str, bytes):
+                return translate(pattern, flags)
+            key = f"{sys.hexversion} {flags:d} {pattern!r}"
+            if key not in translated:
+                compiler._sre = recorder
+                try:
+                    _, all_flags, code, *groups = translate(pattern, flags)
+                finally:
+                    compiler._sre = engine
+                translated[key] = int(all_flags), list(map(int, code)), *groups
+            return engine.compile(pattern, *translated[key])
+
+        compiler.compile = compile_pattern
+        try:
+            yield
+        finally:
+            compiler.compile = translate
+
+
+@contextlib.contextmanager
+def _kept(path: Path) -> Iterator[dict[str, Any]]:
+    """Yield the entries of a cache file, and write it again if some were added."""
+    entries: dict[str, Any] = {}
     with contextlib.suppress(OSError, EOFError, ValueError, TypeError):
-        compiled.update(marshal.loads(path.read_bytes()))
-    known = len(compiled)
-
-    def execute(source: str, *namespaces: Any) -> None:
-        if source not in compiled:
-            compiled[source] = compile(source, "<string>", "exec")
-        exec(compiled[source], *namespaces)  # noqa: S102
-
-    vars(dataclasses)["exec"] = execute
-    try:
-        yield
-    finally:
-        del vars(dataclasses)["exec"]
-    if len(compiled) > known:
+        entries.update(marshal.loads(path.read_bytes()))
+    known = len(entries)
+    yield entries
+    if len(entries) > known:
         with contextlib.suppress(OSError):  # the installation may be read-only
-            write_private(path, marshal.dumps(compiled))
+            write_private(path, marshal.dumps(entries))
