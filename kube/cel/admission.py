@@ -8,13 +8,13 @@
 The CEL library does not count cost, so loop iterations stand in for it: see `long_loops`.
 """
 
+from __future__ import annotations
+
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from podling.kube.cel import bindings, composition, initializers, library, long_loops, syntax
-from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Type
-from podling.kube.cel.composition import FOR_FIELDS, NULLABLE, VARIABLES
+from podling.kube.cel import engine
 from podling.kube.cel.declarations import Declared, Field
 from podling.kube.cel.errors import (
     CelCompileError,
@@ -23,7 +23,10 @@ from podling.kube.cel.errors import (
 )
 from podling.kube.cel.functions import authorizers, json_patches
 from podling.kube.cel.functions.authorizers import AccessCheck, Authorize
-from podling.kube.cel.program import Variable, check, run_in_parts, runnable
+
+if TYPE_CHECKING:
+    from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Type
+    from podling.kube.cel.program import Variable
 
 EXPRESSION_COST: Final = 1_000_000
 BINDING_COST: Final = 10_000_000
@@ -80,16 +83,17 @@ class Inputs:
     ) -> None:
         """`access` decides the checks of `authorizer`, and describes `requestResource`."""
         self.values = dict(values)
-        for name in NULLABLE:
-            self.values[FOR_FIELDS + name] = self.values.setdefault(name, None) or {}
+        for name in engine.composition.NULLABLE:
+            value = self.values.setdefault(name, None)
+            self.values[engine.composition.FOR_FIELDS + name] = value or {}
         self.authorize = None
         if access is not None:
             self.authorize = access[0]
             for (name, type_), asked in zip(
                 _AUTHORIZERS.items(), (AccessCheck(), access[1]), strict=True
             ):
-                self.values[name] = bindings.dump(asked, type_)
-        self.activation = library.load().activate(self.values, self.authorize)
+                self.values[name] = engine.bindings.dump(asked, type_)
+        self.activation = engine.library.load().activate(self.values, self.authorize)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,22 +106,22 @@ class Expression:
     """The inputs that the expression or its variables read, such as `namespaceObject`."""
     _running: CheckedExpr
     _prepared: Any
-    _variables: Mapping[str, "Expression"]
+    _variables: Mapping[str, Expression]
 
     def evaluate(self, inputs: Inputs, budget: Budget) -> Any:
         """Return the value. Raises CelEvaluationError, OutOfBudget or NeedsPatience."""
         try:
-            return library.load().evaluate(self._prepared, inputs.activation)
+            return engine.library.load().evaluate(self._prepared, inputs.activation)
         except CelIterationLimit:
             if not budget.is_patient:
                 raise NeedsPatience from None
         except CelEvaluationError as error:
             raise self._blamed(error, inputs, budget) from None
-        loops = run_in_parts(self._running, inputs.authorize)
+        loops = engine.program.run_in_parts(self._running, inputs.authorize)
         try:
             return loops.run(inputs.values)
         finally:
-            budget.left -= EXPRESSION_COST * loops.parts // long_loops.PARTS_MAX
+            budget.left -= EXPRESSION_COST * loops.parts // engine.long_loops.PARTS_MAX
             if budget.left < 0:
                 raise OutOfBudget(OUT_OF_BUDGET)
 
@@ -164,7 +168,7 @@ class Environment:
         """
         try:
             checked = self._check(text, with_authorizer=True)
-            tree = runnable(checked, self._inputs, lists_result=False)
+            tree = engine.program.runnable(checked, self._inputs, lists_result=False)
             self._variables[name], self._needs[name] = self._finish(checked, tree)
         except CelCompileError as error:
             self._types[name], self._broken[name] = ANYTHING, error
@@ -175,30 +179,32 @@ class Environment:
     def compile(self, text: str, *, with_authorizer: bool = True) -> Expression:
         """Raises CelCompileError or CelUnavailable."""
         checked = self._check(text, with_authorizer=with_authorizer)
-        return self._finish(checked, runnable(checked, self._inputs, lists_result=False))[0]
+        tree = engine.program.runnable(checked, self._inputs, lists_result=False)
+        return self._finish(checked, tree)[0]
 
     def _check(self, text: str, *, with_authorizer: bool) -> CheckedExpr:
         known = {**self._inputs, **(_AUTHORIZERS if with_authorizer else {})}
-        known[VARIABLES] = object_type(self._types)
+        known[engine.composition.VARIABLES] = object_type(self._types)
         if self._mutates:
-            return check(initializers.as_maps(text), known, (json_patches.NAME,), mixed=True)
-        return check(text, known)
+            text = engine.initializers.as_maps(text)
+            return engine.program.check(text, known, (json_patches.NAME,), mixed=True)
+        return engine.program.check(text, known)
 
     def _finish(self, checked: CheckedExpr, tree: CheckedExpr) -> tuple[Expression, set[str]]:
         """Return the expression for a tree, and all variables that it needs."""
-        selected = composition.resolve_inputs(tree)
+        selected = engine.composition.resolve_inputs(tree)
         for name in selected & self._broken.keys():
             text = f'composited variable "{name}" fails to compile: {self._broken[name]}'
             raise CelCompileError(text)
         direct = {name: each for name, each in self._variables.items() if name in selected}
         needed = selected.union(*(self._needs[name] for name in direct))
-        running = composition.compose(tree, self._trees, needed)
+        running = engine.composition.compose(tree, self._trees, needed)
         own = (each.name.partition(".")[0] for each in checked.reference_map.values())
         expression = Expression(
-            syntax.type_name(checked.type_map.get(checked.expr.id)),
+            engine.syntax.type_name(checked.type_map.get(checked.expr.id)),
             frozenset(own).union(*(each.reads for each in direct.values())),
             running,
-            library.load().prepare(syntax.serialize(running)),
+            engine.library.load().prepare(engine.syntax.serialize(running)),
             direct,
         )
         return expression, needed
@@ -206,10 +212,10 @@ class Environment:
 
 def _declared(type_: Type) -> Declared:
     """Return the type under which a variable is known: as upstream, objects become `dyn`."""
-    if type_.HasField("primitive") and (name := syntax.type_name(type_)) != "uint":
+    if type_.HasField("primitive") and (name := engine.syntax.type_name(type_)) != "uint":
         return Declared(name, 1)
     if type_.HasField("list_type"):
         return Declared("list", 2, element=_declared(type_.list_type.elem_type))
-    if type_.HasField("map_type") and syntax.type_name(type_.map_type.key_type) == "string":
+    if type_.HasField("map_type") and engine.syntax.type_name(type_.map_type.key_type) == "string":
         return Declared("map", 2, element=_declared(type_.map_type.value_type))
     return ANYTHING

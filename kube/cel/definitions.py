@@ -3,19 +3,23 @@
 It checks their syntax, their types, and their worst-case cost, both per rule and in total.
 """
 
+from __future__ import annotations
+
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from podling.kube.cel import rule_paths
 from podling.kube.cel.declarations import MAX_REQUEST_BYTES, Declared, Schema, declare
 from podling.kube.cel.errors import CelCompileError
 from podling.kube.cel.estimates import LIMIT
-from podling.kube.cel.program import Program
 from podling.kube.cel.rule import Rule
 from podling.kube.cel.rules import REASONS, RULES
 from podling.kube.objects.field_errors import FieldError
+
+if TYPE_CHECKING:
+    from podling.kube.cel.program import Program
 
 RULE_COST_MAX: Final = 10_000_000
 """Cost limit of one rule, summed over all the values in an object that it applies to."""
@@ -63,7 +67,7 @@ class _Context:
     uncorrelated: str = ""
     """The path of an enclosing list whose items cannot be correlated with their old versions."""
 
-    def below(self, path: str, declared: Declared | None, times: int | None = 1) -> "_Context":
+    def below(self, path: str, declared: Declared | None, times: int | None = 1) -> _Context:
         count = None if self.count is None or times is None else self.count * times
         return replace(self, path=f"{self.path}.{path}", declared=declared, count=count)
 

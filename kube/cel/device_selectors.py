@@ -6,17 +6,21 @@
 Source: the API reference of CELDeviceSelector (resource.k8s.io/v1).
 """
 
+from __future__ import annotations
+
 import re
 from collections.abc import Callable, Mapping
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from podling.kube.cel import bindings
+from podling.kube.cel import engine
 from podling.kube.cel.errors import CelEvaluationError
 from podling.kube.cel.functions import quantities, semantic_versions
-from podling.kube.cel.program import Program, compile_rule
 from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
+
+if TYPE_CHECKING:
+    from podling.kube.cel.program import Program
 
 _INDEX = re.compile(r"""\[\s*["']([^"']+)["']\s*\]""")
 
@@ -24,7 +28,7 @@ _INDEX = re.compile(r"""\[\s*["']([^"']+)["']\s*\]""")
 @lru_cache(maxsize=256)
 def compile_selector(expression: str) -> Program:
     """Compile a device selector. Raises CelCompileError or CelUnavailable."""
-    return compile_rule(expression, {"device": "dyn"}, extensions=("bindings",))
+    return engine.program.compile_rule(expression, {"device": "dyn"}, extensions=("bindings",))
 
 
 def selects(expression: str, driver: str, device: Object) -> bool:
@@ -56,9 +60,9 @@ def selects(expression: str, driver: str, device: Object) -> bool:
 def _attribute(attribute: Object) -> Any:
     if "version" in attribute:
         version = semantic_versions.parse(attribute["version"])
-        return bindings.dump(version, semantic_versions.TYPE.name)
+        return engine.bindings.dump(version, semantic_versions.TYPE.name)
     return next(iter(attribute.values()))
 
 
 def _capacity(capacity: Object) -> Any:
-    return bindings.dump(quantity.parse(capacity["value"]), quantities.TYPE.name)
+    return engine.bindings.dump(quantity.parse(capacity["value"]), quantities.TYPE.name)

@@ -1,15 +1,19 @@
 """One CRD validation rule: its expressions and its error messages."""
 
+from __future__ import annotations
+
 from collections.abc import Mapping
 from functools import cached_property
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from podling.kube.cel import rule_paths
+from podling.kube.cel import engine, rule_paths
 from podling.kube.cel.correlation import ordered_like
 from podling.kube.cel.declarations import Declared, Schema
 from podling.kube.cel.errors import COST_EXCEEDED, CelCompileError, CelEvaluationError
-from podling.kube.cel.program import Bound, Optional, Program, Variable, bind, compile_rule
-from podling.kube.cel.values import Values
+
+if TYPE_CHECKING:
+    from podling.kube.cel.program import Bound, Program, Variable
+    from podling.kube.cel.values import Values
 
 MESSAGE_BYTES_MAX: Final = 5 * 1024
 
@@ -23,7 +27,7 @@ class Rule:
         self._declared = declared
         self._schema = schema
         self.optional_old = bool(written.get("optionalOldSelf"))
-        before: Variable = Optional(declared) if self.optional_old else declared
+        before: Variable = engine.program.Optional(declared) if self.optional_old else declared
         self._variables: Mapping[str, Variable] = {"self": declared, "oldSelf": before}
 
     @cached_property
@@ -55,7 +59,7 @@ class Rule:
         data = {"self": value}
         if old is not None:
             data["oldSelf"] = ordered_like(old, value, self._declared)
-        return bind(self._variables, data, values)
+        return engine.program.bind(self._variables, data, values)
 
     def name(self) -> str:
         """Return the text that names the rule in errors: its message, or else its expression."""
@@ -98,7 +102,7 @@ def _compile(
     expression: str, variables: Mapping[str, Variable], result: str, subject: str
 ) -> Program:
     try:
-        program = compile_rule(expression, variables)
+        program = engine.program.compile_rule(expression, variables)
     except CelCompileError as error:
         failed = "compilation failed: " if str(error).startswith("ERROR") else ""
         raise CelCompileError(f"{subject}{failed}{error}") from None

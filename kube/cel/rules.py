@@ -5,16 +5,17 @@ A rule that uses `oldSelf` runs only where a previous value exists. Validation r
 fails on a value that the update left unchanged gives only a warning.
 """
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
+from podling.kube.cel import engine
 from podling.kube.cel.correlation import item_key, items_by_key, ordered_like
 from podling.kube.cel.declarations import Declared, Schema, declare
 from podling.kube.cel.errors import COST_EXCEEDED, CelCompileError, CelEvaluationError
-from podling.kube.cel.program import Bound
 from podling.kube.cel.rule import Rule
-from podling.kube.cel.values import Values
 from podling.kube.objects.field_errors import (
     DUPLICATE,
     FORBIDDEN,
@@ -26,6 +27,10 @@ from podling.kube.objects.field_errors import (
     TYPE_INVALID,
     FieldError,
 )  # fmt: skip
+
+if TYPE_CHECKING:
+    from podling.kube.cel.program import Bound
+    from podling.kube.cel.values import Values
 
 RULES: Final = "x-kubernetes-validations"
 NO_PATH: Final = "<nil>"
@@ -48,10 +53,10 @@ class Node:
     rules: list[Rule] = field(default_factory=list)
     names_old: bool = False
     """Whether any of this node's rules may refer to `oldSelf`."""
-    properties: dict[str, "Node"] = field(default_factory=dict)
-    each: "Node | None" = None
+    properties: dict[str, Node] = field(default_factory=dict)
+    each: Node | None = None
     """The node for a list's items or a map's values."""
-    all_of: list["Node"] = field(default_factory=list)
+    all_of: list[Node] = field(default_factory=list)
     """The rules inside `allOf`, which apply to the same value."""
 
     def has_rules(self) -> bool:
@@ -106,7 +111,7 @@ class Place:
         value, old, declared = self.compared
         return bool(value == ordered_like(old, value, declared))
 
-    def below(self, path: str, value: Any, old: Any, declared: Declared) -> "Place":
+    def below(self, path: str, value: Any, old: Any, declared: Declared) -> Place:
         compared = self.compared if old is None else (value, old, declared)
         return Place(path, value, old, compared)
 
@@ -147,7 +152,7 @@ class Rules:
         compared = None if old is None else (obj, old, self._root.declared)
         errors: list[FieldError] = []
         root = Place(path, obj, old, compared, is_root=True)
-        for error, is_old in _check(self._root, root, Values()):
+        for error, is_old in _check(self._root, root, engine.values.Values()):
             if not is_old:
                 errors.append(error)
             elif warn is not None:

@@ -1,5 +1,8 @@
 """The expressions of admission policies: variables, null inputs, initializers and budgets."""
 
+import subprocess
+import sys
+
 import pytest
 
 from podling.kube.cel.admission import (
@@ -74,3 +77,13 @@ def test_long_loops_spend_the_budget() -> None:
         value(LONG, Budget(BINDING_COST, is_patient=False))
     with pytest.raises(OutOfBudget):
         value(LONG, Budget(10_000))
+
+
+def test_the_modules_that_other_packages_import_load_no_protobuf() -> None:
+    script = (
+        "import sys\n"
+        "from podling.kube.cel import admission, definitions, device_selectors, rules\n"
+        "assert 'google.protobuf' not in sys.modules\n"
+        "assert admission.Environment().compile('1 < 2').result == 'bool'\n"
+    )
+    subprocess.run([sys.executable, "-c", script], check=True)
