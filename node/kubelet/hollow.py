@@ -81,6 +81,9 @@ class HollowNodeApi(NodeApi):
     async def start(self, address: str) -> None:
         pass
 
+    async def stop(self) -> None:
+        pass
+
 
 class HollowLogRotation(LogRotation):
     """Rotates no logs."""

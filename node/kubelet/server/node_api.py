@@ -19,6 +19,7 @@ import ssl
 from collections.abc import Callable, Set
 from contextlib import aclosing
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -86,9 +87,13 @@ class NodeApi:
             "kubelet_desired_pods", "Pods bound to this node.", ("static",), registry=self._registry
         )
         desired.labels("").set_function(lambda: len(pods()))
-        self._server = WebServer(self._runner(), config.anonymous)
         self.port = config.port
         """The port that the node API listens on, once started."""
+
+    @cached_property
+    def _server(self) -> WebServer:
+        """Built at the start, which a hollow node never needs."""
+        return WebServer(self._runner(), self._config.anonymous)
 
     async def start(self, address: str) -> None:
         """Listen on `address`; OSError if that is not possible."""
