@@ -1,10 +1,12 @@
 """The `podling` program. It avoids waiting for imports in `podling up`, where they take longest."""
 
 import importlib
+import os
 import sys
 from collections.abc import Sequence
 
-COMMAND_LINE = "podling.cli.main"
+COMMAND_LINE, UP = "podling.cli.main", "podling.cli.cluster"
+PRELOADING = "podling.launcher.forking.preloading"
 WARM_CLIENT = "podling.launcher.forking.warm_client"
 
 
@@ -16,8 +18,10 @@ def main() -> None:
         warm_client = importlib.import_module(WARM_CLIENT)
         if address := warm_client.address():
             if (code := warm_client.run_command(address, arguments)) is not None:
-                sys.exit(code)
+                os._exit(code)  # This process has written nothing, and has nothing to clean up.
             with warm_client.started_ahead(address):
+                for module in (COMMAND_LINE, UP):
+                    importlib.import_module(PRELOADING).preload(module)
                 _run_here()
     _run_here()
 

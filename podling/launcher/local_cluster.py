@@ -100,7 +100,7 @@ class LocalCluster:
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
-            cluster, listener = self._load_or_design(spec)
+            cluster, listener = self._load_or_design(spec, changes)
             if problem := membership.lost_address(cluster):
                 raise ClusterError(problem)
             self._network.hold(cluster.network)
@@ -305,7 +305,9 @@ class LocalCluster:
             lambda: "`podling supervise` to start the cluster; see its output, or the journal",
         )
 
-    def _load_or_design(self, spec: ClusterSpec) -> tuple[Cluster, socket.socket | None]:
+    def _load_or_design(
+        self, spec: ClusterSpec, changes: Mapping[str, Any]
+    ) -> tuple[Cluster, socket.socket | None]:
         if self.layout.cluster_file.exists():
             return self.load(), None
         if self.layout.has_data():
@@ -315,6 +317,7 @@ class LocalCluster:
             )
         self._say(f"making a cluster in {self.layout.root}")
         cluster, listener = cluster_spec.design(spec, self._rng, self._network)
+        cluster, _ = reconfiguration.plan(cluster, changes)
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 

@@ -139,10 +139,16 @@ def _exit_code(connection: socket.socket, pid: int) -> int:
     sys.exit(f"Error: process {pid}, which ran this command, was killed")
 
 
-def is_our_like(connection: socket.socket) -> bool:
-    """Return whether the peer is a process of this user outside any pod (unix(7), SO_PEERCRED)."""
+def peer(connection: socket.socket) -> tuple[int, int]:
+    """Return the process ID and the user ID of the other end (unix(7), SO_PEERCRED)."""
     credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
     pid, user, _ = struct.unpack("3i", credentials)
+    return pid, user
+
+
+def is_our_like(connection: socket.socket) -> bool:
+    """Return whether the peer is a process of this user outside any pod."""
+    pid, user = peer(connection)
     try:
         same = all(
             os.readlink(f"/proc/{pid}/ns/{name}") == os.readlink(f"/proc/self/ns/{name}")

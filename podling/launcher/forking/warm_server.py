@@ -37,6 +37,7 @@ from podling.launcher.forking.warm_client import (
     LENGTH_BYTES,
     STREAMS,
     is_our_like,
+    peer,
 )
 
 log = logging.getLogger(__name__)
@@ -85,13 +86,14 @@ def serve(
         except OSError:  # there is one
             return
         # Before any client can find this server, and then change a file.
-        inherited = _imported_files()
-        code = _stamps(inherited)
+        files = sorted(_imported_files())
+        code = _stamps(files)
         server.listen()
         server.settimeout(idle)
         command = load_command()
-        files = inherited | _imported_files()  # once: what is imported on first use is no change
-        code |= _stamps(files - inherited)
+        # Once: what is imported on first use is no change.
+        added = sorted(_imported_files().difference(files))
+        files, code, forked = files + added, code + _stamps(added), None
         while True:
             try:
                 connection, _ = server.accept()
@@ -99,9 +101,10 @@ def serve(
                 return
             with connection:
                 if is_our_like(connection):
-                    if code != _stamps(files):
+                    # For a command that was just forked from here, the files have been checked.
+                    if peer(connection)[0] != forked and code != _stamps(files):
                         return
-                    _serve_one(server, connection, serve_cluster, command)
+                    forked = _serve_one(server, connection, serve_cluster, command)
 
 
 def serve_ahead(server: socket.socket, serve_cluster: Serve) -> None:
@@ -116,8 +119,8 @@ def serve_ahead(server: socket.socket, serve_cluster: Serve) -> None:
 
 def _serve_one(
     server: socket.socket, connection: socket.socket, serve_cluster: Serve, command: Command | None
-) -> None:
-    """Fork the process that a client asks for. A malformed request is dropped."""
+) -> int | None:
+    """Fork the process that a client asks for, and return its ID. A bad request is dropped."""
     with (
         contextlib.suppress(OSError, ValueError, LookupError, TypeError),
         contextlib.ExitStack() as stack,
@@ -139,6 +142,8 @@ def _serve_one(
         if held:
             process_lock.name_holder(held.lock, process_lock.Holder(pid, held.listener))
         connection.sendall(str(pid).encode())
+        return pid
+    return None
 
 
 def _receive(connection: socket.socket, length: int) -> bytes:
@@ -227,11 +232,16 @@ def _imported_files() -> set[str]:
     return {str(file) for file in files if file}
 
 
-def _stamps(files: set[str]) -> frozenset[tuple[str, int, int]]:
-    """Return a fingerprint of `files` that changes when any of them is modified or replaced."""
-    found = set()
+def _stamps(files: Sequence[str]) -> bytes:
+    """Return a fingerprint of `files` that changes when any of them is modified or replaced.
+
+    It is one object, because each page that this process touches after a fork must be copied.
+    """
+    found = bytearray()
     for file in files:
-        with contextlib.suppress(OSError):
+        try:
             status = os.stat(file)
-            found.add((file, status.st_mtime_ns, status.st_ino))
-    return frozenset(found)
+            found += b"%d %d;" % (status.st_mtime_ns, status.st_ino)
+        except OSError:
+            found += b";"
+    return bytes(found)
