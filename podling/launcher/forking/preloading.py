@@ -1,6 +1,7 @@
 """Speeds up the import of commands and programs, which is most of a new cluster's startup time."""
 
 import contextlib
+import ctypes
 import dataclasses
 import gc
 import importlib
@@ -9,6 +10,7 @@ import marshal
 import os
 import re
 import sys
+from array import array
 from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
@@ -31,11 +33,14 @@ def preload(module: str) -> ModuleType:
     cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
     gc.disable()
     try:
-        with cached_dataclasses(cache), cached_patterns(Path(f"{cache}.re")):
+        with cached_dataclasses(cache), cached_patterns(Path(f"{cache}.patterns")):
             return importlib.import_module(module)
     finally:
         gc.freeze()
         gc.enable()
+        # Only glibc has this. Memory that the imports have freed would otherwise be kept for good.
+        if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+            trim(0)
 
 
 @contextlib.contextmanager
@@ -96,8 +101,10 @@ def cached_patterns(path: Path) -> Iterator[None]:
                     _, all_flags, code, *groups = translate(pattern, flags)
                 finally:
                     compiler._sre = engine
-                translated[key] = int(all_flags), list(map(int, code)), *groups
-            return engine.compile(pattern, *translated[key])
+                # As bytes, since thousands of freed numbers would leave holes in shared pages.
+                translated[key] = int(all_flags), array("I", code).tobytes(), *groups
+            all_flags, code, *groups = translated[key]
+            return engine.compile(pattern, all_flags, array("I", code).tolist(), *groups)
 
         compiler.compile = compile_pattern
         try:

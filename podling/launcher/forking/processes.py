@@ -4,6 +4,7 @@ import gc
 import logging
 import os
 import socket
+import ssl
 from functools import partial
 from pathlib import Path
 from typing import Protocol, cast
@@ -15,6 +16,7 @@ from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
 from podling.cluster import cluster_file, cluster_network, credentials
+from podling.cluster.certificates import Authority, Subject
 from podling.cluster.cluster_file import AGENT, HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.cluster.layout import Layout
 from podling.launcher.forking import (
@@ -124,6 +126,10 @@ class Processes:
 def _load_command_line() -> warm_server.Command:
     for module in (UP, *ON_FIRST_USE):
         preloading.preload(module)
+    # OpenSSL sets up each algorithm at its first use. It reseeds its random numbers after a fork.
+    unused = Authority.create("unused", system_wall_clock)
+    unused.sign(Subject("unused"))
+    ssl.create_default_context(cadata=unused.pem.decode())
     return partial(preloading.preload(COMMAND_LINE).main, prog_name="podling")
 
 
