@@ -298,8 +298,21 @@ class Driver:
         if ready.committed:
             self._reads.applied(self.applied_index)
             self._callbacks.applied()
-            # There may be more to apply than one Ready hands out.
-            self.wake()
+            if self._has_more(ready.committed):
+                self.wake()
+
+    def _has_more(self, applied: Sequence[Entry]) -> bool:
+        """Whether there may be work left after applying these entries.
+
+        One Ready may not hand out all that is committed, and requests may have waited for it.
+        """
+        return bool(
+            self.applied_index < self._node.raft.log.committed
+            or self._proposals.waiting
+            or self._reads.waiting
+            or self._changes.waiting
+            or any(entry.kind is not EntryKind.COMMAND for entry in applied)
+        )
 
     def _send(self, messages: Sequence[Message]) -> None:
         self._transport.send([m for m in messages if not isinstance(m, InstallSnapshot)])
