@@ -8,7 +8,6 @@ import os
 import random
 import secrets
 import string
-import uuid
 from collections.abc import Callable
 
 from podling.compat import old_names
@@ -22,7 +21,10 @@ random_bytes = os.urandom
 
 def random_uuid() -> str:
     """A random UUID (RFC 9562, version 4) in its 36-character form."""
-    return str(uuid.uuid4())
+    # The module `uuid` takes four times as long.
+    digits = os.urandom(16).hex()
+    variant = "89ab"[int(digits[16], 16) & 3]
+    return f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-{variant}{digits[17:20]}-{digits[20:]}"
 
 
 def random_u64() -> int:
