@@ -42,10 +42,17 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
         raise JsonError(f"error decoding JSON: {error}") from None
     if len(body) - len(body.translate(None, b"{[")) > MAX_DEPTH and is_too_deep(value):
         raise JsonError(f"error decoding JSON: nested more than {MAX_DEPTH} levels deep")
-    if not find_duplicates or orjson.dumps(value) == body.strip():
-        # A body that equals the re-encoded value cannot contain duplicate keys.
-        return value, []
-    return value, _duplicates(body)
+    if find_duplicates and _may_have_duplicates(body, orjson.dumps(value)):
+        return value, _duplicates(body)
+    return value, []
+
+
+def _may_have_duplicates(body: bytes, encoded_again: bytes) -> bool:
+    """Parsing drops a duplicate key with its colon, and only an escaped colon can add one."""
+    if encoded_again == body:
+        return False
+    escaped = b"\\u003a" in body or b"\\u003A" in body
+    return escaped or body.count(b":") != encoded_again.count(b":")
 
 
 def weigh(body: bytes) -> int:

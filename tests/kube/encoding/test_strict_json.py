@@ -18,6 +18,12 @@ def test_keys_that_occur_twice_are_named_by_their_path() -> None:
     assert duplicates == ['duplicate field "a"', 'duplicate field "spec.containers[0].b"']
 
 
+@pytest.mark.parametrize("colon", [b":", rb"\u003a", rb"\u003A"])
+def test_a_colon_in_a_string_hides_no_duplicate(colon: bytes) -> None:
+    body = b'{"a": 1, "a": "%b"}' % colon
+    assert strict_json.loads(body) == ({"a": ":"}, ['duplicate field "a"'])
+
+
 def test_nobody_looks_for_them_unasked() -> None:
     assert strict_json.loads(b'{"a":1,"a":2}', find_duplicates=False) == ({"a": 2}, [])
 
