@@ -186,6 +186,12 @@ class PodInfo:
     nominated_node: str = field(default="", compare=False)
     """The node on which preemption is making room for the pod."""
 
+    def placed(self, node_name: str, labels: Mapping[str, str]) -> "PodInfo":
+        """Return the pod as it will be when it is bound. `dataclasses.replace` is much slower."""
+        pod = PodInfo(*_all_fields(self))
+        pod.node_name, pod.waits, pod.labels = node_name, False, labels
+        return pod
+
     @property
     def claim_keys(self) -> list[str]:
         return [meta.join_key(self.namespace, claim.name) for claim in self.claims]
@@ -206,6 +212,7 @@ class PodInfo:
         return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
 
 
+_all_fields = attrgetter(*(each.name for each in fields(PodInfo)))
 _all_but_identity = attrgetter(
     *(each.name for each in fields(PodInfo) if each.name not in ("key", "uid"))
 )

@@ -38,7 +38,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     TopologyChange,
 )
 from podling.controlplane.scheduler.pod_conditions import PodConditions
-from podling.controlplane.scheduler.pod_info import PodInfo, pod_info
+from podling.controlplane.scheduler.pod_info import DEFAULT_SCHEDULER, PodInfo, pod_info
 from podling.controlplane.scheduler.preemption import WAITING, Preemption
 from podling.controlplane.scheduler.preemptor import Preemptor
 from podling.controlplane.scheduler.profiles import Profile
@@ -158,7 +158,7 @@ class Scheduler:
 
     def _pod_changed(self, key: str) -> None:
         pod = self._pods.view(key)
-        if pod is None:
+        if pod is None or self._is_for_another(pod["spec"]):
             self._pod_gone(key)
             return
         info = self._read(pod)
@@ -169,6 +169,11 @@ class Scheduler:
             self._pod_waits(info)
         else:
             self._pod_gone(key)
+
+    def _is_for_another(self, spec: Object) -> bool:
+        """Whether a pod waits for another scheduler. It matters here only once it has a node."""
+        name = spec.get("schedulerName") or DEFAULT_SCHEDULER
+        return name not in self._profiles and not spec.get("nodeName")
 
     def _pod_bound(self, info: PodInfo) -> None:
         known = self._cluster.set_pod(info)

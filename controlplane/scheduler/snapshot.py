@@ -189,7 +189,7 @@ class Cluster:
         """Count `pod` on the node before the API server has its binding."""
         node = self._nodes.get(node_name)
         added = topology_labels(node.facts.labels) if node is not None else {}
-        placed = replace(pod, node_name=node_name, waits=False, labels={**pod.labels, **added})
+        placed = pod.placed(node_name, {**pod.labels, **added})
         self.set_pod(placed)
         self._assumed.add(pod.key)
         return placed
