@@ -96,7 +96,9 @@ class SelectableFields:
         """Return an object's selectable field values, for `FieldSelector.matches`."""
         values = {}
         for name, path in self.paths.items():
-            value = _walk(obj, path)
+            value: Any = obj
+            for step in path:  # Calling `_walk` would double the cost of this loop.
+                value = value.get(step) if isinstance(value, dict) else None
             values[name] = (
                 value if type(value) is str else _text(value, self.defaults.get(name, ""))
             )

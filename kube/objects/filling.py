@@ -4,7 +4,7 @@ To kube-apiserver, an explicit `null` is unset, and so is the zero value of a fi
 pointer. Use `fill` for pointers and `fill_zero` for plain values.
 """
 
-from collections.abc import Iterator
+from collections.abc import Sequence
 from typing import Any
 
 from podling.kube.objects.meta import Object
@@ -30,6 +30,6 @@ def section(obj: Object, field: str) -> Object:
     return found
 
 
-def items(obj: Object, field: str) -> Iterator[Object]:
+def items(obj: Object, field: str) -> Sequence[Object]:
     """The objects of a list field, none if it is absent or null."""
-    return iter(obj.get(field) or ())
+    return obj.get(field) or ()

@@ -109,19 +109,22 @@ def _mirror_service_account(spec: Object) -> None:
 
 
 def _default_container(container: Object) -> None:
-    fill_zero(container, "imagePullPolicy", pull_policy(container.get("image") or ""))
+    if not container.get("imagePullPolicy"):
+        container["imagePullPolicy"] = pull_policy(container.get("image") or "")
     fill_zero(container, "terminationMessagePath", "/dev/termination-log")
     fill_zero(container, "terminationMessagePolicy", "File")
     fill(container, "resources", {})
     for port in items(container, "ports"):
         fill_zero(port, "protocol", "TCP")
     for variable in items(container, "env"):
-        _default_field_reference(variable.get("valueFrom"))
+        if "valueFrom" in variable:
+            _default_field_reference(variable["valueFrom"])
     for field in _PROBES:
         if (probe := container.get(field)) is not None:
             _default_probe(probe)
-    for hook in ("postStart", "preStop"):
-        _default_handler((container.get("lifecycle") or {}).get(hook))
+    if lifecycle := container.get("lifecycle"):
+        for hook in ("postStart", "preStop"):
+            _default_handler(lifecycle.get(hook))
 
 
 def pull_policy(image: str) -> str:
@@ -135,7 +138,7 @@ def pull_policy(image: str) -> str:
 
 def _default_probe(probe: Object) -> None:
     for field, value in _PROBE_DEFAULTS.items():
-        fill_zero(probe, field, value)
+        probe[field] = probe.get(field) or value
     _default_handler(probe)
     if (grpc := probe.get("grpc")) is not None:
         fill(grpc, "service", "")

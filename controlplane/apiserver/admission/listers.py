@@ -1,6 +1,7 @@
 """Looks up stored objects of one kind for admission plugins."""
 
 from collections.abc import Iterator
+from operator import attrgetter
 
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
@@ -32,6 +33,13 @@ class Existing:
         if self._cache.loaded.is_set() and len(cache := self._cache.of(self._resource)):
             for entry in cache.snapshot(self._resource.storage_range(namespace)):
                 yield entry.decode()
+
+    def mentioning(self, text: bytes) -> list[Object]:
+        """Return the cached objects whose JSON contains `text`, without decoding the others."""
+        if not self._cache.loaded.is_set():
+            return []
+        found = [each for each in self._cache.of(self._resource).entries() if text in each.value]
+        return [each.decode() for each in sorted(found, key=attrgetter("key"))]
 
     def snapshot(self, namespace: str) -> Snapshot:
         """Return the cached objects of a namespace, still encoded. The cache must have loaded."""

@@ -183,6 +183,7 @@ class Registry:
         *,
         subresource: str = "",
         settle: Settle | None = None,
+        copies: bool = False,
     ) -> Object:
         """Update an object with `change`. Nothing is written if the result equals the stored state.
 
@@ -190,7 +191,8 @@ class Registry:
         `settle` repeats that after a webhook or policy has changed the object.
 
         `change` must return a new object each time. A result with a different resourceVersion than
-        the stored one is a conflict; a result without one may replace any version.
+        the stored one is a conflict; a result without one may replace any version. `copies` says
+        that it neither modifies the old object nor shares anything with it, which saves a copy.
         """
         kv, newest = await self._begin(resource, namespace, name, call, UPDATE, subresource)
         for _ in range(ATTEMPTS):
@@ -198,7 +200,7 @@ class Registry:
             call.weight, call.replaces = max(call.weight, weight), kv
             old = await self._heavy.run(weight, resource.load, kv)
             try:
-                new = await self._heavy.run(weight, resource.load, kv)
+                new = old if copies else await self._heavy.run(weight, resource.load, kv)
                 new = await self._heavy.run(call.weight, change, new)
                 is_optional = resource.strategy.allow_unconditional_update
                 object_meta.check_version(resource.kind, new, old, is_optional=is_optional)

@@ -268,6 +268,7 @@ class RestObjects:
             change,
             call,
             subresource=request.route.subresource,
+            copies=request.resource.conversion is None,
         )
         return await self.written(request, updated, call)
 

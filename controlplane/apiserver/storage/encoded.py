@@ -114,10 +114,17 @@ def load(kind: Kind, kv: KeyValue, restore: Restore | None = None) -> Object:
 
 
 def encode(
-    kind: Kind, selectable: SelectableFields, kv: KeyValue, restore: Restore | None = None
+    kind: Kind,
+    selectable: SelectableFields,
+    kv: KeyValue,
+    restore: Restore | None = None,
+    loaded: Object | None = None,
 ) -> Encoded:
-    """Turn a stored value into a watch cache entry. Raises Undecodable."""
-    obj, stored = load(kind, kv, restore), b""
+    """Turn a stored value into a watch cache entry. Raises Undecodable.
+
+    `loaded` is the result of `load`, where the caller has it already.
+    """
+    obj, stored = loaded or load(kind, kv, restore), b""
     if restore is not None and (shown := dump(obj)) != kv.value:
         kv, stored = kv._replace(value=shown), kv.value
     served, head = serve(kind, kv, obj)

@@ -51,8 +51,7 @@ class BaseStrategy:
         self._set_generation(obj, 1)
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        # One that was stored before a field had a default would else count as changed in it.
-        self.default(old)
+        """`old` must have its defaults, which `Resource.upgrade` gives it."""
         if self.has_status:
             restore(new, old, "status")
         changed = self.has_generation and not strict_json.equal(

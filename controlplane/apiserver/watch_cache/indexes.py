@@ -50,20 +50,24 @@ class Indexes:
                 for index in indexes:
                     _put(index, entry)
 
-    def take(self, prefix: bytes, change: Change) -> None:
-        """Apply one change to the indexes that follow its storage prefix."""
+    def take(self, prefix: bytes, change: Change, obj: Object | None) -> None:
+        """Apply one change to the indexes that follow its storage prefix.
+
+        `obj` is the new state, decoded. The first index gets it, and the others get copies.
+        """
         for index in self._by_prefix.get(prefix, ()):
             if change.after is not None:
-                _put(index, change.after)
+                _put(index, change.after, obj)
+                obj = None
             elif change.before is not None:
                 index.remove(change.before.decode())
 
 
-def _put(index: Index, entry: Encoded) -> None:
+def _put(index: Index, entry: Encoded, obj: Object | None = None) -> None:
     """Add an object to an index. If the index cannot handle it, log that and treat it as
     deleted.
     """
-    obj = entry.decode()
+    obj = obj or entry.decode()
     try:
         index.put(obj)
     except (AttributeError, KeyError, TypeError, ValueError):

@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.watch_cache.label_index import NO_LABELS, La
 from podling.kube.encoding import watch_frames
 from podling.kube.objects import label_selectors
 from podling.kube.objects.label_selectors import LabelSelector
+from podling.kube.objects.meta import Object
 
 log = logging.getLogger(__name__)
 
@@ -184,11 +185,14 @@ class KindCache:
         while self._exceeds(KEPT_EVENTS, KEPT_BYTES) and self._window[0].revision <= revision:
             self._drop_oldest()
 
-    def apply(self, event: Event) -> Change:
-        """Apply one event from the store. Raises encoded.Undecodable, and then changes nothing."""
+    def apply(self, event: Event, loaded: Object | None = None) -> Change:
+        """Apply one event from the store. Raises encoded.Undecodable, and then changes nothing.
+
+        `loaded` is the event's object, where the caller has decoded it already.
+        """
         key = event.kv.key
         before = self.get(key)
-        after = None if event.deleted else encode(self.resource, event.kv)
+        after = None if event.deleted else encode(self.resource, event.kv, loaded)
         if after is None:
             if before is not None:
                 del self._entries[key]
@@ -290,10 +294,10 @@ def prefix_end(prefix: bytes) -> bytes:
     return prefix[:-1] + bytes((prefix[-1] + 1,))
 
 
-def encode(resource: Resource, kv: KeyValue) -> Encoded:
+def encode(resource: Resource, kv: KeyValue, loaded: Object | None = None) -> Encoded:
     """A value of the store as the cache keeps it. Raises encoded.Undecodable."""
     return encoded.encode(
-        resource.kind, resource.indexed or resource.selectable, kv, resource.restore
+        resource.kind, resource.indexed or resource.selectable, kv, resource.restore, loaded
     )
 
 

@@ -21,6 +21,7 @@ from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.encoded import Encoded, Undecodable
 from podling.controlplane.apiserver.storage.interface import (
     Compacted,
@@ -361,12 +362,15 @@ class WatchCache:
         if prefix is None:
             self._apply_unclaimed(event)
             return
+        cache, obj = self._caches[prefix], None
         try:
-            change = self._caches[prefix].apply(event)
+            if not event.deleted:
+                obj = encoded.load(cache.resource.kind, event.kv, cache.resource.restore)
+            change = cache.apply(event, obj)
         except Undecodable as error:
             log.error("an object became unreadable and is treated as deleted: %s", error)
-            change = self._caches[prefix].apply(event._replace(deleted=True))
-        self._indexes.take(prefix, change)
+            change = cache.apply(event._replace(deleted=True))
+        self._indexes.take(prefix, change, obj)
         self._watchers[prefix].dispatch(change)
 
     def _apply_unclaimed(self, event: Event) -> None:

@@ -48,7 +48,8 @@ class Priority:
     async def _class_of(self, spec: Object, admission: Admission) -> Object:
         name = spec.get("priorityClassName")
         if not name:
-            defaults = [each for each in self._classes.all() if each.get("globalDefault")]
+            marked = self._classes.mentioning(b'"globalDefault"')
+            defaults = [each for each in marked if each.get("globalDefault")]
             nameless: Object = {"metadata": {}}
             return min(defaults, key=lambda each: int(each["value"]), default=nameless)
         if name in SYSTEM_PRIORITIES:

@@ -123,7 +123,8 @@ def _label_warnings(spec: Object, path: str) -> Iterator[str]:
     for label in spec.get("nodeSelector") or ():
         if text := _deprecation(label):
             yield f"{path}.nodeSelector[{label}]: {text}"
-    affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
+    if not (affinity := (spec.get("affinity") or {}).get("nodeAffinity")):
+        return
     terms = [
         (f"{path}.affinity.nodeAffinity.{_REQUIRED}.nodeSelectorTerms[{index}]", term)
         for index, term in enumerate((affinity.get(_REQUIRED) or {}).get("nodeSelectorTerms") or ())
@@ -150,8 +151,8 @@ def _selector_warnings(spec: Object, path: str) -> Iterator[str]:
             yield f"{where}.topologyKey: {key} is {text}"
         if constraint.get("labelSelector") is None:
             yield f"{where}.labelSelector: {_NO_SELECTOR}"
-    for field in ("podAffinity", "podAntiAffinity"):
-        rules = (spec.get("affinity") or {}).get(field) or {}
+    for field in ("podAffinity", "podAntiAffinity") if spec.get("affinity") else ():
+        rules = spec["affinity"].get(field) or {}
         for index, term in enumerate(rules.get(_REQUIRED) or ()):
             if term.get("labelSelector") is None:
                 yield f"{path}.affinity.{field}.{_REQUIRED}[{index}].labelSelector: {_NO_SELECTOR}"

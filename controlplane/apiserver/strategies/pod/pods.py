@@ -91,11 +91,16 @@ class PodStrategy(BaseStrategy):
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         # An unchanged spec has no new errors.
-        validate = partial(self.validate, skip_spec=new.get("spec") == old.get("spec"))
+        same = new.get("spec") == old.get("spec")
+        validate = partial(self.validate, skip_spec=same)
         return [
             *new_errors(validate, new, old),
             *validate_pod_annotation_update(new, old),
-            *validate_pod_spec_update(new.get("spec") or {}, old.get("spec") or {}),
+            *(
+                []
+                if same
+                else validate_pod_spec_update(new.get("spec") or {}, old.get("spec") or {})
+            ),
         ]
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:

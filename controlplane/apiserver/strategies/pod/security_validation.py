@@ -101,7 +101,8 @@ _POD = (
 
 def validate_pod_security(spec: Object, path: str) -> list[FieldError]:
     """Validate the security context of a pod spec."""
-    context = spec.get("securityContext") or {}
+    if not (context := spec.get("securityContext")):
+        return []
     where = f"{path}.securityContext"
     return check(_POD, context, where) + _validate_sysctls(spec, f"{where}.sysctls")
 

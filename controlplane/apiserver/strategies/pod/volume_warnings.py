@@ -22,7 +22,8 @@ def overlapping_paths(volumes: Iterable[Object]) -> Iterator[str]:
             ("secret", "Secret", "secretName"),
             ("downwardAPI", "DownwardAPI", ""),
         ):
-            source = volume.get(field) or {}
+            if not (source := volume.get(field)):
+                continue
             what = f'{word} "{source.get(named) or ""}"' if named else word
             for text in _overlaps(_items(source, "")):
                 yield f'volume "{name}" ({what}): overlapping paths: {text}'
