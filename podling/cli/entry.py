@@ -5,7 +5,7 @@ import os
 import sys
 from collections.abc import Sequence
 
-COMMAND_LINE, UP = "podling.cli.main", "podling.cli.cluster"
+COMMAND_LINE = "podling.cli.main"
 PRELOADING = "podling.launcher.forking.preloading"
 WARM_CLIENT = "podling.launcher.forking.warm_client"
 
@@ -20,8 +20,7 @@ def main() -> None:
             if (code := warm_client.run_command(address, arguments)) is not None:
                 os._exit(code)  # This process has written nothing, and has nothing to clean up.
             with warm_client.started_ahead(address):
-                for module in (COMMAND_LINE, UP):
-                    importlib.import_module(PRELOADING).preload(module)
+                importlib.import_module(PRELOADING).preload(COMMAND_LINE)
                 _run_here()
     _run_here()
 

@@ -10,6 +10,7 @@ import marshal
 import os
 import re
 import sys
+import threading
 from array import array
 from collections.abc import Iterator
 from pathlib import Path
@@ -31,9 +32,11 @@ def preload(module: str) -> ModuleType:
     if module in sys.modules:
         return sys.modules[module]
     cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
+    is_alone = threading.active_count() == 1
+    patterns = cached_patterns(Path(f"{cache}.patterns")) if is_alone else contextlib.nullcontext()
     gc.disable()
     try:
-        with cached_dataclasses(cache), cached_patterns(Path(f"{cache}.patterns")):
+        with cached_dataclasses(cache), patterns:
             return importlib.import_module(module)
     finally:
         gc.freeze()
