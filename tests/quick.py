@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parent
 LEFT_OUT = """
-    docs e2e faults house machines releases
+    docs e2e faults house machines releases ui
     aiokit/test_components.py aiokit/test_file_trees.py aiokit/test_log_rotation.py
     aiokit/test_pidfds.py
     controlplane/apiserver/admission/dynamic/test_beside_referee.py

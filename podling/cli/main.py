@@ -19,6 +19,7 @@ SECTIONS = {
         "up": "podling.cli.cluster:up",
         "down": "podling.cli.cluster:down",
         "status": "podling.cli.status:status",
+        "ui": "podling.cli.ui:ui",
         "kubectl": "podling.cli.kubectl:kubectl",
         "kubeconfig": "podling.cli.kubeconfig:kubeconfig",
         "image": "podling.cli.image:image",

@@ -1,0 +1,80 @@
+"""The command `podling ui`."""
+
+import asyncio
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import click
+
+from podling.aiokit import components
+from podling.cli.options import directory
+from podling.cluster.layout import Layout
+from podling.kube.client import kubeconfig
+from podling.kube.client.kubeconfig import Kubeconfig
+from podling.ui import server, session
+
+
+@click.command()
+@directory
+@click.option(
+    "--kubeconfig",
+    "path",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Kubeconfig whose user reads the cluster (default: that of the cluster in --dir).",
+)
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=0,
+    metavar="PORT",
+    help="Port on 127.0.0.1 at which to serve the page (default: a free one).",
+)
+@click.option("--read-only", is_flag=True, help="Leave out the buttons that inject faults.")
+@click.option("--no-browser", is_flag=True, help="Only print the link, and do not open it.")
+@click.pass_obj
+def ui(layout: Layout, path: Path | None, port: int, read_only: bool, no_browser: bool) -> None:
+    """Show a live picture of Raft, workloads, writes and traffic in the browser.
+
+    The link contains a token, and whoever has it can see what you can. Stop with Ctrl-C.
+    """
+    if path is None and not layout.kubeconfig.exists():
+        raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")
+    try:
+        config = kubeconfig.load(path or layout.kubeconfig)
+    except kubeconfig.KubeconfigError as error:
+        raise click.ClickException(str(error)) from None
+    own = session.own_layout(config, layout)
+    components.run_process(_serve(config, own, port, read_only=read_only, opens=not no_browser))
+
+
+async def _serve(
+    config: Kubeconfig, layout: Layout | None, port: int, *, read_only: bool, opens: bool
+) -> int:
+    stop = asyncio.Event()
+    for number in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    async with (
+        session.opened(config, layout) as opened,
+        server.serving(opened, port, read_only=read_only) as links,
+    ):
+        click.echo(f"the cluster is shown at {links.page}")
+        if opens:
+            _open(links.once)
+        await stop.wait()
+    return 0
+
+
+def _open(link: str) -> None:
+    """Without a display, Python would start a text browser in this terminal."""
+    if any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"))):
+        subprocess.run(
+            ["/bin/sh", "-c", '"$@" &', "sh", sys.executable, "-I", "-m", "webbrowser", "-t", link],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            check=False,
+        )

@@ -1,0 +1,70 @@
+"""What the views of one `podling ui` share: its clients and caches of the cluster."""
+
+import contextlib
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass
+from random import Random
+
+from podling.aiokit import ids
+from podling.aiokit.tasks import TaskSet
+from podling.cluster import cluster_file, roster
+from podling.cluster.layout import Layout
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.kubeconfig import Kubeconfig
+from podling.kube.control.informer import InformerFactory
+
+USER_AGENT = "podling-ui"
+REQUEST_SECONDS = 5.0
+"""Short, so that a replica that is paused or cut off is soon passed over."""
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """One user's view of one cluster. Every request carries that user's own credentials."""
+
+    config: Kubeconfig
+    client: Client
+    """Fails over between the replicas."""
+    replicas: Mapping[str, Client]
+    """A client of each replica alone, by name. Where they are unknown, it is just `client`."""
+    informers: InformerFactory
+    """Already started. An informer watches from the moment at which it is first asked for."""
+    tasks: TaskSet
+    """Background work, which ends with the session."""
+    rng: Random
+    layout: Layout | None
+    """The cluster's directory, if it is on this machine."""
+
+
+def own_layout(config: Kubeconfig, layout: Layout) -> Layout | None:
+    """Return `layout` if it holds the cluster that `config` leads to."""
+    if not layout.cluster_file.exists():
+        return None
+    cluster = cluster_file.load(layout.cluster_file)
+    urls = {cluster.api_url, *(each.api_url for each in roster.all_replicas(layout, cluster))}
+    is_same = config.server in urls and config.ca == layout.certificate("ca").read_bytes()
+    return layout if is_same else None
+
+
+@contextlib.asynccontextmanager
+async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Session]:
+    """Yield a session without waiting for the cluster, which may be down."""
+    urls = {"server": config.server}
+    if layout is not None:
+        replicas = roster.all_replicas(layout, cluster_file.load(layout.cluster_file))
+        urls = {each.name: each.api_url for each in replicas}
+    async with contextlib.AsyncExitStack() as stack:
+
+        def client(*endpoints: str) -> Client:
+            transport = kubeconfig.transport(config, endpoints)
+            stack.push_async_callback(transport.close)
+            return Client(transport, user_agent=USER_AGENT, request_timeout=REQUEST_SECONDS)
+
+        each_alone = {name: client(url) for name, url in urls.items()}
+        any_one, rng = client(*urls.values()), ids.system_rng()
+        informers = InformerFactory(any_one, rng)
+        await informers.start()
+        stack.push_async_callback(informers.stop)
+        tasks = await stack.enter_async_context(TaskSet("ui"))
+        yield Session(config, any_one, each_alone, informers, tasks, rng, layout)
