@@ -1,0 +1,178 @@
+"""Says how a pod is doing and, if it does not run, why. Pure."""
+
+from collections.abc import Iterator
+from typing import Final, Literal, NamedTuple
+
+from podling.kube.objects import conditions, meta, pod_state
+from podling.kube.objects.meta import Object
+
+Tone = Literal["good", "busy", "warning", "bad", "idle"]
+
+QUOTE_MAX: Final = 300
+"""The most characters that a sentence takes from a message."""
+_PULL_FAILURES: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
+_STARTING: Final = ("", "ContainerCreating", "PodInitializing")
+_EXIT_CODES: Final = {
+    126: "its command cannot be executed",
+    127: "its command was not found",
+    137: "killed",
+    139: "segmentation fault",
+    143: "terminated",
+}
+
+
+class Summary(NamedTuple):
+    """The state of an object, as it is shown."""
+
+    tone: Tone
+    label: str
+    sentence: str = ""
+    """Why it does not run, or empty."""
+
+
+RUNNING: Final = Summary("good", "Running")
+COMPLETED: Final = Summary("idle", "Completed")
+
+
+def summary(pod: Object, warning: str = "") -> Summary:
+    """`warning` is the message of the pod's latest warning Event, for what no status records."""
+    ready = conditions.of(pod, "Ready") or {}
+    phase = pod_state.phase(pod)
+    is_lost = phase == "Unknown" or ready.get("reason") in ("NodeNotReady", "NodeLost")
+    if is_lost and not pod_state.is_finished(pod):
+        then = ", so its deletion cannot be confirmed" if meta.is_deleting(pod) else ""
+        return Summary("bad", "Node lost", f"Its node {pod_state.node_name(pod)} is silent{then}.")
+    if meta.is_deleting(pod):
+        return _terminating(pod)
+    if phase == "Succeeded":
+        return COMPLETED
+    if phase == "Failed":
+        return _failed(pod)
+    if not pod_state.node_name(pod):
+        return _unscheduled(pod)
+    if ready.get("status") == "True":
+        return RUNNING
+    return _broken(pod) or _unready(pod, warning)
+
+
+def explained(statement: str, message: object) -> str:
+    """Return one sentence of `statement` and of the start of a message, which may be missing."""
+    text = " ".join(str(message or "")[: 2 * QUOTE_MAX].split()).rstrip(". ")
+    if len(text) > QUOTE_MAX:
+        return f"{statement}: {text[:QUOTE_MAX]}…"
+    return f"{statement}: {text}." if text else f"{statement}."
+
+
+def _terminating(pod: Object) -> Summary:
+    disruption = conditions.of(pod, "DisruptionTarget") or {}
+    finalizers = ", ".join(meta.finalizers(pod))
+    if finalizers and (pod_state.is_finished(pod) or not pod_state.node_name(pod)):
+        sentence = explained("Its deletion waits for finalizers", finalizers)
+    elif disruption.get("status") == "True":
+        sentence = explained("It is being evicted", disruption.get("message"))
+    else:
+        sentence = "It was deleted, and its containers are stopping."
+    return Summary("busy", "Terminating", sentence)
+
+
+def _failed(pod: Object) -> Summary:
+    status = pod["status"]
+    if status.get("reason") == "Evicted":
+        return Summary("bad", "Evicted", explained("Its node evicted it", status.get("message")))
+    if not status.get("message"):
+        for who, container in _containers(pod):
+            if (ended := _state(container, "terminated")).get("exitCode"):
+                return Summary("bad", _label(ended, "Failed"), f"{who} {_end(ended)}.")
+    why = status.get("message") or status.get("reason")
+    return Summary("bad", "Failed", explained("It has failed", why))
+
+
+def _unscheduled(pod: Object) -> Summary:
+    if gates := (pod.get("spec") or {}).get("schedulingGates"):
+        names = ", ".join(gate.get("name", "") for gate in gates)
+        return Summary("idle", "Gated", explained("It waits for its scheduling gates", names))
+    scheduled = conditions.of(pod, "PodScheduled") or {}
+    if scheduled.get("status") != "False":
+        return Summary("busy", "Pending", "It waits for a scheduler to choose its node.")
+    if node := pod["status"].get("nominatedNodeName"):
+        return Summary("busy", "Pending", f"It waits for preempted pods to leave the node {node}.")
+    why = str(scheduled.get("message") or "").partition(" preemption:")[0]
+    why = why.partition("nodes are available: ")[2] or why
+    why = why.removesuffix(" no new claims to deallocate,")
+    return Summary("warning", "Unschedulable", explained("No node can take it", why))
+
+
+def _broken(pod: Object) -> Summary | None:
+    """Explain the first container that has crashed or cannot be started."""
+    for who, container in _containers(pod):
+        waiting, ended = _state(container, "waiting"), _state(container, "terminated")
+        reason, message = waiting.get("reason", ""), str(waiting.get("message") or "")
+        if reason == "CrashLoopBackOff" or ended.get("exitCode"):
+            last = ended or _state(container, "terminated", "lastState")
+            count = container.get("restartCount", 0)
+            restarts = f", after {count} restart{'s' * (count != 1)}" if count else ""
+            return Summary("bad", _label(last, "Crashing"), f"{who} {_end(last)}{restarts}.")
+        if reason in _PULL_FAILURES or reason == "InvalidImageName":
+            statement = f"The image {container.get('image', '')} cannot be pulled"
+            why = message.rpartition("ErrImagePull: ")[2]
+            return Summary("bad", "No image", explained(statement, why))
+        if reason == "CreateContainerConfigError":
+            return Summary("bad", "Misconfigured", explained(f"{who} cannot be set up", message))
+        if reason not in _STARTING:
+            sentence = explained(f"{who} cannot start", message or reason)
+            return Summary("bad", "Cannot start", sentence)
+    return None
+
+
+def _unready(pod: Object, warning: str) -> Summary:
+    status = pod.get("status") or {}
+    running = [(who, each) for who, each in _containers(pod) if "running" in each.get("state", ())]
+    if not running:
+        if warning:
+            return Summary("warning", "Stuck", explained("It cannot start", warning))
+        sentence = f"The node {pod_state.node_name(pod)} is starting its containers."
+        return Summary("busy", "Starting", sentence)
+    for who, container in running:
+        if container.get("ready"):
+            continue
+        if container in (status.get("initContainerStatuses") or ()):
+            return Summary("busy", "Initializing", f"{who} is still at work.")
+        if container.get("started") is False:
+            sentence = explained(f"{who} has not passed its startup probe", warning)
+            return Summary("busy", "Starting", sentence)
+        sentence = explained(f"{who} does not pass its readiness probe", warning)
+        return Summary("warning", "Not ready", sentence)
+    for gate in pod["spec"].get("readinessGates") or ():
+        if conditions.status_of(pod, name := gate["conditionType"]) != "True":
+            return Summary("warning", "Not ready", f"It waits for its readiness gate {name}.")
+    why = (conditions.of(pod, "Ready") or {}).get("message")
+    return Summary("warning", "Not ready", explained("It is not ready", why))
+
+
+def _containers(pod: Object) -> Iterator[tuple[str, Object]]:
+    """Yield the status of each container in the order of their start, and what to call it."""
+    status = pod.get("status") or {}
+    for container in status.get("initContainerStatuses") or ():
+        yield f"The init container {container.get('name')}", container
+    for container in status.get("containerStatuses") or ():
+        yield f"The container {container.get('name')}", container
+
+
+def _state(container: Object, name: str, field: str = "state") -> Object:
+    return (container.get(field) or {}).get(name) or {}
+
+
+def _label(ended: Object, otherwise: str) -> str:
+    return "Out of memory" if ended.get("reason") == "OOMKilled" else otherwise
+
+
+def _end(ended: Object) -> str:
+    if ended.get("reason") == "OOMKilled":
+        return "was killed for using too much memory"
+    if ended.get("reason") in ("StartError", "ContainerCannotRun"):
+        return explained("could not be started", ended.get("message")).removesuffix(".")
+    if "exitCode" not in ended:
+        return "keeps exiting"
+    code = ended["exitCode"]
+    meaning = f" ({_EXIT_CODES[code]})" if code in _EXIT_CODES else ""
+    return f"exited with code {code}{meaning}"
