@@ -245,6 +245,17 @@ class Client:
             raise error_from(response.status, response.body)
         return response
 
+    @asynccontextmanager
+    async def stream(
+        self, path: str, query: Mapping[str, str] | None = None
+    ) -> AsyncIterator[HttpStream]:
+        """GET a response that is read in pieces while it is written, such as a followed log."""
+        stream = await self._stream(self._request("GET", path, query, accept="*/*"))
+        try:
+            yield stream
+        finally:
+            await stream.close()
+
     async def _stream(self, request: HttpRequest) -> HttpStream:
         stream = await self._transport.stream(request, timeout=self._timeout)
         if stream.status < 300:
