@@ -19,6 +19,8 @@ A test that writes the status of built-in kinds itself, as with envtest, turns c
 
     @pytest.mark.podling(nodes=0, controllers="")  # or "*,-deployment"
 
+With `--podling-timeline DIR`, each failed test leaves a page there that shows all its writes.
+
 A cluster stops when its pytest process ends, however that happens.
 
 This module is imported by every pytest run on a machine that has Podling installed, so it imports
@@ -28,6 +30,7 @@ nothing but pytest until a fixture is used.
 import contextlib
 import importlib
 from collections.abc import Generator, Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -36,9 +39,17 @@ if TYPE_CHECKING:
     from podling.testing.cluster import ClusterNamespace, TestCluster
     from podling.testing.clusters import Clusters, Prepare
     from podling.testing.handle import ClusterFork
+    from podling.ui.export_of_test import Recording
 
 REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
 """A failed test's report describes the first of these fixtures that it has."""
+_RECORDINGS: "pytest.StashKey[dict[str, Recording | Exception]]" = pytest.StashKey()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    text = "Directory in which each failed test leaves its cluster's timeline (default: none)."
+    parser.getgroup("podling").addoption("--podling-timeline", metavar="DIR", help=text)
+    parser.addini("podling_timeline", text)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -68,9 +79,11 @@ def podling_cluster(
     mark = request.node.get_closest_marker("podling")
     wanted = dict(mark.kwargs) if mark else {}
     if not wanted.pop("fresh", False):
-        yield podling_clusters.shared(**wanted)
+        cluster = podling_clusters.shared(**wanted)
+        with _recorded(request, cluster):
+            yield cluster
         return
-    with podling_clusters.fresh(**wanted) as cluster:
+    with podling_clusters.fresh(**wanted) as cluster, _recorded(request, cluster):
         yield cluster
 
 
@@ -99,8 +112,47 @@ def podling_api(
     wanted = dict(mark.kwargs) if mark else {}
     for implied in ("fresh", "replicas", "in_memory"):  # A test may use `podling_cluster` too.
         wanted.pop(implied, None)
-    with podling_clusters.in_memory(podling_prepare, **wanted).fork() as cluster:
+    parent = podling_clusters.in_memory(podling_prepare, **wanted)
+    with parent.fork() as cluster, _recorded(request, cluster):
         yield cluster
+
+
+def _timelines(config: pytest.Config) -> Path | None:
+    """Return the directory for timelines, if they are wanted."""
+    if given := config.getoption("podling_timeline"):
+        return config.invocation_params.dir / str(given)
+    given = config.getini("podling_timeline")
+    return config.rootpath / str(given) if given else None
+
+
+@contextlib.contextmanager
+def _recorded(
+    request: pytest.FixtureRequest, cluster: "TestCluster | ClusterFork"
+) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        if _timelines(request.config):
+            recordings, name = request.node.stash.setdefault(_RECORDINGS, {}), request.fixturename
+            stack.callback(recordings.clear)
+            try:
+                module = importlib.import_module("podling.ui.export_of_test")
+                recordings[name] = recording = module.Recording(cluster.api, cluster.kubeconfig)
+                stack.callback(recording.close)
+            except Exception as error:  # noqa: BLE001 - it is reported if the test fails
+                recordings[name] = error
+        yield
+
+
+def _export_timelines(item: pytest.Item, directory: Path) -> Iterator[str]:
+    """Yield the path of the timeline of each of the test's clusters, or why there is none."""
+    recordings = item.stash.get(_RECORDINGS, {})
+    for fixture, recording in recordings.items():
+        try:
+            if isinstance(recording, Exception):
+                raise recording
+            title = f"{item.nodeid} ({fixture})" if len(recordings) > 1 else item.nodeid
+            yield str(recording.export(directory, title))
+        except Exception as error:  # noqa: BLE001 - the test's own failure matters more
+            yield f"The timeline was not written: {error}"
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -109,6 +161,9 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
     if not report.failed or report.when == "teardown":
         return
+    directory = _timelines(item.config)
+    if directory and (paths := "\n".join(_export_timelines(item, directory))):
+        report.sections.append(("Podling: timeline", paths))
     fixtures = getattr(item, "funcargs", None) or {}
     name = next((each for each in REPORTED if fixtures.get(each) is not None), None)
     if name is not None:

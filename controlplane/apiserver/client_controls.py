@@ -1,4 +1,6 @@
-"""The controls with which a test disturbs and observes clients: `faults`, `quiet` and `rbac`.
+"""The controls with which a test disturbs and observes clients.
+
+They are `faults`, `quiet`, `rbac`, `writes` and `writers`.
 
     components.append(ClientControls(core, Surroundings(clock, rng)))
 
@@ -7,7 +9,7 @@ The code behind each path is imported when it is first used.
 
 import contextlib
 import importlib
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from podling.aiokit.tasks import TaskSet
@@ -16,6 +18,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.control_surroundings import Surroundings
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
 from podling.controlplane.apiserver.request.routes import Route
+from podling.controlplane.apiserver.rest.controls import Control
 from podling.controlplane.apiserver.rest.request_handler import Serve
 from podling.controlplane.apiserver.storage.interface import FAULTS, FAULTS_END, StorageError
 from podling.kube.objects import errors
@@ -26,6 +29,7 @@ if TYPE_CHECKING:
 FAULT_SERVICE = "podling.controlplane.apiserver.faults.service"
 QUIET = "podling.controlplane.apiserver.activity.quiet"
 SUGGESTIONS = "podling.controlplane.apiserver.activity.suggestions"
+TRACES = "podling.controlplane.apiserver.write_trace"
 FAULTS_OFF = (
     "API faults are off in a cluster of several machines; to turn them on, run "
     "`podling up --api-faults` on each machine that has a replica"
@@ -46,6 +50,8 @@ class ClientControls:
         core.handler.controls.handlers.update(
             faults=self._handle_faults, quiet=self._handle_quiet, rbac=self._handle_rbac
         )
+        for name in ("writes", "writers"):
+            core.handler.controls.on_first_use(name, partial(self._trace, name))
         if surroundings.allows_faults:
             core.handler.interceptor = self._look_for_rules
 
@@ -60,6 +66,10 @@ class ClientControls:
         module = importlib.import_module(FAULT_SERVICE)
         service: FaultService = module.FaultService(self._core, self._around, self._tasks)
         return service
+
+    def _trace(self, name: str) -> Control:
+        control: Control = importlib.import_module(f"{TRACES}.{name}").Trace(self._core).handle
+        return control
 
     async def _look_for_rules(
         self, request: ApiRequest, route: Route, body: Body | None, serve: Serve

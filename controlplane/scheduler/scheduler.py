@@ -48,6 +48,7 @@ from podling.controlplane.scheduler.volume_binder import VolumesNotBoundError
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
+from podling.kube.control.causes import KeyCauses, recording
 from podling.kube.control.event_recorder import NORMAL, WARNING, EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
@@ -101,6 +102,7 @@ class Scheduler:
         self._pending = PendingPods(config.pending)
         #: The waiting pods, by key: exactly the keys in `_pending`.
         self._waiting: dict[str, PodInfo] = {}
+        self._causes = KeyCauses()
         self._news = asyncio.Event()
         self._timer = ClusterTimer(self._clock, self.name, Wait.REPEATING, self._news.set)
         self._slots = asyncio.Semaphore(config.bindings_in_flight)
@@ -211,6 +213,8 @@ class Scheduler:
         if info.nominated_node and not self._cluster.nominated_node(info.key):
             # The previous leader's scheduler nominated this node.
             self._cluster.nominate(info, info.nominated_node)
+        if recording.listeners:
+            self._causes.note(info.key)
         self._pending.add(info.key, info.priority, self._now())
         self._news.set()
 
@@ -224,6 +228,7 @@ class Scheduler:
     def _stop_waiting(self, key: str) -> None:
         if self._waiting.pop(key, None) is not None:
             self._pending.remove(key)
+            self._causes.pop(key, None)
             self._hints.forget(key)
             self._conditions.forget(key)
             self._withdraw(key)
@@ -247,6 +252,8 @@ class Scheduler:
         """Wake the unschedulable pods that this change may help."""
         keys = self._hints.woken_by(change)
         if keys:
+            for key in keys if recording.listeners else ():
+                self._causes.note(key)
             self._wake(keys)
 
     def _wake(self, keys: Iterable[str] | None = None) -> None:
@@ -262,7 +269,11 @@ class Scheduler:
             pod = self._waiting[await self._next()]
             try:
                 with self._clock.activity.doing(f"scheduler {pod.key}"):
-                    self._schedule(pod)
+                    if recording.listeners:
+                        with self._causes.working(self.name, pod.key):
+                            self._schedule(pod)
+                    else:
+                        self._schedule(pod)
             except Exception as error:
                 # One malformed pod must not keep all others waiting.
                 log.exception("cannot schedule %s", pod.key)

@@ -22,6 +22,7 @@ from typing import Final, NoReturn, TypeVar
 
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube.client.client import Client, ObjectList
+from podling.kube.control.causes import recording
 from podling.kube.control.object_cache import Entry, IndexFunction, ObjectCache
 from podling.kube.control.reflector import Reflector, Source
 from podling.kube.kinds import Kind, find_kind
@@ -226,16 +227,19 @@ class Informer:
             self._notify_all(key)
 
     def put(self, obj: Object, encoded: bytes) -> None:
-        self._notify_all(self._cache.put(obj, encoded))
+        self._notify_all(self._cache.put(obj, encoded), obj)
 
     def remove(self, obj: Object) -> None:
-        self._notify_all(self._cache.remove(obj))
+        self._notify_all(self._cache.remove(obj), obj)
 
-    def _notify_all(self, key: str) -> None:
+    def _notify_all(self, key: str, changed: Object | None = None) -> None:
+        if recording.listeners and changed is not None:
+            version = str(meta.resource_version(changed))
+            recording.announced = int(version) if version.isdecimal() else 0
         self._changing = True
         for subscriber in tuple(self._subscribers):
             self.notify(subscriber, key)
-        self._changing = False
+        self._changing, recording.announced = False, 0
         self._states.clear()
 
     def _decoded(self, keys: list[str]) -> list[Object]:

@@ -15,6 +15,7 @@ from podling.aiokit.cluster_clock import ClusterClock, Wait
 from podling.aiokit.tasks import TaskSet
 from podling.kube.client.transport import TransportError
 from podling.kube.control.async_workqueue import AsyncWorkQueue
+from podling.kube.control.causes import KeyCauses, recording
 from podling.kube.objects.errors import ApiError, Conflict
 
 log = logging.getLogger(__name__)
@@ -68,6 +69,7 @@ class Reconciler:
         self._queue = AsyncWorkQueue(backoff, clock, name)
         self._activity = self._queue.clock.activity
         self._rests: dict[str, float] = {}
+        self._causes = KeyCauses()
         self._tasks = TaskSet(name)
 
     @property
@@ -81,6 +83,8 @@ class Reconciler:
 
     def enqueue(self, key: str) -> None:
         """Reconcile `key` as soon as possible."""
+        if recording.listeners:
+            self._causes.note(key)
         self._queue.add(key)
 
     def enqueue_after(self, key: str, seconds: float) -> None:
@@ -89,6 +93,8 @@ class Reconciler:
 
     def enqueue_soon(self, key: str, seconds: float) -> None:
         """Like `enqueue_after`, for a delay that only serves to gather more changes."""
+        if recording.listeners:
+            self._causes.note(key)
         self._queue.add_after(key, seconds, Wait.BRIEF)
 
     def expedite(self) -> None:
@@ -117,7 +123,11 @@ class Reconciler:
             key = await self._queue.get()
             work = self._activity.begin(f"{self._name} {key}")
             try:
-                await self._work_on(key)
+                if recording.listeners or self._causes:
+                    with self._causes.working(self._name, key):
+                        await self._work_on(key)
+                else:
+                    await self._work_on(key)
             finally:
                 if rest := self._rests.pop(key, 0):
                     asyncio.get_running_loop().call_later(rest, self._done, key, work)
@@ -146,5 +156,7 @@ class Reconciler:
                 self._queue.add_after(key, result.seconds, wait)
 
     def _retry(self, key: str, level: int, error: Exception) -> None:
+        if recording.listeners:
+            self._causes.note(key)
         seconds = self._queue.retry(key)
         log.log(level, "%s: %s: %s; retrying in %.2f s", self._name, key, error, seconds)

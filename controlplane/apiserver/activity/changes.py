@@ -40,8 +40,8 @@ class Changes:
         namespace, name = metadata.get("namespace", ""), metadata["name"]
         if self._namespace not in ("", namespace) or self._ignores(kind, name):
             return False
-        paths = [] if old is None or new is None else list(_differences(old, new, ()))
-        if paths and all(_is_heartbeat(kind, path) for path in paths):
+        paths = [] if old is None or new is None else list(differences(old, new))
+        if paths and all(is_heartbeat(kind.api_version, kind.kind, path) for path in paths):
             return False
         # The objects of a create-and-delete loop often have a new name each time.
         if prefix := metadata.get("generateName"):
@@ -52,8 +52,8 @@ class Changes:
             del self._tallies[next(iter(self._tallies))]
         tally.verbs["created" if old is None else "deleted" if new is None else "updated"] += 1
         if len(tally.fields) < FIELDS_MAX and len(tally.managers) < FIELDS_MAX:
-            tally.fields.update(_dotted(path) for path in paths[:FIELDS_MAX])
-            tally.managers.update(_managers(old, new, paths[:FIELDS_MAX]))
+            tally.fields.update(dotted(path) for path in paths[:FIELDS_MAX])
+            tally.managers.update(managers_of(old, new, paths[:FIELDS_MAX]))
         return True
 
     def busiest(self) -> list[Object]:
@@ -92,31 +92,32 @@ def describe(busy: Object) -> str:
     return text
 
 
-def _differences(old: Any, new: Any, path: Path) -> Iterator[Path]:
+def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Path]:
+    """Yield the fields that differ, without those that the server derives from others."""
     if old == new or path in _DERIVED:
         return
     if isinstance(old or {}, dict) and isinstance(new or {}, dict) and (old or new):
         old, new = old or {}, new or {}
         for key in {**old, **new}:
-            yield from _differences(old.get(key), new.get(key), (*path, key))
+            yield from differences(old.get(key), new.get(key), (*path, key))
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for index, (before, after) in enumerate(zip(old, new, strict=True)):
-            yield from _differences(before, after, (*path, index))
+            yield from differences(before, after, (*path, index))
     else:
         yield path
 
 
-def _is_heartbeat(kind: Kind, path: Path) -> bool:
-    if kind == LEASE:
+def is_heartbeat(api_version: str, kind: str, path: Path) -> bool:
+    if (api_version, kind) == (LEASE.api_version, LEASE.kind):
         return path == ("spec", "renewTime")
-    return kind == NODE and path[-1] == "lastHeartbeatTime"
+    return (api_version, kind) == (NODE.api_version, NODE.kind) and path[-1] == "lastHeartbeatTime"
 
 
-def _dotted(path: Path) -> str:
+def dotted(path: Path) -> str:
     return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)[1:]
 
 
-def _managers(old: Object | None, new: Object | None, paths: Sequence[Path]) -> set[str]:
+def managers_of(old: Object | None, new: Object | None, paths: Sequence[Path]) -> set[str]:
     """Return who owns the changed fields now, or else whose entry in `managedFields` changed."""
     before, after = (
         (each or {}).get("metadata", {}).get("managedFields", ()) for each in (old, new)

@@ -6,7 +6,9 @@ from dataclasses import dataclass, field
 from podling.controlplane.apiserver.admission.attributes import (
     Admission,
 )
+from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.options import DeleteOptions, WriteOptions
+from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import (
     KeyValue,
@@ -43,6 +45,8 @@ class Call:
     """The stored value that the current attempt at an update replaces."""
     is_exempt: bool = False
     """True if webhooks and policies do not see the writes of this call."""
+    origin: tuple[ApiRequest, Route] | None = None
+    """The request that this call serves; None for the server's own writes."""
 
     def warn(self, texts: Sequence[str]) -> None:
         """Add warnings to the response, skipping those that an earlier attempt already added."""

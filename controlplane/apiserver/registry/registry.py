@@ -106,6 +106,8 @@ class Registry:
         self._storage = parts.storage
         self._heavy = parts.heavy
         self._admission = parts.admission
+        self.observer: Callable[[int, Call], None] | None = None
+        """If it is set, it is told the revision and the call of each write."""
 
     def call(self, user: User, options: WriteOptions | None = None, agent: str = SELF) -> Call:
         return Call(user, self._dependencies.clock(), options or WriteOptions(), agent=agent)
@@ -171,6 +173,8 @@ class Registry:
             raise errors.AlreadyExists(kind=resource.kind, name=name)
         if not call.options.dry_run:
             obj["metadata"]["resourceVersion"] = str(result.revision)
+            if self.observer:
+                self.observer(result.revision, call)
         return obj
 
     async def update(
@@ -221,6 +225,8 @@ class Registry:
             result = await self._replace(resource, kv, new, admission, call)
             if result.succeeded:
                 new["metadata"]["resourceVersion"] = str(result.revision)
+                if self.observer and not call.options.dry_run:
+                    self.observer(result.revision, call)
                 return new
             if result.current is None:
                 raise errors.NotFound(kind=resource.kind, name=name)
@@ -316,6 +322,8 @@ class Registry:
             if result.succeeded:
                 final = plan.marked if isinstance(plan, deletion.Mark) else old
                 final["metadata"]["resourceVersion"] = str(result.revision)
+                if self.observer and not options.dry_run:
+                    self.observer(result.revision, call)
                 return Deleted(final, gone=isinstance(plan, deletion.Remove))
             if result.current is None:
                 raise errors.NotFound(kind=resource.kind, name=name)

@@ -395,6 +395,7 @@ class RestObjects:
 
     def _delete_call(self, request: ObjectRequest, options: DeleteOptions) -> Call:
         call = self._registry.call(request.http.user, WriteOptions(dry_run=options.dry_run))
+        call.origin = request.http, request.route
         if request.resource.conversion is not None:
             call.version = request.resource
         return call
@@ -402,6 +403,7 @@ class RestObjects:
     def call(self, request: ObjectRequest, options_kind: str) -> Call:
         options = write_options(request.http.query, options_kind)
         call = self._registry.call(request.http.user, options, request.http.header("user-agent"))
+        call.origin = request.http, request.route
         call.weight = WAITS if request.resource.waits else 0
         if request.resource.conversion is not None:
             call.version = request.resource

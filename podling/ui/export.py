@@ -1,0 +1,134 @@
+"""Writes the timeline as one file that opens from disk, and loads nothing else."""
+
+import asyncio
+import base64
+import contextlib
+import hashlib
+import re
+from pathlib import Path
+from typing import Final
+
+import orjson
+
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.private_files import write_private
+from podling.kube.client.client import Client
+from podling.kube.client.kubeconfig import Kubeconfig
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+from podling.ui import session
+from podling.ui.views.timeline.following import Follower, explained
+
+PAGE: Final = Path(__file__).with_name("page")
+ENTRY: Final = PAGE / "views/timeline/exported.js"
+STYLES: Final = ("style/tokens.css", "style/base.css", "style/parts.css", "views/timeline/view.css")
+WRITES_MAX: Final = 5_000
+BYTES_MAX: Final = 20 << 20
+"""The most data in a file. Heartbeats and Events are left out first, and then the oldest writes."""
+_IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "([^"]+)";$', re.MULTILINE)
+_EXPORT: Final = re.compile(r"^export ((?:async )?(?:function|const|class) (\w+))", re.MULTILINE)
+
+
+async def write(
+    config: Kubeconfig, layout: Layout | None, path: Path, *, title: str, after: int = 0
+) -> tuple[int, int]:
+    """Export the writes after a revision, and return how many are in the file and were left out.
+
+    Raises LauncherError or OSError.
+    """
+    async with session.opened(config, layout) as opened:
+        follower = Follower(opened, after)
+        clients = list(opened.replicas.values())
+        await _read_writes(follower, clients)
+        await asyncio.gather(*(_read_writers(follower, client) for client in clients))
+    data = content(follower, title)
+    write_private(path, document(data))
+    return len(data["rows"]), data["leftOut"]
+
+
+def content(follower: Follower, title: str) -> Object:
+    """Return the newest writes that fit: see `Content` in `exported.js`."""
+    writes = list(follower.history.newest_first())
+    rows, differences, size = [], {}, 0
+    for each in writes[:WRITES_MAX]:
+        lines = each.difference()
+        size += len(_embedded([each.row, each.row["id"], lines]))
+        if size > BYTES_MAX:
+            break
+        rows.append(each.row)
+        differences[each.row["id"]] = lines
+    return {
+        "title": title,
+        "rows": rows,
+        "differences": differences,
+        "state": follower.state(),
+        "leftOut": len(writes) - len(rows),
+    }
+
+
+def document(data: Object) -> bytes:
+    """Return the page with `data` in it. Its policy allows its own script and style, by hash."""
+    script, style = _script(), "".join((PAGE / name).read_text("utf-8") for name in STYLES)
+    policy = (
+        f"default-src 'none'; script-src '{_hash(script)}'; style-src '{_hash(style)}'; "
+        "base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; "
+        "trusted-types 'none'"
+    )
+    head = (
+        '<!doctype html>\n<html lang="en"><head><meta charset="utf-8">\n'
+        f'<meta http-equiv="Content-Security-Policy" content="{policy}">\n'
+        '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
+        f"<title>Timeline · Podling</title>\n<style>{style}</style>\n"
+        f'<script type="module">{script}</script>\n<script type="application/json" id="content">'
+    )
+    return b"%b%b</script>\n</head><body></body></html>\n" % (head.encode(), _embedded(data))
+
+
+async def _read_writes(follower: Follower, clients: list[Client]) -> None:
+    problem = "The cluster has ended its trace early."
+    for client in clients:
+        try:
+            await follower.read_writes(client, follow=False)
+        except (ApiError, TransportError) as error:
+            problem = explained(error)
+        if follower.is_current:
+            return
+    raise LauncherError(f"cannot export the timeline. {problem}")
+
+
+async def _read_writers(follower: Follower, client: Client) -> None:
+    """A replica has its writers only while somebody else follows them, such as an open page."""
+    with contextlib.suppress(ApiError, TransportError):
+        await follower.read_writers(client, follow=False)
+
+
+def _embedded(data: object) -> bytes:
+    """Without a `<`, nothing in a script element can end it or begin a comment."""
+    return orjson.dumps(data).replace(b"<", rb"\u003c")
+
+
+def _script() -> str:
+    """Join the view's modules, each in a function of its own. A file can import no others."""
+    names: dict[Path, str] = {}
+    parts = []
+
+    def add(file: Path) -> str:
+        if file not in names:
+            name = names[file] = f"module{len(names)}"
+            text = _IMPORT.sub(
+                lambda found: f"const {found[1]} = {add((file.parent / found[2]).resolve())};",
+                file.read_text("utf-8"),
+            )
+            exported = ", ".join(each for _, each in _EXPORT.findall(text))
+            body = _EXPORT.sub(r"\1", text)
+            parts.append(f"const {name} = (() => {{\n{body}return {{ {exported} }};\n}})();\n")
+        return names[file]
+
+    add(ENTRY.resolve())
+    return "".join(parts)
+
+
+def _hash(text: str) -> str:
+    return "sha256-" + base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()

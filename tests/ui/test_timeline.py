@@ -1,0 +1,125 @@
+"""The view Timeline, in Chromium."""
+
+import re
+import subprocess
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.e2e.shell import PODLING
+from tests.ui.browser import opened, serious_violations, shown
+
+pytestmark = pytest.mark.e2e
+
+MARKUP = "</script><!--<script>document.title = 'broken'</script><img src=x onerror=alert(1)>"
+PASSWORDS = {"hunter2hunter": "aHVudGVyMmh1bnRlc", "swordfish1234": "c3dvcmRmaXNoMTIzN"}
+"""Two values, each with the beginning of its base64."""
+WEB = {
+    "apiVersion": "apps/v1",
+    "kind": "Deployment",
+    "metadata": {"name": "web"},
+    "spec": {
+        "replicas": 0,
+        "selector": {"matchLabels": {"app": "web"}},
+        "template": {
+            "metadata": {"labels": {"app": "web"}},
+            "spec": {"containers": [{"name": "web", "image": "nginx"}]},
+        },
+    },
+}
+SERVICE = {
+    "apiVersion": "v1",
+    "kind": "Service",
+    "metadata": {"name": "web"},
+    "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]},
+}
+
+
+def put(cluster, kind, name, **content):
+    cluster.apply({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **content})
+
+
+def writes(page, text=""):
+    return page.get_by_role("list", name="Writes").get_by_role("link").filter(has_text=text)
+
+
+def steps(page, text):
+    chain = page.get_by_role("list", name="Chain")
+    return chain.get_by_role("listitem").filter(has_text=re.compile(text))
+
+
+def test_scaling_a_deployment_leads_to_pods_bindings_and_endpoints(browser, podling_api):
+    podling_api.apply(WEB)
+    podling_api.apply(SERVICE)
+    with shown(podling_api) as link, opened(browser, f"{link}#/timeline?ns=default") as page:
+        expect(page.get_by_text("Live", exact=True)).to_be_visible()
+        podling_api.kubectl("scale", "deployment/web", "--replicas=2")
+        writes(page, "kubectl scale").click()
+        expect(page.locator(".difference ins").last).to_have_text("+   replicas: 2")
+        expect(steps(page, "ReplicaSet.*deployment controller: spec.replicas")).to_have_class(
+            "recorded effect"
+        )
+        for text in ("Pod.*replicaset controller: created", "Pod.*kube-scheduler: bound to"):
+            expect(steps(page, text)).to_have_class(["recorded effect"] * 2)
+        expect(steps(page, "Pod.*inferred.*Running").first).to_be_visible()
+        steps(page, "EndpointSlice").last.get_by_role("link").click()
+        for cause in ("Deployment.*kubectl scale", "Pod.*bound to"):
+            expect(steps(page, cause)).to_have_count(1)
+        assert serious_violations(page) == []
+
+
+@pytest.mark.slow
+def test_markup_stays_text_and_secrets_stay_hidden_also_in_the_export(
+    browser, podling_api, tmp_path
+):
+    put(podling_api, "ConfigMap", "page", data={"index": MARKUP})
+    for password in PASSWORDS:
+        put(podling_api, "Secret", "login", stringData={"password": password, "user": "ada"})
+
+    def check(page):
+        writes(page, "ConfigMap page").click()
+        expect(page.locator(".difference")).to_contain_text(MARKUP)
+        writes(page, "data.password").click()
+        expect(page.locator(".difference ins")).to_have_text(["+   password: (hidden, changed)"])
+        expect(page).to_have_title("Timeline · Podling")
+        assert page.locator("main script, main img").count() == 0
+        assert serious_violations(page) == []
+
+    received = []
+    with shown(podling_api) as link, opened(browser, link) as page:
+        page.on("websocket", lambda socket: socket.on("framereceived", received.append))
+        page.on("response", lambda response: received.append(response.text()))
+        page.goto(f"{link}#/timeline?ns=default")
+        check(page)
+
+    file = tmp_path / "timeline.html"
+    place = ["--dir", podling_api.directory, "--kubeconfig", podling_api.kubeconfig]
+    subprocess.run([PODLING, "ui", *place, "--export", file], check=True)
+    assert file.stat().st_mode & 0o777 == 0o600
+    with opened(browser, f"{file.as_uri()}#/timeline?ns=default", offline=True) as page:
+        check(page)
+    for text in ("".join(received), file.read_text()):
+        assert "(hidden, changed)" in text
+        assert [each for each in (*PASSWORDS, *PASSWORDS.values()) if each in text] == []
+
+
+@pytest.mark.slow
+def test_a_busy_object_stands_out_and_the_slider_shows_its_past(browser, podling_api):
+    with shown(podling_api) as link, opened(browser, f"{link}#/timeline") as page:
+        for number in range(30):
+            put(podling_api, "ConfigMap", "counter", data={"count": f"n{number}"})
+        page.locator(".busy").get_by_role("link", name="ConfigMap counter").click()
+        expect(writes(page, "keeps changing")).to_have_count(30)
+        page.get_by_role("button", name="Whole object").click()
+        expect(page.locator(".difference")).to_contain_text("count: n29")
+        for key, value in (("Home", "n0"), ("ArrowRight", "n1")):
+            page.get_by_role("slider").press(key)
+            expect(page.locator(".difference")).to_contain_text(re.compile(f"count: {value}\n"))
+        assert serious_violations(page) == []
+
+        page.get_by_role("button", name="Pause").click()
+        put(podling_api, "ConfigMap", "counter", data={"count": "last"})
+        expect(page.get_by_text(re.compile("Paused, [1-9]"))).to_be_visible()
+        assert writes(page).count() == 30
+        page.get_by_role("button", name="Resume").click()
+        expect(writes(page).first).to_contain_text("n29 → last")
