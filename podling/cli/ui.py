@@ -14,7 +14,7 @@ from podling.cli.options import directory
 from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig
-from podling.ui import server, session
+from podling.ui import export, server, session
 
 
 @click.command()
@@ -34,8 +34,22 @@ from podling.ui import server, session
 )
 @click.option("--read-only", is_flag=True, help="Leave out the buttons that inject faults.")
 @click.option("--no-browser", is_flag=True, help="Only print the link, and do not open it.")
+@click.option(
+    "--export",
+    "target",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE.html",
+    help="Write the timeline to this file and exit, instead of serving the page.",
+)
 @click.pass_obj
-def ui(layout: Layout, path: Path | None, port: int, read_only: bool, no_browser: bool) -> None:
+def ui(
+    layout: Layout,
+    path: Path | None,
+    port: int,
+    read_only: bool,
+    no_browser: bool,
+    target: Path | None,
+) -> None:
     """Show a live picture of Raft, workloads, writes and traffic in the browser.
 
     The link contains a token, and whoever has it can see what you can. Stop with Ctrl-C.
@@ -47,7 +61,18 @@ def ui(layout: Layout, path: Path | None, port: int, read_only: bool, no_browser
     except kubeconfig.KubeconfigError as error:
         raise click.ClickException(str(error)) from None
     own = session.own_layout(config, layout)
-    components.run_process(_serve(config, own, port, read_only=read_only, opens=not no_browser))
+    if target is not None:
+        _export(config, own, target)
+    else:
+        components.run_process(_serve(config, own, port, read_only=read_only, opens=not no_browser))
+
+
+def _export(config: Kubeconfig, layout: Layout | None, target: Path) -> None:
+    try:
+        written, left_out = asyncio.run(export.write(config, layout, target, title=config.server))
+    except OSError as error:
+        raise click.ClickException(f"cannot write {target}: {error.strerror}") from None
+    click.echo(f"wrote {written} writes to {target}" + f"; {left_out} did not fit" * bool(left_out))
 
 
 async def _serve(
