@@ -132,15 +132,16 @@ def _unready(pod: Object, warning: str) -> Summary:
             return Summary("warning", "Stuck", explained("It cannot start", warning))
         sentence = f"The node {pod_state.node_name(pod)} is starting its containers."
         return Summary("busy", "Starting", sentence)
+    probe = warning.partition(" probe failed: ")[2]
     for who, container in running:
         if container.get("ready"):
             continue
         if container in (status.get("initContainerStatuses") or ()):
             return Summary("busy", "Initializing", f"{who} is still at work.")
         if container.get("started") is False:
-            sentence = explained(f"{who} has not passed its startup probe", warning)
+            sentence = explained(f"{who} has not passed its startup probe", probe)
             return Summary("busy", "Starting", sentence)
-        sentence = explained(f"{who} does not pass its readiness probe", warning)
+        sentence = explained(f"{who} does not pass its readiness probe", probe)
         return Summary("warning", "Not ready", sentence)
     for gate in pod["spec"].get("readinessGates") or ():
         if conditions.status_of(pod, name := gate["conditionType"]) != "True":
