@@ -123,3 +123,22 @@ def test_a_busy_object_stands_out_and_the_slider_shows_its_past(browser, podling
         assert writes(page).count() == 30
         page.get_by_role("button", name="Resume").click()
         expect(writes(page).first).to_contain_text("n29 → last")
+
+
+@pytest.mark.slow
+@pytest.mark.podling(fresh=True, replicas=3, nodes=0, hollow_nodes=1)
+def test_writes_and_causes_go_on_after_the_loss_of_a_replica(browser, podling_cluster):
+    cluster = podling_cluster
+    cluster.apply(WEB)
+    with shown(cluster) as link, opened(browser, f"{link}#/timeline?ns=default") as page:
+        expect(page.get_by_text("Live", exact=True)).to_be_visible()
+        put(cluster, "ConfigMap", "before")
+        expect(writes(page, "ConfigMap before")).to_have_count(1)
+        cluster.chaos.kill("replica-1")
+        cluster.kubectl("scale", "deployment/web", "--replicas=1")
+        writes(page, "kubectl scale").click()
+        expect(steps(page, "Pod.*kube-scheduler: bound to")).to_be_visible()
+        expect(writes(page, "ConfigMap before")).to_have_count(1)
+        cluster.kubectl("scale", "deployment/web", "--replicas=2")
+        writes(page, re.compile("kubectl scale.*1 → 2")).click()
+        expect(steps(page, "Pod.*bound to")).to_have_class("recorded effect")

@@ -150,6 +150,7 @@ class History:
             state["metadata"].pop("managedFields", None)
         # A client can put any time into `managedFields`.
         self._time = max(self._time, min(time, self.now) if self.now else time)
+        is_intent = inference.changes_intent(old, new, paths)
         row = {
             "id": _identifier(revision, record["index"]),
             "n": next(self._numbers),
@@ -162,6 +163,7 @@ class History:
             "name": metadata["name"],
             "summary": summaries.summary(old, new, paths),
             "routine": is_heartbeat or (api, kind) == ("v1", "Event"),
+            "minor": not is_intent and kind != "Pod",
             "writer": manager,
             "manager": manager,
             "cause": "" if not cause or inference.is_person(manager) else str(cause),
@@ -169,7 +171,6 @@ class History:
         }
         # The copy is of the exact size, whereas orjson's result may hold a larger buffer.
         states = bytes(memoryview(orjson.dumps([old, new])))
-        is_intent = inference.changes_intent(old, new, paths)
         owner = inference.owner_of(obj)
         return Write(row, states, metadata.get("uid", ""), owner, is_intent, self._time)
 
@@ -187,12 +188,18 @@ class History:
         self._changed(write)
 
     def _main_cause(self, write: Write, revisions: Sequence[int]) -> str:
-        """Of changes that were handled together, prefer a new spec of the object or its owner."""
-        for revision in reversed(revisions):
+        """Choose among changes that were handled together.
+
+        A new spec of the object or its owner comes first, and the writer's own writes come last.
+        """
+
+        def rank(revision: int) -> tuple[bool, bool, int]:
             cause = self._writes.get(str(revision))
-            if cause and cause.is_intent and cause.uid in (write.uid, write.owner):
-                return str(revision)
-        return str(revisions[-1])
+            if cause is None or cause.row["writer"] == write.row["writer"]:
+                return cause is None, False, revision
+            return True, cause.is_intent and cause.uid in (write.uid, write.owner), revision
+
+        return str(max(revisions, key=rank))
 
     def _changed(self, write: Write) -> None:
         write.version = self.version = self.version + 1

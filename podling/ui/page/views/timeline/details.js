@@ -3,6 +3,7 @@
 import { h } from "../../shell/dom.js";
 import { link, replace } from "../../shell/router.js";
 import { notice } from "../../shell/states.js";
+import { chain } from "./chain.js";
 import { counted, gist, objectName, sign, time } from "./parts.js";
 import { isSameObject } from "./rows.js";
 
@@ -16,9 +17,6 @@ import { isSameObject } from "./rows.js";
  * @property {import("./parts.js").Address} address
  * @property {boolean} isLive
  */
-
-const CONTEXT = 2;
-const DEPTH_MAX = 10;
 
 /** @param {Selection} selection */
 export function details(selection) {
@@ -34,35 +32,31 @@ export function details(selection) {
   );
   return [
     h("div", { class: "title" }, h("h2", {}, sign(row), objectName(row)), links),
-    facts(row),
+    sentence(row),
     slider(selection),
     difference(selection),
     chain(selection),
+    request(row),
   ];
 }
 
 /** @param {Row} row */
-function facts(row) {
+function sentence(row) {
   const when = `${row.ns && ` in ${row.ns}`}${row.time ? ` at ${time(row)}` : ""}`;
-  const request = [
-    `Request: ${row.verb || "the API server's own"}`,
-    `User: ${row.user}`,
-    row.agent && `User agent: ${row.agent}`,
+  const writer = row.writer ? [" by ", h("strong", {}, row.writer)] : [];
+  return h("p", {}, `${row.action[0].toUpperCase()}${row.action.slice(1)}${when}`, writer);
+}
+
+/** @param {Row} row */
+function request(row) {
+  const recorded = [
+    row.verb || "The API server's own write",
+    `user ${row.user}`,
+    row.agent && `user agent ${row.agent}`,
   ];
-  const unrecorded = row.writer
-    ? "The writer is taken from the object's managed fields."
-    : "Its writer was not recorded.";
-  return h(
-    "div",
-    { class: "facts" },
-    h(
-      "p",
-      {},
-      `${row.action[0].toUpperCase()}${row.action.slice(1)}${when}`,
-      row.writer ? [" by ", h("strong", {}, row.writer)] : [],
-    ),
-    h("p", { class: "muted small" }, row.user ? request.filter(Boolean).join(" · ") : unrecorded),
-  );
+  const unrecorded = `It was not recorded.${row.writer && " The writer is taken from the object's managed fields."}`;
+  const text = row.user ? recorded.filter(Boolean).join(" · ") : unrecorded;
+  return h("section", {}, h("h3", {}, "The request"), h("p", { class: "muted small" }, text));
 }
 
 /** @param {Selection} selection */
@@ -110,7 +104,12 @@ function difference({ row, lines, parameters, address }) {
   if (typeof lines === "string") return h("section", {}, head, notice("idle", lines));
   const whole = (lines ?? []).filter((line) => line[0] !== "-" || row.action === "deleted");
   const shown = isWhole ? whole : folded(lines ?? []);
-  const attributes = { class: "difference", tabindex: 0, role: "group", "aria-label": title };
+  const attributes = {
+    class: isWhole ? "difference whole" : "difference",
+    tabindex: 0,
+    role: "group",
+    "aria-label": title,
+  };
   return h("section", {}, head, h("pre", attributes, shown.map(codeLine)));
 }
 
@@ -122,89 +121,26 @@ function codeLine(line) {
 }
 
 /**
- * Leaves out the lines that are far from a change, except for the keys that lead to it.
- * @param {string[]} lines
+ * Keeps the changed lines, their next siblings, and the keys that lead to them.
+ * @param {string[]} all
  */
-function folded(lines) {
+function folded(all) {
+  let section = "";
+  const lines = all.filter((line) => {
+    if (/^.\w/.test(line)) section = line;
+    return !(section === " metadata:" && /^[+-] {2}generation:/.test(line));
+  });
+  const indents = lines.map((line) => line.slice(1).search(/[^ -]|$/));
   const kept = new Set();
   let indent = 0;
   for (let index = lines.length - 1; index >= 0; index--) {
-    const own = lines[index].slice(1).search(/[^ -]|$/);
-    if (lines[index][0] !== " ") {
-      for (let near = -CONTEXT; near <= CONTEXT; near++) kept.add(index + near);
-      indent = own;
-    } else if (own < indent) {
+    const isChanged = lines[index][0] !== " ";
+    if (isChanged && indents[index + 1] === indents[index]) kept.add(index + 1);
+    if (isChanged || indents[index] < indent) {
       kept.add(index);
-      indent = own;
+      indent = indents[index];
     }
   }
   if (lines.length && !kept.size) return ["⋯No field has changed, apart from managed fields."];
-  return lines.flatMap((line, index) => {
-    if (kept.has(index)) return [line];
-    return kept.has(index - 1) && kept.has(index - 2) ? ["⋯"] : [];
-  });
-}
-
-/** @param {Selection} selection */
-function chain({ row, rows, parameters, address }) {
-  const causes = rows.causes(row);
-  const effects = rows.effects(row, Boolean(parameters.routine));
-  /** @type {(each: Row, depth: number) => HTMLElement} */
-  const step = (each, depth) => {
-    const isInferred = each.inferred && each.cause !== "";
-    return item(
-      each.id,
-      depth,
-      isInferred ? "inferred" : each.cause ? "recorded" : "first",
-      h(
-        "a",
-        { href: address({ write: each.id }), "aria-current": each === row && "true" },
-        sign(each),
-        objectName(each),
-        isInferred && h("em", { class: "guess" }, "inferred"),
-        h(
-          "span",
-          { class: "gist muted small" },
-          [each.writer, gist(each)].filter(Boolean).join(": "),
-        ),
-      ),
-    );
-  };
-  const first = causes[0] ?? row;
-  const earlier = first.cause && `It began earlier, with revision ${first.cause}.`;
-  return h(
-    "section",
-    {},
-    h("h3", {}, "Its chain"),
-    h(
-      "p",
-      { class: "muted small" },
-      causes.length || effects.length
-        ? "Each write led to those below it. A solid line was recorded by a controller; a dashed one is inferred from owners and earlier writes. "
-        : !earlier &&
-            "No other write is known to have led to this one, or to have followed from it.",
-      earlier,
-    ),
-    h(
-      "ol",
-      { class: "chain", "aria-label": "Chain" },
-      [...causes, row].map((each) => step(each, 0)),
-      effects.map((each) =>
-        "row" in each
-          ? step(each.row, each.depth)
-          : item(`more ${each.of.id}`, each.depth, "muted small", `and ${each.more} more`),
-      ),
-    ),
-  );
-}
-
-/**
- * @param {string} key
- * @param {number} depth
- * @param {string} classes
- * @param {import("../../shell/dom.js").Child} content
- */
-function item(key, depth, classes, content) {
-  const style = `--depth: ${Math.min(depth, DEPTH_MAX)}`;
-  return h("li", { "data-key": key, class: `${classes}${depth ? " effect" : ""}`, style }, content);
+  return lines.filter((_, index) => kept.has(index));
 }

@@ -13,6 +13,7 @@
  * @property {string} name
  * @property {string} summary
  * @property {boolean} routine Whether it is a heartbeat or an Event.
+ * @property {boolean} minor Whether it changes only status or metadata, and not of a pod.
  * @property {string} writer
  * @property {string} manager
  * @property {string} cause The ID of the write that led to this one, if any.
@@ -77,13 +78,25 @@ export class Rows {
   }
 
   /**
-   * The tree of the writes that `root` led to, depth first.
+   * The tree of the writes that `root` led to, depth first, and how many minor ones it leaves out.
    * @param {Row} root
-   * @param {boolean} withRoutine
+   * @param {Parameters} parameters
    */
-  effects(root, withRoutine) {
-    const later = this.all.filter((row) => row.n > root.n && (withRoutine || !row.routine));
-    const byCause = Map.groupBy(later, (row) => row.cause);
+  effects(root, { routine, minor }) {
+    /** @type {Map<string, Row>} */
+    const tree = new Map([[root.id, root]]);
+    for (const row of this.all) {
+      if (tree.has(row.cause) && (routine || !row.routine)) tree.set(row.id, row);
+    }
+    const needed = new Set();
+    const kept = [...tree.values()]
+      .slice(1)
+      .reverse()
+      .filter((row) => {
+        const isKept = !row.minor || minor || root.minor || needed.has(row.id);
+        return isKept && needed.add(row.cause);
+      });
+    const byCause = Map.groupBy(kept.reverse(), (row) => row.cause);
     /** @type {Effect[]} */
     const found = [];
     /** @type {(of: Row, depth: number) => void} */
@@ -99,7 +112,7 @@ export class Rows {
       }
     };
     visit(root, 1);
-    return found;
+    return { effects: found, hidden: tree.size - 1 - kept.length };
   }
 }
 

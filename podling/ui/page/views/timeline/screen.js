@@ -66,7 +66,7 @@ class Screen {
 
   /** @param {Parameters} parameters */
   go(parameters) {
-    const filter = () => this.address({ write: null, show: null });
+    const filter = () => this.address({ write: null, show: null, minor: null });
     const before = filter();
     this.parameters = parameters;
     if (filter() !== before) this.skipped = 0;
