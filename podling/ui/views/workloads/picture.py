@@ -178,11 +178,10 @@ def _row(branch: _Branch, level: int, shown: int) -> Object:
     about = ""
     if cause is not None and cause is not item:
         worst = cause.state.summary
-        if worst.tone in _TROUBLE and summary.tone not in _TROUBLE:
-            label = summary.label if summary.label == "Rolling out" else "Degraded"
-            is_calm = summary.tone in ("good", "idle") and summary.label
-            summary = summary if is_calm else Summary("warning", label)
-        if not shown and (worst.tone != "busy" or summary.tone != "good"):
+        if worst.tone in _TROUBLE and (summary.tone == "busy" or not summary.label):
+            is_scaling = summary.label in ("", "Scaling")
+            summary = Summary("warning", "Degraded" if is_scaling else summary.label)
+        if worst.tone != "busy" or summary.tone != "good":
             summary, about = summary._replace(sentence=worst.sentence), cause.name
     return {
         "uid": item.uid,

@@ -136,7 +136,9 @@ function cells(row, toggle) {
     h("span", { class: "amount" }, progressBar(row)),
     h("span", { class: "detail" }, row.detail),
     h("span", { class: "age", title: row.created }, age(row.created)),
+    // An expanded owner leaves the explanation to the row that it is about.
     row.sentence &&
+      !(row.about && row.shown) &&
       h(
         "span",
         { class: "why" },

@@ -160,6 +160,8 @@ class Workloads {
     const until = AbortSignal.any([this.signal, stop.signal]);
     this.panel = { key, stop, ...panel({ api, kind, ns, name }, navigation, until) };
     this.split.append(this.panel.element);
+    // The tree now scrolls by itself, and has lost its position.
+    this.tree.element.querySelector(":focus")?.scrollIntoView({ block: "nearest" });
     if (document.activeElement === document.body) this.panel.element.focus({ preventScroll: true });
   }
 
