@@ -9,6 +9,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import Protocol
 
 from podling.aiokit.tasks import OnDeath
 from podling.controlplane.raft import configuration_entry, describe
@@ -77,6 +78,16 @@ class DriverCallbacks:
     failed: OnDeath
 
 
+class Observer(Protocol):
+    """Is told what a member does, in the middle of doing it: it must be quick, and not raise."""
+
+    def sent(self, messages: Sequence[Message]) -> None: ...
+
+    def received(self, messages: Sequence[Message]) -> None: ...
+
+    def changed(self, role: Role, term: int, leader: int) -> None: ...
+
+
 class Driver:
     """Runs one member's Ready loop: it persists, sends and applies what the Raft core asks for."""
 
@@ -100,6 +111,7 @@ class Driver:
         self._loop = asyncio.get_running_loop()
         self._scheduled = False
         self.stopped = False
+        self.observers: list[Observer] = []
         self._request = dependencies.numbered_from
         self._refused = False
         """Whether proposals were refused. They stay queued until the next tick or leader."""
@@ -167,7 +179,7 @@ class Driver:
         if self._patient or proposals.waiting:
             self._on_beat = True
             patient, self._patient = self._patient, []
-            self.received(patient)
+            self._step(patient)
 
     def _tick_core(self) -> bool:
         """Tick the Raft core, and return whether that produced any work.
@@ -195,6 +207,11 @@ class Driver:
         self.stalled = stalled
 
     def received(self, messages: Sequence[Message]) -> None:
+        for observer in self.observers:
+            observer.received(messages)
+        self._step(messages)
+
+    def _step(self, messages: Sequence[Message]) -> None:
         try:
             for message in messages:
                 if isinstance(message, ProposeRequest) and self._waits(patient=message.patient):
@@ -219,6 +236,8 @@ class Driver:
         self._node.persisted(readies[-1].number)
         for ready in readies:
             self._transport.send(ready.messages_after_persist)
+            for observer in self.observers:
+                observer.sent(ready.messages_after_persist)
         self.wake()
 
     def _flush(self) -> None:
@@ -320,6 +339,8 @@ class Driver:
             if isinstance(message, InstallSnapshot):
                 file = self._snapshots.file(message.snapshot)
                 self._transport.send_snapshot(message, file)
+        for observer in self.observers:
+            observer.sent(messages)
 
     def _install(self, snapshot: SnapshotMeta) -> None:
         log.info("%s is installing the snapshot at entry %d", self._name, snapshot.index)
@@ -374,6 +395,8 @@ class Driver:
         if seen == self._seen:
             return
         before, self._seen = self._seen, seen
+        for observer in self.observers if before[:3] != seen[:3] else ():
+            observer.changed(*seen[:3])
         if before[1:3] != seen[1:3]:
             log.info(
                 "%s is %s in term %d, leader %s",

@@ -10,6 +10,7 @@ from podling.controlplane.raft.quorum import has_quorum
 from podling.controlplane.raft.rawnode import RawNode
 from podling.controlplane.raft.state import Role
 from podling.controlplane.replica.config import ReplicaConfig
+from podling.controlplane.replica.driver import Observer
 from podling.controlplane.replica.errors import (
     MemberRemoved,
     NoLeader,
@@ -96,6 +97,11 @@ class Replica:
     def node(self) -> RawNode | None:
         """The Raft core, for read-only observation; None unless the replica is running."""
         return None if self._running is None else self._running.node
+
+    @property
+    def observers(self) -> list[Observer]:
+        """The list to join in order to see the messages. Raises ReplicaStopped unless running."""
+        return self._require_running().driver.observers
 
     async def start(self) -> None:
         """Read the data directory, restore the state machine, and connect to the peers.

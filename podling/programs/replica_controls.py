@@ -13,6 +13,7 @@ from podling.controlplane.apiserver.control_surroundings import Surroundings
 from podling.programs.clock import wiring as clock_wiring
 from podling.programs.replica_peers import Peers
 
+RAFT = "podling.programs.replica_raft"
 SNAPSHOTS = "podling.programs.replica_snapshots"
 
 
@@ -21,6 +22,9 @@ def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[
     components = clock_wiring.of_replica(layout, cluster, name, core)
     core.handler.controls.on_first_use(
         "snapshots", lambda: importlib.import_module(SNAPSHOTS).control(layout, cluster, core)
+    )
+    core.handler.controls.on_first_use(
+        "raft", lambda: importlib.import_module(RAFT).control(layout, cluster, name)
     )
     surroundings = Surroundings(
         system_wall_clock,

@@ -42,6 +42,7 @@ from podling.programs.adapters.storage_socket.storage_server import Service, Sto
 from podling.programs.fault_watch import FaultWatch
 
 INJECTED_BUGS = "podling.programs.injected_bugs"
+TRACE = "podling.controlplane.replica.tracing"
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
 """The prefix of the store's process metrics, which the API server serves next to its own."""
@@ -93,7 +94,12 @@ async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int
     injected = FaultWatch(layout, store_of(replica.name))
     server = _store(layout, cluster, replica, registry, stop, injected)
     store = server.store
-    service = Service(EmbeddedStorage(store), store.status, lambda: generate_latest(registry))
+    service = Service(
+        EmbeddedStorage(store),
+        store.status,
+        lambda: generate_latest(registry),
+        lambda: importlib.import_module(TRACE).reports(server.replica),
+    )
     parts: list[Component] = [
         injected,
         LoopLag(registry, namespace=METRICS_NAMESPACE),

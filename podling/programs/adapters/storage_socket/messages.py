@@ -58,6 +58,8 @@ class Kind(IntEnum):
     STATUS = 8
     METRICS = 9
     PUT_ALL = 10
+    TRACE = 11
+    """Like a watch, it has its own connection, which is all that a store without it closes."""
 
     REQUEST_PROGRESS = 16
     """Requests a progress notification for this connection's watch."""
@@ -102,6 +104,7 @@ ARGUMENTS: dict[int, Any] = {
     Kind.STATUS: tuple[()],
     Kind.METRICS: tuple[()],
     Kind.PUT_ALL: tuple[list[Put]],
+    Kind.TRACE: tuple[()],
     Kind.REQUEST_PROGRESS: tuple[()],
     Kind.HELLO: tuple[int],
 }
@@ -124,6 +127,7 @@ watch_part = msgspec.msgpack.Decoder(WatchPart).decode
 lease_id = revision = msgspec.msgpack.Decoder(int).decode
 store_status = msgspec.msgpack.Decoder(StoreStatus).decode
 metrics_text = msgspec.msgpack.Decoder(bytes).decode
+trace_part = msgspec.msgpack.Decoder(dict[str, Any]).decode
 _refusal = msgspec.msgpack.Decoder(Refusal).decode
 
 

@@ -4,8 +4,8 @@ user.
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, cast
@@ -19,6 +19,7 @@ from podling.controlplane.apiserver.storage.interface import (
     StorageError,
     Watch,
 )
+from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.store.store import StoreStatus
 from podling.programs.adapters.storage_socket import messages
 from podling.programs.adapters.storage_socket.frame_writer import FrameWriter
@@ -35,6 +36,8 @@ class Service:
     status: Callable[[], StoreStatus]
     metrics: Callable[[], bytes]
     """Returns the store's metrics in the Prometheus text format."""
+    trace: Callable[[], AsyncGenerator[object, None]] | None = None
+    """Yields reports of what Raft does. Raises ReplicaError."""
 
 
 class StorageServer:
@@ -158,10 +161,19 @@ class Connection(asyncio.Protocol):
                 return await storage.grant_lease(*arguments)
             case Kind.COMPACT:
                 await storage.compact(*arguments)
+            case _:
+                return await self._report(call, kind)
+        return None
+
+    async def _report(self, call: int, kind: int) -> object:
+        """Like `_do`, for the calls that are about the store itself."""
+        match kind:
             case Kind.STATUS:
                 return self._service.status()
             case Kind.METRICS:
                 return self._service.metrics()
+            case Kind.TRACE:
+                await self._serve_trace(call)
         return None
 
     async def _list(self, call: int, start: bytes, end: bytes, limit: int, revision: int) -> object:
@@ -180,6 +192,17 @@ class Connection(asyncio.Protocol):
                 await self._send_part(call, WatchPart(batch.events, batch.revision))
         finally:
             await watch.close()
+
+    async def _serve_trace(self, call: int) -> None:
+        """Stream reports until the client disconnects. Raises StorageError."""
+        if self._service.trace is None:
+            raise StorageError("this store cannot be traced")
+        try:
+            async with aclosing(self._service.trace()) as reports:
+                async for report in reports:
+                    await self._send_part(call, report)
+        except ReplicaError as error:
+            raise StorageError(str(error)) from error
 
     async def _send_part(self, call: int, part: object) -> None:
         """Send one PART frame, yield to other tasks, and wait until the client can take more."""

@@ -1,6 +1,103 @@
-import { emptyState } from "../../shell/states.js";
+// The view Cluster: Raft above, and the nodes with their pods below.
+
+import { h, update } from "../../shell/dom.js";
+import { subscribe } from "../../shell/server.js";
+import { badge, emptyState, heading, notice } from "../../shell/states.js";
+import { faultButtons } from "./buttons.js";
+import { logs } from "./logs.js";
+import { nodes } from "./nodes.js";
+import { legend, ring } from "./ring.js";
+
+/** @typedef {import("../../shell/states.js").Tone} Tone */
+/** @typedef {import("./replicas.js").Picture} Picture */
 
 /** @type {import("../../shell/router.js").Mount} */
-export function mount(root) {
-  root.append(emptyState("Cluster", ""));
+export function mount(root, parameters, signal) {
+  const quorum = h("div", { class: "quorum", role: "status" });
+  const problem = h("div", { class: "slot" });
+  const refused = h("div", { class: "slot refused" });
+  const raft = h("div", { class: "slot" });
+  const buttons = faultButtons((message) => update(refused, message && notice("bad", message)));
+  const [stage, below] = [ring(), nodes(buttons, signal)];
+  const rows = h("div", { class: "logs" });
+  const story = h("ol", { tabindex: 0, "aria-label": "What happened, newest first" });
+  const panels = h(
+    "div",
+    { class: "panels", "data-key": "panels" },
+    h(
+      "section",
+      { class: "card raft", "aria-label": "Raft" },
+      h("div", {}, h("h2", {}, "Replicas"), stage.element),
+      rows,
+      legend(),
+    ),
+    h("section", { class: "card story" }, h("h2", {}, "What happened"), story),
+  );
+  const explanation = "The replicas agree on one log of all writes. The nodes run the pods.";
+  // Problems come below the replicas, so that their buttons stay under the pointer.
+  root.append(heading("Cluster", explanation, quorum), raft, problem, below.element, refused);
+
+  let told = -1;
+  /** @param {Picture | {refusal: string}} picture */
+  const onData = (picture) => {
+    if ("refusal" in picture) {
+      for (const part of [quorum, problem]) update(part);
+      update(raft, emptyState("Raft is not shown", picture.refusal));
+      return;
+    }
+    const [tone, label, advice] = verdict(picture);
+    quorum.dataset.quorum = picture.quorum.state;
+    update(quorum, badge(tone, label));
+    update(problem, advice && notice(tone, advice));
+    update(raft, panels);
+    panels.classList.remove("stale");
+    stage.draw(picture);
+    update(rows, logs(picture, buttons));
+    if (told !== picture.story[0]?.id) update(story, picture.story.map(line));
+    told = picture.story[0]?.id;
+  };
+  /** @param {string} message */
+  const onError = (message) => {
+    update(quorum);
+    update(problem, notice("bad", message));
+    panels.classList.add("stale");
+  };
+  subscribe("raft", {}, { signal, onData, onError });
+  below.show(parameters);
+  return below.show;
+}
+
+/**
+ * The state of the quorum in a few words, and what it means if it is bad.
+ * @param {Picture} picture
+ * @returns {[Tone, string, string?]}
+ */
+function verdict({ quorum: { state, leader, voters, majority } }) {
+  if (state === "held") return ["good", `${leader} leads · a write needs ${majority} of ${voters}`];
+  if (state === "electing") return ["busy", "No leader: an election is due"];
+  if (state === "connecting") return ["idle", "Connecting"];
+  if (state === "down") {
+    return [
+      "bad",
+      "No replica responds",
+      "The cluster seems to be down. Start it with `podling up`.",
+    ];
+  }
+  return [
+    "bad",
+    "No quorum",
+    `The quorum is lost: a write needs ${majority} of ${voters} replicas that reach each other. ` +
+      "Pods keep running, but nothing can change, and the nodes below are as last seen.",
+  ];
+}
+
+/** @param {Picture["story"][0]} told */
+function line({ id, at, tone, text }) {
+  const time = new Date(at * 1000).toLocaleTimeString([], { hourCycle: "h23" });
+  return h(
+    "li",
+    { "data-key": id, class: `mark tone-${tone}` },
+    h("span", {}, text),
+    h("time", { class: "muted" }, time),
+  );
 }

@@ -1,0 +1,104 @@
+"""Sends a page the nodes: a tile for each, cards with the pods for a few, and then what changes."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator
+from typing import Final
+
+import orjson
+
+from podling.aiokit.tasks import TaskSet
+from podling.kube.client.client import ANY_VERSION
+from podling.kube.client.transport import TransportError
+from podling.kube.kinds import NODE, POD
+from podling.kube.objects import quantity
+from podling.kube.objects.errors import ApiError
+from podling.ui.endpoints import Parameters
+from podling.ui.session import Session
+from podling.ui.views.cluster import injuries
+from podling.ui.views.cluster.controls import Controls
+from podling.ui.views.cluster.node_board import UNSCHEDULED, Json, NodeBoard
+
+CARDS_MAX: Final = 12
+INTERVAL: Final = 0.1
+USAGE_SECONDS: Final = 2.0
+USAGE_PATH: Final = "/apis/metrics.k8s.io/v1beta1/nodes/"
+
+
+class NodeFeed:
+    def __init__(self, session: Session, controls: Controls) -> None:
+        self._client = session.client
+        self._controls = controls
+        self._board = board = NodeBoard()
+        # This view is shown first, so the lists begin while the browser is still starting.
+        self._nodes = nodes = session.informers.informer(NODE)
+        self._pods = pods = session.informers.informer(POD)
+        nodes.subscribe(lambda name: board.set_node(name, nodes.view(name)))
+        pods.subscribe(lambda key: board.set_pod(key, pods.view(key)))
+
+    async def follow(self, parameters: Parameters) -> AsyncGenerator[object, None]:
+        """The cards are those of the first nodes whose names contain the parameter `node`."""
+        await self._wait_for_lists()
+        board, wanted = self._board, parameters.get("node", "")
+        version, order, matches = -1, None, []
+        cards: dict[str, Json] = {}
+        usage: dict[str, Json] = {}
+        async with TaskSet("nodes") as tasks:
+            tasks.spawn(self._measure(cards, usage), name="usage")
+            while True:
+                changed, message = board.changed(version), {}
+                if order is not board.order():
+                    order = message["order"] = board.order()
+                    matches = [wanted] if wanted in order else [n for n in order if wanted in n]
+                shown = [UNSCHEDULED] * bool(board.count(UNSCHEDULED)) + matches[:CARDS_MAX]
+                faults, before = self._controls.faults(), dict(cards)
+                cards.clear()
+                for name in shown:
+                    card = (
+                        board.card(name) if name in changed or name not in before else before[name]
+                    )
+                    cards[name] = card | {
+                        "usage": usage.get(name),
+                        "faults": injuries.of(name, faults) if name else [],
+                        "target": name in self._controls.targets,
+                    }
+                if message or version != board.version or cards != before:
+                    version = board.version
+                    yield message | {
+                        "tiles": {name: board.tile(name) for name in changed & board.nodes.keys()},
+                        "cards": [card for name, card in cards.items() if card != before.get(name)],
+                        "shown": shown,
+                        "matches": len(matches),
+                        "ready": sum(node.tone != "bad" for node in board.nodes.values()),
+                        "placed": sum(map(board.count, board.nodes)),
+                        "pods": dict(board.tones),
+                    }
+                await asyncio.sleep(INTERVAL)
+
+    async def _wait_for_lists(self) -> None:
+        """Informers try again in silence, so ask for the reason. Raises what the server says."""
+        for informer in (self._nodes, self._pods):
+            while not informer.synced:
+                await self._client.list(
+                    informer.kind, field_selector="metadata.name=-", resource_version=ANY_VERSION
+                )
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(informer.wait_synced(), USAGE_SECONDS)
+
+    async def _measure(self, cards: dict[str, Json], usage: dict[str, Json]) -> None:
+        """Keep `usage` up to date for the real nodes among `cards`."""
+        while True:
+            real = [n for n, card in cards.items() if card["node"] and not card["node"]["hollow"]]
+            found = await asyncio.gather(*map(self._usage, real))
+            usage.clear()
+            usage.update({name: each for name, each in zip(real, found, strict=True) if each})
+            await asyncio.sleep(USAGE_SECONDS)
+
+    async def _usage(self, name: str) -> Json | None:
+        # The client would take its own timeout for a dead replica, though only a kubelet is silent.
+        with contextlib.suppress(ApiError, TransportError, TimeoutError, LookupError, ValueError):
+            async with asyncio.timeout(USAGE_SECONDS):
+                response = await self._client.raw("GET", USAGE_PATH + name)
+            used = orjson.loads(response.body)["usage"]
+            return {each: float(quantity.parse(used[each])) for each in ("cpu", "memory")}
+        return None

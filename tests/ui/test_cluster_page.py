@@ -1,0 +1,121 @@
+"""The view Cluster in a browser."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.ui.browser import opened, serious_violations, shown
+
+pytestmark = pytest.mark.e2e
+
+
+def press(page, name):
+    page.get_by_role("button", name=name).click()
+
+
+def post(page, link, verb, target):
+    """Return the status and the text with which the server answers the page's own request."""
+    send = """async ([url, body]) => {
+        const answer = await fetch(url, {method: "POST", body: JSON.stringify(body)});
+        return [answer.status, await answer.text()];
+    }"""
+    return page.evaluate(send, [f"{link}action/{verb}", {"target": target}])
+
+
+def create_web(cluster, replicas):
+    flags = "--image=python", f"--replicas={replicas}"
+    cluster.kubectl("create", "deployment", "web", *flags, "--", "sleep", "999")
+
+
+def leader_of(page):
+    leaders = page.locator("[data-role=leader]")
+    expect(leaders).to_have_count(1)
+    return leaders.get_attribute("data-replica")
+
+
+@pytest.mark.podling(fresh=True, replicas=3, nodes=0)
+def test_a_killed_leader_is_replaced_and_a_lost_quorum_is_shown(browser, podling_cluster):
+    with shown(podling_cluster) as link, opened(browser, link) as page:
+        story, quorum = page.locator(".story"), page.locator("[data-quorum]")
+        first = leader_of(page)
+        expect(page.locator(".ring [data-message=heartbeat]").first).to_be_attached()
+        press(page, f"Kill {first}")
+        expect(page.get_by_role("group", name=first)).to_have_attribute("data-role", "killed")
+        second = leader_of(page)
+        assert second != first
+        expect(story).to_contain_text(f"{second} won the election of term")
+
+        press(page, f"Pause {second}")
+        expect(quorum).to_have_attribute("data-quorum", "lost")
+        expect(page.get_by_role("alert")).to_contain_text("a write needs 2 of 3")
+        expect(page.locator("[data-role=pre-candidate]")).to_have_count(1)
+
+        press(page, f"Heal {second}")
+        press(page, f"Heal {first}")
+        expect(page.locator("[data-role=follower]")).to_have_count(2)
+        expect(story).to_contain_text("The quorum is back")
+        assert serious_violations(page) == []
+
+
+@pytest.mark.slow
+@pytest.mark.podling(fresh=True, replicas=3, nodes=2)
+def test_pods_move_off_a_killed_node_while_a_replica_is_cut_off(browser, podling_cluster):
+    create_web(podling_cluster, 4)
+    with shown(podling_cluster) as link, opened(browser, link, reduced_motion="reduce") as page:
+        running = '[data-pod^="default/web-"][data-tone=good]'
+        expect(page.locator(running)).to_have_count(4)
+        expect(page.locator("[data-node=node-1] [data-meter=Memory]")).to_contain_text("MiB")
+        expect(page.get_by_text(re.compile("leads .*scheduler"))).to_have_count(1)
+        press(page, "Cut replica-1")  # The page's watches are on the first replica.
+        expect(page.locator("[data-link=cut]")).to_have_count(2)
+        press(page, "Kill node-2")
+        expect(page.locator("[data-node=node-2]")).to_contain_text("Not ready")
+        expect(page.locator(f"[data-node=node-1] {running}")).to_have_count(4)
+        assert serious_violations(page) == []
+        press(page, "Heal node-2")
+        press(page, "Heal replica-1")
+        expect(page.locator("[data-link=cut]")).to_have_count(0)
+        expect(page.locator(".story")).to_contain_text("node-2 is Ready")
+
+
+@pytest.mark.slow
+def test_only_members_are_targets_and_read_only_has_no_buttons_or_routes(browser, podling_cluster):
+    with shown(podling_cluster) as link, opened(browser, link) as page:
+        expect(page.get_by_role("button", name="Kill replica-1")).to_be_visible()
+        for target in ("leader", "replica-1-store", "pod/x", "replica-9", ["replica-1"], None):
+            status, text = post(page, link, "kill", target)
+            assert (status, "must be one of: node-1, replica-1" in text) == (400, True)
+    with shown(podling_cluster, "--read-only") as link, opened(browser, link) as page:
+        assert leader_of(page) == "replica-1"
+        expect(page.locator("[data-node=node-1]")).to_be_visible()
+        expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
+        for verb in ("kill", "pause", "cut", "heal"):
+            assert post(page, link, verb, "replica-1")[0] == 404
+    assert podling_cluster.chaos.list() == ()
+
+
+@pytest.mark.slow
+def test_a_user_without_rights_is_told_so(browser, podling_namespace):
+    flags = "--kubeconfig", podling_namespace.kubeconfig_for("default")
+    with shown(podling_namespace.cluster, *flags) as link, opened(browser, link) as page:
+        expect(page.get_by_role("main")).to_contain_text("Only administrators may see Raft")
+        expect(page.get_by_role("main")).to_contain_text("forbidden")
+        assert post(page, link, "pause", "replica-9")[0] == 404
+
+
+@pytest.mark.slow
+@pytest.mark.podling(nodes=0, hollow_nodes=30)
+def test_many_nodes_in_memory_have_a_map_and_no_raft(browser, podling_api):
+    create_web(podling_api, 30)
+    with shown(podling_api) as link, opened(browser, link) as page:
+        expect(page.get_by_role("main")).to_contain_text("This cluster has no Raft to show")
+        expect(page.locator("[data-tile]")).to_have_count(30)
+        expect(page.locator(".totals")).to_contain_text("running")
+        tile = page.locator('[data-tile]:not([data-pods="0"])').last
+        name = tile.get_attribute("data-tile")
+        page.locator(f'[data-tile="{name}"]').click()
+        expect(page.locator('[data-node]:not([data-node=""])')).to_have_count(1)
+        expect(page.locator(f'[data-node="{name}"] [data-pod]').first).to_be_visible()
+        expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
+        assert serious_violations(page) == []

@@ -1,0 +1,110 @@
+"""What the view Cluster makes of reports, faults, nodes and pods."""
+
+from podling.cluster import faults
+from podling.cluster.faults import Fault
+from podling.ui.views.cluster import node_board
+from podling.ui.views.cluster.consensus import ELECTION_SECONDS, Consensus
+from podling.ui.views.cluster.node_board import UNSCHEDULED, NodeBoard
+
+NAMES = ["a", "b", "c"]
+
+
+def report(name, role, term, leader="", **more):
+    log = {"first": 1, "last": 2, "commit": 2, "applied": 2, "terms": [1, 1]}
+    state = {"name": name, "role": role, "term": term, "leader": leader, "voters": NAMES}
+    return state | {"log": log, "followers": {}, "changes": [], "messages": []} | more
+
+
+def led_by_a(traced=NAMES):
+    consensus = Consensus(traced)
+    consensus.begin(0)
+    for name in traced or "a":
+        consensus.reported(report(name, "leader" if name == "a" else "follower", 1, "a"), 0)
+    return consensus
+
+
+def killed(name):
+    return Fault(faults.KILL, name, processes=(name, f"{name}-store"))
+
+
+def cut(name):
+    return Fault(faults.CUT, name, faults.EVERYBODY, loss=1.0)
+
+
+def state(consensus, now):
+    return consensus.picture(0, now)["quorum"]["state"]
+
+
+def test_an_election_is_told_even_if_it_fits_between_two_reports():
+    consensus = led_by_a()
+    consensus.note_faults([killed("a")], 0.1)
+    assert state(consensus, 0.1) == "electing"
+    changes = [{"role": "candidate", "term": 2, "leader": ""}]
+    consensus.reported(report("b", "leader", 2, "b", changes=changes), 1)
+    picture = consensus.picture(0, 1)
+    assert [each["role"] for each in picture["replicas"]] == ["killed", "leader", "follower"]
+    assert [each["text"] for each in reversed(picture["story"])] == [
+        "a leads in term 1.",
+        "a was killed.",
+        "b asks for votes in term 2.",
+        "b won the election of term 2.",
+    ]
+
+
+def test_the_quorum_is_lost_when_no_majority_can_talk_whatever_the_leader_believes():
+    consensus = led_by_a()
+    consensus.note_faults([killed("b")], 0)
+    assert state(consensus, 0) == "held"
+    consensus.note_faults([killed("b"), cut("c")], 0)
+    assert state(consensus, 0) == "lost"
+    consensus.note_faults([], 0)
+    assert consensus.picture(0, 0)["story"][0]["text"].startswith("The quorum is back")
+
+
+def test_a_loss_that_no_known_fault_explains_is_noticed_too():
+    consensus = led_by_a()
+    assert state(consensus, 0) == "held"
+    for now, expected in ((3, "electing"), (ELECTION_SECONDS + 1, "lost")):
+        for name in NAMES:
+            consensus.reported(report(name, "pre-candidate", 1), now)
+        assert state(consensus, now) == expected
+    assert state(consensus, 60) == "down"
+
+
+def test_each_message_is_drawn_once_and_ends_at_a_cut():
+    messages = [{"direction": way, "peer": "b"} for way in ("sent", "received")]
+    for traced, ways in ((NAMES, [("a", "b")]), ([], [("a", "b"), ("b", "a")])):
+        consensus = led_by_a(traced)
+        consensus.note_faults([cut("b")], 0)
+        consensus.reported(report("a", "leader", 1, "a", messages=messages), 0)
+        drawn = consensus.picture(0, 0)["messages"]
+        assert [(each["from"], each["to"]) for each in drawn if each["lost"]] == ways
+        assert consensus.picture(drawn[-1]["id"], 0)["messages"] == []
+
+
+def pod(name, node, phase="Succeeded"):
+    metadata = {"namespace": "n", "name": name}
+    return {"metadata": metadata, "spec": {"nodeName": node}, "status": {"phase": phase}}
+
+
+def test_only_the_places_between_which_a_pod_moves_have_changed():
+    board = NodeBoard()
+    for name in ("node-10", "node-2"):
+        board.set_node(name, {"metadata": {"name": name}})
+    assert board.order() == ["node-2", "node-10"]
+    board.set_pod("n/p", pod("p", "", "Pending"))
+    version = board.version
+    board.set_node("node-10", {"metadata": {"name": "node-10", "resourceVersion": "2"}})
+    board.set_pod("n/p", pod("p", "node-2"))
+    assert board.changed(version) == {UNSCHEDULED, "node-2"}
+    assert (board.count(UNSCHEDULED), board.count("node-2"), board.tones.total()) == (0, 1, 1)
+
+
+def test_a_crowded_card_keeps_the_pod_that_fails():
+    board = NodeBoard()
+    for number in range(node_board.PODS_MAX):
+        board.set_pod(f"n/p{number}", pod(f"p{number}", "node-1"))
+    board.set_pod("n/z", pod("z", "node-1", "Failed"))
+    card = board.card("node-1")
+    assert (card["count"], len(card["pods"])) == (node_board.PODS_MAX + 1, node_board.PODS_MAX)
+    assert card["pods"][-1][:3] == ("n", "z", "bad")
