@@ -196,11 +196,12 @@ async def measure(
             return
         await asyncio.sleep(0.1)
     report(f"{name}: first picture", [readings[0][1] - opened], "s", FIRST_PICTURE)
-    began, done, used = time.time(), load.done, sum(cpu_seconds(pid))
     marks: list[tuple[float, int, int]] = []
     samples = [await memories(browser, page, pid)]
-    for quarter in range(1, 5):
-        while (now := time.time()) < began + options.seconds * quarter / 4:
+    began, done, used = time.time(), load.done, sum(cpu_seconds(pid))
+    for _ in range(4):
+        end = time.time() + options.seconds / 4
+        while (now := time.time()) < end:
             marks.append((now, *await load.mark()))
             await asyncio.sleep(now + MARKER_SECONDS - time.time())
             if len(marks) > 3:

@@ -158,7 +158,7 @@ def test_a_user_of_one_namespace_sees_that_and_is_told_what_is_forbidden(browser
 
 
 @pytest.mark.slow
-def test_real_logs_are_followed_through_a_crash(browser, podling_namespace, tmp_path):
+def test_real_logs_are_followed_through_a_crash(browser, podling_namespace):
     script = "echo run $(ls /mark | wc -l); [ -e /mark/a ] && exec sleep 999; touch /mark/a; exit 3"
     mounts = [{"name": "mark", "mountPath": "/mark"}]
     container = {"image": "busybox", "command": ["sh", "-c", script], "volumeMounts": mounts}

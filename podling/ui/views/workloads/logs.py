@@ -1,6 +1,7 @@
 """The feed of the merged logs of a pod, or of all pods below an owner."""
 
 import asyncio
+import contextlib
 import heapq
 from collections import deque
 from collections.abc import AsyncGenerator
@@ -90,31 +91,47 @@ class _Merger:
         return lines, dropped
 
     async def _read(self, container: Container, run: int, position: _Position) -> None:
-        query = {"container": container.name, "timestamps": "true", "tailLines": str(TAIL_LINES)}
-        query["previous" if self._previous else "follow"] = "true"
-        if position.run not in (None, run):
-            self._add(container, position.time, "The container was restarted.", is_note=True)
-        position.run, position.is_complete = run, False
-        path = kinds.POD.path(container.namespace, container.pod, "log")
-        lines, seen = log_lines.Lines(), position.time
-
-        def add(parsed: list[tuple[str, str]]) -> None:
-            for time, text in parsed:
-                if not time or time > seen:
-                    position.time = time or position.time
-                    self._add(container, position.time, text)
-
+        last, position.run, position.is_complete = position.run, run, False
+        is_restarted = last not in (None, run)
         try:
-            async with self._client.stream(path, query) as stream:
-                position.problem = ""
-                async for piece in stream:
-                    add(lines.feed(piece))
-                    await asyncio.sleep(len(piece) / BYTES_PER_SECOND)
-            add(lines.end())
+            if run > (0 if last is None else last + 1) and not self._previous:
+                # The run before this one was not seen, and its crash is what a reader looks for.
+                with contextlib.suppress(ApiError):
+                    await self._copy(container, position, "previous", is_restarted=is_restarted)
+                    is_restarted = True
+            mode = "previous" if self._previous else "follow"
+            await self._copy(container, position, mode, is_restarted=is_restarted)
             position.is_complete = True
         except (ApiError, TransportError) as error:
             position.problem = str(error)
             await asyncio.sleep(RETRY_SECONDS)
+
+    async def _copy(
+        self, container: Container, position: _Position, mode: str, *, is_restarted: bool
+    ) -> None:
+        """Queue those lines of one run that are newer than `position`."""
+        query = {"container": container.name, "tailLines": str(TAIL_LINES)}
+        query |= {"timestamps": "true", mode: "true"}
+        path = kinds.POD.path(container.namespace, container.pod, "log")
+        lines, seen = log_lines.Lines(), position.time
+
+        def add(parsed: list[tuple[str, str]]) -> None:
+            nonlocal is_restarted
+            for time, text in parsed:
+                if time and time <= seen:
+                    continue
+                position.time = time or position.time
+                if is_restarted:
+                    self._add(container, position.time, "It was restarted.", is_note=True)
+                    is_restarted = False
+                self._add(container, position.time, text)
+
+        async with self._client.stream(path, query) as stream:
+            position.problem = ""
+            async for piece in stream:
+                add(lines.feed(piece))
+                await asyncio.sleep(len(piece) / BYTES_PER_SECOND)
+        add(lines.end())
 
     def _add(self, container: Container, time: str, text: str, *, is_note: bool = False) -> None:
         self._count += 1
