@@ -11,7 +11,7 @@ from typing import Final
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.client.transport import TransportError
+from podling.kube.client.transport import HttpStream, TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
@@ -91,34 +91,44 @@ class _Merger:
         return lines, dropped
 
     async def _read(self, container: Container, run: int, position: _Position) -> None:
-        last, position.run, position.is_complete = position.run, run, False
-        is_restarted = last not in (None, run)
+        is_restarted = position.run not in (None, run)
+        position.run, position.is_complete = run, False
+        path = kinds.POD.path(container.namespace, container.pod, "log")
+        query = {"container": container.name, "timestamps": "true", "tailLines": str(TAIL_LINES)}
+        before = query | {"previous": "true"}
+        wanted = before if self._previous else query | {"follow": "true"}
         try:
-            if run > (0 if last is None else last + 1) and not self._previous:
-                # The run before this one was not seen, and its crash is what a reader looks for.
+            async with self._client.stream(path, wanted) as stream:
+                position.problem, seen = "", position.time
+                # A container can crash and restart faster than its status tells. Only now that
+                # the stream is open is it certain which run comes before it.
                 with contextlib.suppress(ApiError):
-                    await self._copy(container, position, "previous", is_restarted=is_restarted)
-                    is_restarted = True
-            mode = "previous" if self._previous else "follow"
-            await self._copy(container, position, mode, is_restarted=is_restarted)
+                    if not self._previous:
+                        async with self._client.stream(path, before) as earlier:
+                            await self._copy(earlier, container, position, needs_time=True)
+                is_restarted = is_restarted or position.time != seen
+                await self._copy(stream, container, position, is_restarted=is_restarted)
             position.is_complete = True
         except (ApiError, TransportError) as error:
             position.problem = str(error)
             await asyncio.sleep(RETRY_SECONDS)
 
     async def _copy(
-        self, container: Container, position: _Position, mode: str, *, is_restarted: bool
+        self,
+        stream: HttpStream,
+        container: Container,
+        position: _Position,
+        *,
+        needs_time: bool = False,
+        is_restarted: bool = False,
     ) -> None:
-        """Queue those lines of one run that are newer than `position`."""
-        query = {"container": container.name, "tailLines": str(TAIL_LINES)}
-        query |= {"timestamps": "true", mode: "true"}
-        path = kinds.POD.path(container.namespace, container.pod, "log")
+        """Queue the lines that are newer than `position`. Simulated pods' lines have no time."""
         lines, seen = log_lines.Lines(), position.time
 
         def add(parsed: list[tuple[str, str]]) -> None:
             nonlocal is_restarted
             for time, text in parsed:
-                if time and time <= seen:
+                if time <= seen and (time or needs_time):
                     continue
                 position.time = time or position.time
                 if is_restarted:
@@ -126,11 +136,9 @@ class _Merger:
                     is_restarted = False
                 self._add(container, position.time, text)
 
-        async with self._client.stream(path, query) as stream:
-            position.problem = ""
-            async for piece in stream:
-                add(lines.feed(piece))
-                await asyncio.sleep(len(piece) / BYTES_PER_SECOND)
+        async for piece in stream:
+            add(lines.feed(piece))
+            await asyncio.sleep(len(piece) / BYTES_PER_SECOND)
         add(lines.end())
 
     def _add(self, container: Container, time: str, text: str, *, is_note: bool = False) -> None:
