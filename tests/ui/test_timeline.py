@@ -1,5 +1,6 @@
 """The view Timeline, in Chromium."""
 
+import json
 import re
 import subprocess
 
@@ -142,3 +143,14 @@ def test_writes_and_causes_go_on_after_the_loss_of_a_replica(browser, podling_cl
         cluster.kubectl("scale", "deployment/web", "--replicas=2")
         writes(page, re.compile("kubectl scale.*1 → 2")).click()
         expect(steps(page, "Pod.*bound to")).to_have_class("recorded effect")
+
+
+@pytest.mark.slow
+def test_a_user_who_is_no_administrator_is_told_so(browser, podling_api):
+    podling_api.kubectl("create", "serviceaccount", "guest")
+    config = json.loads(podling_api.kubeconfig.read_text())
+    config["users"][0]["user"] = {"token": podling_api.kubectl("create", "token", "guest").strip()}
+    podling_api.kubeconfig.write_text(json.dumps(config))
+    with shown(podling_api) as link, opened(browser, f"{link}#/timeline") as page:
+        expect(page.get_by_role("alert")).to_contain_text("only for administrators")
+        assert serious_violations(page) == []

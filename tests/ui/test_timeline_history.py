@@ -35,6 +35,13 @@ def test_a_chain_is_inferred_from_owners_and_earlier_writes():
     assert [rows[0]["summary"], rows[2]["summary"]] == ["spec.size: 1 → 2", "bound to n"]
 
 
+def test_a_new_annotation_is_not_blamed_on_an_earlier_write():
+    history, pod = History(), state("Pod", "p")
+    write(history, 1, None, pod)
+    annotated = pod | {"metadata": pod["metadata"] | {"annotations": {"a": "b"}}}
+    assert write(history, 2, pod, annotated).row["cause"] == ""
+
+
 def test_a_recorded_cause_wins_whether_it_comes_before_or_after_its_write():
     history = History()
     write(history, 1, None, state("Cache", "c"))

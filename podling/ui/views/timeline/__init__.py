@@ -13,7 +13,7 @@ from podling.ui.endpoints import Endpoints, Parameters
 from podling.ui.session import Session
 from podling.ui.views.timeline.following import Follower
 
-GATHER_SECONDS: Final = 0.12
+GATHER_SECONDS: Final = 0.15
 """The least time between two messages to a page."""
 
 

@@ -62,7 +62,7 @@ def explained(error: Exception) -> str:
         return NOT_ALLOWED
     if isinstance(error, ApiError) and error.code == errors.NotFound.CODE:
         return NOT_OFFERED
-    return f"The cluster does not respond: {error}"
+    return f"The cluster's writes cannot be read: {error}"
 
 
 class Follower:

@@ -86,10 +86,12 @@ class Inference:
             return max([owner.intent, service, *(self._of(uid).write for uid in pods)])
         if old is None:
             return max(owner.intent, owner.loss_of_dependent)
-        if _is_leaving(old):
+        if _is_leaving(old) or list(paths) == [("metadata", "finalizers")]:
             return own.write
         if new is None or _is_leaving(new) or (kind != "Pod" and changes_intent(old, new, paths)):
             return owner.intent
+        if not any(path[0] == "status" or path == ("spec", "nodeName") for path in paths):
+            return 0  # Anybody may set a label or an annotation, for any reason.
         if kind == "Pod":
             return own.write
         is_answer = ("status", "observedGeneration") in paths

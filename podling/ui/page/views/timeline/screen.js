@@ -19,7 +19,7 @@ import { matchingRows, Rows } from "./rows.js";
  * @property {(id: string) => Promise<string[]>} difference
  */
 
-const PAGE = 80;
+const PAGE = 50;
 
 /**
  * Returns the function that takes new parameters.
