@@ -13,6 +13,7 @@ from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.control.informer import InformerFactory
+from podling.ui import failover
 
 USER_AGENT = "podling-ui"
 REQUEST_SECONDS = 5.0
@@ -67,4 +68,5 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
         await informers.start()
         stack.push_async_callback(informers.stop)
         tasks = await stack.enter_async_context(TaskSet("ui"))
+        tasks.spawn(failover.stay_with_majority(any_one, each_alone.values()), name="failover")
         yield Session(config, any_one, each_alone, informers, tasks, rng, layout)

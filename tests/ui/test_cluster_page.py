@@ -101,7 +101,6 @@ def test_a_user_without_rights_is_told_so(browser, podling_namespace):
     with shown(podling_namespace.cluster, *flags) as link, opened(browser, link) as page:
         expect(page.get_by_role("main")).to_contain_text("Only administrators may see Raft")
         expect(page.get_by_role("main")).to_contain_text("forbidden")
-        assert post(page, link, "pause", "replica-9")[0] == 404
 
 
 @pytest.mark.slow

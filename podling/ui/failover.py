@@ -1,0 +1,30 @@
+"""Moves a client off a replica that is cut off, whose watches stay open but have no news."""
+
+import asyncio
+import contextlib
+from collections.abc import Collection
+
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.kinds import NAMESPACE
+from podling.kube.objects.errors import ApiError
+
+INTERVAL = 2.0
+
+
+async def stay_with_majority(client: Client, replicas: Collection[Client]) -> None:
+    """If no replica is ready, the client stays where it is."""
+    while len(replicas) > 1:
+        await asyncio.sleep(INTERVAL)
+        if not await _is_ready(client) and any(await asyncio.gather(*map(_is_ready, replicas))):
+            # This read needs a quorum, and the transport fails over when it gets no answer.
+            with contextlib.suppress(ApiError, TransportError):
+                await client.get(NAMESPACE, "default")
+
+
+async def _is_ready(client: Client) -> bool:
+    try:
+        await client.raw("GET", "/readyz", accept="*/*")
+    except (ApiError, TransportError):
+        return False
+    return True
