@@ -27,6 +27,9 @@ NOT_ALLOWED: Final = (
     "The timeline shows every object, so it is only for administrators. Run `podling ui` with the "
     "cluster's own kubeconfig."
 )
+UNREACHABLE: Final = (
+    "The cluster cannot be reached, or has lost its quorum. `podling status` tells more."
+)
 NOT_OFFERED: Final = (
     "This API server has no trace of its writes. If an earlier release of Podling started it, "
     "restart it with `podling up`."
@@ -62,6 +65,8 @@ def explained(error: Exception) -> str:
         return NOT_ALLOWED
     if isinstance(error, ApiError) and error.code == errors.NotFound.CODE:
         return NOT_OFFERED
+    if isinstance(error, TransportError):
+        return UNREACHABLE
     return f"The cluster's writes cannot be read: {error}"
 
 
