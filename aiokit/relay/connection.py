@@ -121,9 +121,11 @@ class Connection:
 
     def _give_up(self, code: int | None) -> None:
         """Drop the endpoint that was being dialed. `code` is the errno of the failure."""
+        endpoint, self._endpoints = self._endpoints[0], self._endpoints[1:]
+        now = self._shared.loop.time()
         if code in (errno.ETIMEDOUT, errno.EHOSTUNREACH):
-            self._shared.destinations.timed_out(self._endpoints[0], self._shared.loop.time())
-        self._endpoints = self._endpoints[1:]
+            self._shared.destinations.timed_out(endpoint, now)
+        self._shared.outbound.failed(self._source, endpoint, not self._endpoints, now)
         self._hang_up()
 
     def _hang_up(self) -> None:

@@ -28,6 +28,8 @@ class Outbound:
     ports: PortMap = field(default_factory=dict)
     links: Links = INTACT
     """The injected faults between clients and endpoints."""
+    failed: Callable[[str, Address, bool, float], None] = lambda *_: None
+    """Told of each failed attempt: its client, its endpoint, whether it was the last, and when."""
 
     def address(self, endpoint: Address, protocol: str) -> Address:
         host, port = endpoint[0], actual_port(*endpoint)

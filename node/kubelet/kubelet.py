@@ -444,6 +444,7 @@ class Kubelet:
             revoked_groups=self._config.revoked_groups,
             port=self._config.port,
             anonymous=self._config.anonymous,
+            traffic=self._parts.traffic,
         )
         streams = StreamHandlers(StreamRequests(self._pods.pod, self._cache, self._runtime))
         tokens = TokenAccess(self._client, self._config.node_name)

@@ -34,6 +34,8 @@ class KubeletParts:
     watch_client: Client | None = None
     """A client with the kubelet's identity and no connection limit, to watch the objects that pods
     mount. Without one, those watches take turns on a few connections of the main client."""
+    traffic: Callable[[float], object] | None = None
+    """Given the event loop's time, returns what the node's API serves as `/traffic`."""
 
 
 REAL_PARTS = KubeletParts()

@@ -95,7 +95,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         rng,
         stop.fail,
         metrics,
-        KubeletParts(network_gate=network.guard, watch_client=watches),
+        KubeletParts(
+            network_gate=network.guard, watch_client=watches, traffic=network.traffic.read
+        ),
     )
     parts: list[Component] = [
         faults,

@@ -49,6 +49,7 @@ from podling.proxy.services.announcer import Announcer
 from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
+from podling.proxy.traffic import TrafficCounts
 
 HTTP_PROXY = "podling.programs.node_http"
 MESH = "podling.programs.node_mesh"
@@ -78,6 +79,7 @@ class NodeNetwork:
         on_death: OnDeath,
     ) -> None:
         self.directory = PodDirectory(informers)
+        self.traffic = TrafficCounts()
         self._machines = machines
         self._layout = layout
         self._cluster = cluster
@@ -113,10 +115,11 @@ class NodeNetwork:
         dns = DnsConfig(internal_address(cluster, node), node.dns_port)
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
-        context = NodeContext(proxy_node, informers, watches, events, ids.system_rng(), on_death)
+        rng, guard, traffic = ids.system_rng(), self.guard, self.traffic
+        context = NodeContext(proxy_node, informers, watches, events, rng, on_death, traffic)
         if (mesh := self._mesh(context, sockets, metrics)) is not None:
             yield mesh
-        callers = Callers(self.guard, self.guard.ready, self.pods.pod_source_socket, mesh, faults)
+        callers = Callers(guard, guard.ready, self.pods.pod_source_socket, mesh, faults, traffic)
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)

@@ -1,7 +1,7 @@
 """Chooses the endpoint of each request, and ejects those that fail. Pure; times are in seconds."""
 
 import hashlib
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -105,6 +105,10 @@ class Balancer:
         health.ejected_until = now + health.pause
         return first
 
+    def ejected(self) -> list[Address]:
+        """Return the endpoints that get no requests but trials."""
+        return [endpoint for endpoint, health in self._unhealthy.items() if health.pause]
+
     def unreachable(self, endpoint: Address, now: float) -> None:
         if endpoint in self.endpoints.addresses:
             self._unhealthy.setdefault(endpoint, _Health()).avoided_until = now + AVOID_SECONDS
@@ -145,6 +149,12 @@ class Balancers:
             balancer = self._current[target] = ports.setdefault(target, Balancer(Endpoints()))
             balancer.update(self._resolve(target))
         return balancer
+
+    def ejected(self) -> Iterator[tuple[str, str]]:
+        """Yield the Service and the IP address of each ejected endpoint."""
+        for service, ports in self._by_service.items():
+            for balancer in ports.values():
+                yield from ((service, address) for address, _ in balancer.ejected())
 
     def changed(self, service: str, *, exists: bool = True) -> None:
         """Resolve a Service's ports again when they are next needed, and keep what is known."""

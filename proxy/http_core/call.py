@@ -257,6 +257,7 @@ class Call:
         endpoint, forwarding = self.endpoint, self._forwarding
         if endpoint is None:
             return
+        forwarding.attempted(self._target, endpoint, failed)
         if not failed:
             self._balancer.succeeded(endpoint)
         elif self._balancer.failed(endpoint, forwarding.loop.time(), self._rule.ejection):

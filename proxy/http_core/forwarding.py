@@ -67,6 +67,8 @@ class Forwarding:
     observers: list[Callable[[Finished], None]] = field(default_factory=list)
     ejected: list[Callable[[ServicePort, Address], None]] = field(default_factory=list)
     """Observers of the circuit breaker."""
+    attempted: Callable[[ServicePort, Address, bool], None] = lambda *_: None
+    """Told of each attempt at an endpoint, and whether it has failed."""
     limits: Limits = field(default_factory=for_this_process)
     passwords: Passwords = field(default_factory=Passwords)
     tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests"))

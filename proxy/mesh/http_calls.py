@@ -5,6 +5,7 @@ import socket
 from dataclasses import replace
 from typing import cast
 
+from podling.proxy.http_core import counting
 from podling.proxy.http_core.balancing import Address
 from podling.proxy.http_core.client_connection import ClientConnection, Codec
 from podling.proxy.http_core.exchange import Exchange
@@ -40,6 +41,10 @@ class _Refusing(Router):
         raise Refused(403, self._reason)
 
 
+def _called(finished: Finished) -> str:
+    return cast(Caller, finished.peer).service
+
+
 class HttpCalls:
     """The HTTP proxy of the mesh. It shares no connections or limits with that of Ingresses."""
 
@@ -60,6 +65,7 @@ class HttpCalls:
         self.tracer = Tracer(context, self.forwarding, knowledge)
         self.forwarding.observers += (self.metrics.observe, self.tracer.observe)
         self.forwarding.ejected.append(self._ejected)
+        counting.count(self.forwarding, context.routes.traffic, _called)
         self.servers = Servers(self.forwarding)
         self._routers: dict[tuple[str, str], Router] = {}
 

@@ -43,14 +43,15 @@ class TcpCalls:
     async def _connect(self, arrival: Arrival, caller: str, client: End) -> bool:
         """Try the endpoints in the service proxy's order, and return whether one has accepted."""
         balancer, now = arrival.balancer, asyncio.get_running_loop().time
-        for endpoint in balancer.order(arrival.client, now()):
+        endpoints = balancer.order(arrival.client, now())
+        for endpoint in endpoints:
             try:
                 async with asyncio.timeout(tunnel.OPENING_SECONDS):
                     await self._join(arrival, caller, client, endpoint)
-            except TimeoutError:
-                balancer.timed_out(endpoint, now())
-            except OSError:
-                continue
+            except OSError as error:
+                if isinstance(error, TimeoutError):
+                    balancer.timed_out(endpoint, now())
+                balancer.failed(arrival.client, endpoint, endpoint == endpoints[-1], now())
             else:
                 balancer.connected(arrival.client, endpoint, now())
                 return True

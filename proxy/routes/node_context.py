@@ -1,7 +1,7 @@
 """The informers, clients and Event recorder that the parts of a node's HTTP proxy work with."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from random import Random
 
 from podling.aiokit.tasks import OnDeath
@@ -10,6 +10,7 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.proxy.routes.referents import Referents
 from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.traffic import TrafficCounts
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +24,7 @@ class NodeContext:
     events: EventRecorder
     rng: Random
     on_death: OnDeath | None = None
+    traffic: TrafficCounts = field(default_factory=TrafficCounts)
 
     def referents(self, changed: Callable[[], None]) -> Referents:
         return Referents(self.watches, self.rng, changed)

@@ -16,6 +16,7 @@ from podling.kube.control.event_recorder import WARNING
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.proxy.guard import INGRESS_PROXY, Guard
+from podling.proxy.http_core import counting
 from podling.proxy.http_core.balancing import Address, Balancers
 from podling.proxy.http_core.forwarding import Forwarding
 from podling.proxy.http_core.metrics import RequestMetrics
@@ -65,6 +66,7 @@ class NodeProxy:
         )
         self.metrics = RequestMetrics("podling_http", ["route"], lambda one: (one.route,))
         self.forwarding.observers.append(self.metrics.observe)
+        counting.count(self.forwarding, context.traffic)
         self._servers = Servers(self.forwarding)
         self._published: dict[str, Mapping[Frontend, Published]] = {}
         self._ports: dict[Frontend, tuple[Port, Frontend]] = {}

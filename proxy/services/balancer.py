@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.routing_table import Endpoint, Route
+from podling.proxy.traffic import CONNECTIONS, FROM, TO, Edge, TrafficCounts
 
 _ENTRY = struct.Struct("=QQd")
 """One affinity entry: hash of Service port and client, hash of the endpoint, time of last
@@ -71,12 +72,18 @@ class Balancer:
     affinities: Affinities
     protocol: str = "TCP"
     guard: Guard = field(default_factory=AllowAll)
+    traffic: TrafficCounts = field(default_factory=TrafficCounts)
     _next: int = 0
     _avoided: dict[tuple[str, int], float] = field(default_factory=dict)
     """Endpoints that timed out, each with the time until which it is the last choice."""
 
     def order(self, client: str, now: float) -> tuple[Endpoint, ...]:
         """Return the endpoints to try for a connection from `client`, best first; may be empty."""
+        endpoints = self._order(client, now)
+        self._count(FROM, client, 1, not endpoints, now)
+        return endpoints
+
+    def _order(self, client: str, now: float) -> tuple[Endpoint, ...]:
         route = self.route.for_client(client)
         if not self.route.admits(client):
             return ()
@@ -107,6 +114,16 @@ class Balancer:
     def connected(self, client: str, endpoint: tuple[str, int], now: float) -> None:
         self._avoided.pop(endpoint, None)
         self._remember(client, endpoint, now)
+        self._count(TO, endpoint[0], 1, 0, now)
+
+    def failed(self, client: str, endpoint: tuple[str, int], was_last: bool, now: float) -> None:
+        """Count a failed attempt, and a failed connection if no other endpoint is left."""
+        self._count(TO, endpoint[0], 1, 1, now)
+        self._count(FROM, client, 0, was_last, now)
+
+    def _count(self, side: str, other: str, total: int, failed: int, now: float) -> None:
+        if self.traffic.counting:
+            self.traffic.add(Edge(CONNECTIONS, self.route.service, side, other), total, failed, now)
 
     def _remember(self, client: str, endpoint: tuple[str, int], now: float) -> None:
         """Remember the client's endpoint if the Service has session affinity."""

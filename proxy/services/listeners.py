@@ -22,6 +22,7 @@ from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.interception import Arrival, Interceptor
 from podling.proxy.services.routing_table import DNS_SERVICE, Frontend, Route, Table
+from podling.proxy.traffic import TrafficCounts
 
 PRIVILEGED_PORT = "PrivilegedPort"
 """The reason that is reported when a Service listens on a higher port than its own."""
@@ -58,6 +59,7 @@ class Callers:
     """Makes the sockets from which one pod sees the address of another."""
     interceptor: Interceptor | None = None
     links: Links = INTACT
+    traffic: TrafficCounts = field(default_factory=TrafficCounts)
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -140,12 +142,13 @@ class Listeners:
             self._report(frontend, route, reason, text)
 
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
-        balancer = Balancer(route, self._sockets.affinities, frontend.protocol, self._callers.guard)
+        callers, affinities = self._callers, self._sockets.affinities
+        balancer = Balancer(route, affinities, frontend.protocol, callers.guard, callers.traffic)
         sources = partial(self._source_socket, frontend, balancer)
-        outbound = Outbound(sources, self._sockets.ports, self._callers.links)
+        outbound = Outbound(sources, self._sockets.ports, callers.links, balancer.failed)
         listening = await self._sockets.listen(at)
         addresses.accept_only(listening, route.only_for)
-        interceptor = self._callers.interceptor
+        interceptor = callers.interceptor
 
         def detour(relay: OnClient, accepted: socket.socket, client: str) -> None:
             if interceptor is not None and interceptor.takes(balancer.route.service):

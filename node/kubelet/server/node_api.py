@@ -8,6 +8,7 @@
     GET /metrics             the metrics of this process, for Prometheus
     GET /metrics/resource    the resource usage, for Prometheus
     GET /metrics/cadvisor    the same in detail, under cAdvisor's names
+    GET /traffic             what the node's proxies carry, for `podling ui`
     GET /healthz             ok
 
 A caller needs a client certificate in the group `system:masters`, as the API server has, or a
@@ -15,6 +16,7 @@ token, which can open some of the paths (`token_access`). Any certificate from t
 opens /healthz.
 """
 
+import asyncio
 import ssl
 from collections.abc import Callable, Set
 from contextlib import aclosing
@@ -60,6 +62,7 @@ class NodeApiConfig:
     revoked_groups: Set[str] = frozenset()
     """Client certificates with one of these groups are refused; the set may grow."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
+    traffic: Callable[[float], object] | None = None
 
 
 class NodeApi:
@@ -110,6 +113,7 @@ class NodeApi:
         app.router.add_get("/stats/summary", self._stats_summary)
         app.router.add_get("/metrics", self._metrics)
         app.router.add_get("/metrics/{kind:resource|cadvisor}", self._usage_metrics)
+        app.router.add_get("/traffic", self._traffic)
         app.router.add_get("/containerLogs/{namespace}/{pod}/{container}", self._container_logs)
         self._streams.add_to(app.router)
         return web.AppRunner(
@@ -161,6 +165,12 @@ class NodeApi:
         except RuntimeCallError as error:
             return web.Response(status=500, text=f"cannot get statistics: {error}")
         return web.Response(body=orjson.dumps(body), content_type="application/json")
+
+    async def _traffic(self, request: web.Request) -> web.Response:
+        if self._config.traffic is None:
+            raise web.HTTPNotFound(text="this kubelet runs without a proxy")
+        body = orjson.dumps(self._config.traffic(asyncio.get_running_loop().time()))
+        return web.Response(body=body, content_type="application/json")
 
     async def _metrics(self, request: web.Request) -> web.Response:
         body = generate_latest(self._registry) + (await self._stats.kubelet_metrics()).encode()

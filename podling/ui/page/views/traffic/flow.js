@@ -1,0 +1,172 @@
+// One Service as a row: its sources on the left, its endpoints on the right, and lines between.
+
+import { h, svg } from "../../shell/dom.js";
+import { link } from "../../shell/router.js";
+import { badge } from "../../shell/states.js";
+
+/** @typedef {{unit: "requests" | "connections", total: number, failed: number}} Rate */
+/**
+ * @typedef {{api: string, kind: string, ns: string, name: string, detail: string, rates: Rate[],
+ *   state?: string}} End
+ */
+/**
+ * @typedef {{ns: string, name: string, detail: string, problem: string, rates: Rate[],
+ *   sources: End[], moreSources: number, endpoints: End[], moreEndpoints: number}} Service
+ */
+
+export const HISTORY = 60;
+const UNITS = { requests: "req/s", connections: "conn/s" };
+/** @type {Record<string, import("../../shell/states.js").Tone>} */
+const STATES = { ejected: "bad", "not ready": "warning", terminating: "idle" };
+
+/**
+ * @param {Rate[]} rates
+ * @param {"total" | "failed"} field
+ */
+export function sum(rates, field) {
+  return rates.reduce((all, each) => all + each[field], 0);
+}
+
+/**
+ * @param {Service} service
+ * @param {number[]} history Its latest rates, oldest first.
+ * @param {Set<string>} denied The pods, as NAMESPACE/NAME, at which a policy has dropped calls.
+ */
+export function flow(service, history, denied) {
+  const key = `${service.ns}/${service.name}`;
+  const { sources, moreSources, endpoints, moreEndpoints } = service;
+  return h(
+    "section",
+    { class: "flow card", "data-key": key, "aria-label": `Service ${key}` },
+    ends("Sources", sources, moreSources, "No route or caller", new Set()),
+    lines(sources, moreSources, true),
+    hub(service, history),
+    lines(endpoints, moreEndpoints, false),
+    ends("Endpoints", endpoints, moreEndpoints, "No endpoint", denied),
+  );
+}
+
+/**
+ * @param {Service} service
+ * @param {number[]} history
+ */
+function hub({ ns, name, detail, problem, rates }, history) {
+  const address = link("workloads", { api: "v1", kind: "Service", ns, name });
+  return h(
+    "div",
+    { class: "hub" },
+    h("span", { class: "small muted" }, `Service in ${ns}`),
+    h("h2", {}, h("a", { href: address }, name)),
+    h("span", { class: "small muted" }, detail),
+    h("div", { class: "measure" }, figures(rates), errors(rates)),
+    history.some(Boolean) && sparkline(history),
+    problem && h("p", { class: "small problem mark tone-bad" }, problem),
+  );
+}
+
+/**
+ * @param {string} label
+ * @param {End[]} shown
+ * @param {number} more
+ * @param {string} none
+ * @param {Set<string>} denied
+ */
+function ends(label, shown, more, none, denied) {
+  const rest = more ? `and ${more.toLocaleString("en-US")} more` : !shown.length && none;
+  return h(
+    "ul",
+    { class: "ends", "aria-label": label },
+    shown.map((each) => end(each, denied.has(`${each.ns}/${each.name}`))),
+    rest && h("li", { class: "rest small muted", "data-key": "" }, rest),
+  );
+}
+
+/**
+ * @param {End} end
+ * @param {boolean} isDenied
+ */
+function end({ api, kind, ns, name, detail, rates, state }, isDenied) {
+  const title = api ? h("a", { href: link("workloads", { api, kind, ns, name }) }, name) : name;
+  const below = [kind !== "Pod" && api && kind, detail].filter(Boolean).join(" · ");
+  return h(
+    "li",
+    { class: "end", "data-key": `${kind}/${ns}/${name}`, "data-state": state },
+    h("span", { class: "name", title: name }, title),
+    figures(rates),
+    h("span", { class: "about small muted", title: below }, below),
+    h(
+      "span",
+      { class: "states" },
+      isDenied && badge("warning", "policy drops"),
+      errors(rates),
+      state && badge(STATES[state], state),
+    ),
+  );
+}
+
+/** @param {Rate[]} rates */
+function figures(rates) {
+  const each = rates.map(({ unit, total }) =>
+    h(
+      "span",
+      {},
+      h("strong", {}, total.toLocaleString("en-US", { maximumFractionDigits: total < 10 ? 1 : 0 })),
+      ` ${UNITS[unit]}`,
+    ),
+  );
+  return h("span", { class: "figures" }, each.length ? each : "idle");
+}
+
+/** @param {Rate[]} rates */
+function errors(rates) {
+  const share = failedShare(rates);
+  const percent = share < 0.01 ? "<1" : Math.round(100 * share);
+  return share > 0 && badge(share < 0.05 ? "warning" : "bad", `${percent}% errors`);
+}
+
+/** @param {Rate[]} rates */
+function failedShare(rates) {
+  return Math.min(1, sum(rates, "failed") / (sum(rates, "total") || 1));
+}
+
+/**
+ * The lines only illustrate the figures. Each row of the list beside them is one unit high.
+ * @param {End[]} shown
+ * @param {number} more
+ * @param {boolean} isLeft
+ */
+function lines(shown, more, isLeft) {
+  const rows = Math.max(1, shown.length + Math.sign(more));
+  const paths = shown.map((each, index) => {
+    const [from, to] = isLeft ? [index + 0.5, rows / 2] : [rows / 2, index + 0.5];
+    const d = `M0 ${from}C5 ${from} 5 ${to} 10 ${to}`;
+    const total = sum(each.rates, "total");
+    const failing = each.state === "ejected" || failedShare(each.rates) >= 0.05;
+    const tone = failing ? "bad" : total ? "good" : "idle";
+    const style = `--width: ${(1.5 + 2.5 * Math.log10(1 + total)).toFixed(1)}`;
+    return svg(
+      "g",
+      { class: `tone-${tone}`, style, "data-key": each.kind + each.ns + each.name },
+      svg("path", { d, class: total ? "pipe" : "unused" }),
+      total > 0 && svg("path", { d, class: "moving" }),
+    );
+  });
+  const shape = { viewBox: `0 0 10 ${rows}`, preserveAspectRatio: "none" };
+  const style = `--rows: ${rows}`;
+  return svg("svg", { class: "lines", ...shape, style, "aria-hidden": "true" }, paths);
+}
+
+/** @param {number[]} history */
+function sparkline(history) {
+  const [highest, start] = [Math.max(...history), HISTORY - history.length];
+  const points = history.map(
+    (rate, at) => `${start + at},${(10 - (9 * rate) / highest).toFixed(1)}`,
+  );
+  const shape = { viewBox: `0 0 ${HISTORY - 1} 10`, preserveAspectRatio: "none" };
+  return svg(
+    "svg",
+    { class: "sparkline", ...shape, "aria-hidden": "true" },
+    svg("polygon", { points: `${start},10 ${points.join(" ")} ${HISTORY - 1},10` }),
+    svg("polyline", { points: points.join(" ") }),
+  );
+}

@@ -1,0 +1,62 @@
+"""Counts what a node's proxies carry, but only while `podling ui` reads the counts.
+
+Pure; `now` is the event loop's time in seconds.
+"""
+
+from collections.abc import Callable, Iterable
+from typing import Final, NamedTuple
+
+REQUESTS, CONNECTIONS = "requests", "connections"
+FROM, TO = "from", "to"
+LINGER_SECONDS: Final = 10.0
+"""Seconds after the last reading at which counting ends."""
+EDGES_MAX: Final = 5000
+
+
+class Edge(NamedTuple):
+    """One way into or out of a Service."""
+
+    unit: str
+    """REQUESTS for the HTTP proxies, and CONNECTIONS for TCP connections and UDP flows."""
+    service: str
+    side: str
+    """FROM or TO."""
+    other: str
+    """FROM: the name of a route's rule, or a client's IP address. TO: an endpoint's IP address."""
+
+
+class TrafficCounts:
+    """The counts of one node."""
+
+    def __init__(self) -> None:
+        self.counting = False
+        """Proxies check this before they build an `Edge`."""
+        self.ejections: list[Callable[[], Iterable[tuple[str, str]]]] = []
+        """Each returns the Service and the IP address of the endpoints that a proxy has ejected."""
+        self._counts: dict[Edge, list[int]] = {}
+        self._began = 0.0
+        self._until = 0.0
+
+    def add(self, edge: Edge, total: int, failed: int, now: float) -> None:
+        """Beyond EDGES_MAX, new edges are left out until the next reading."""
+        if now >= self._until:
+            self.counting, self._counts = False, {}
+        elif edge in self._counts or len(self._counts) < EDGES_MAX:
+            counts = self._counts.setdefault(edge, [0, 0])
+            counts[0] += total
+            counts[1] += failed
+
+    def read(self, now: float) -> dict[str, object]:
+        """Return the counts since the time `began`, and count for another LINGER_SECONDS."""
+        if now >= self._until:
+            self._counts, self._began = {}, now
+        self.counting, self._until = True, now + LINGER_SECONDS
+        reading: dict[str, object] = {
+            "began": self._began,
+            "now": now,
+            "edges": [[*edge, *counts] for edge, counts in self._counts.items()],
+            "ejected": sorted({each for source in self.ejections for each in source()}),
+        }
+        if len(self._counts) >= EDGES_MAX:
+            self._counts, self._began = {}, now
+        return reading
