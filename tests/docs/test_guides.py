@@ -61,3 +61,8 @@ def test_testing_an_operator(reader):
 @pytest.mark.slow
 def test_chaos(reader):
     reader.follow(guide("chaos"))
+
+
+@pytest.mark.slow
+def test_learning(reader):
+    reader.follow(guide("learning"))
