@@ -23,12 +23,16 @@ from tests.ui.browser import chromium, opened, shown  # noqa: E402
 
 GUIDE = ROOT / "docs/guide/learning.md"
 PICTURES = ROOT / "docs/pictures"
-VIEWPORT = {"width": 1280, "height": 800}
+WIDTH, HEIGHT = 1280, 840
 
 
 def take(page: Page, name: str) -> None:
+    """Leave out the empty part of the page below the view."""
     page.mouse.move(0, 0)
-    page.screenshot(path=PICTURES / f"{name}.png")
+    view = page.locator(".view").bounding_box()
+    height = min(HEIGHT, view["y"] + view["height"])
+    clip = {"x": 0, "y": 0, "width": WIDTH, "height": height}
+    page.screenshot(path=PICTURES / f"{name}.png", clip=clip)
     print(f"wrote docs/pictures/{name}.png")
 
 
@@ -82,8 +86,9 @@ def control_loops(page: Page, link: str, cluster: TestCluster) -> None:
 def traffic(page: Page, link: str) -> None:
     page.goto(f"{link}#/traffic?search=default/web")
     expect(page.get_by_label("Endpoints").get_by_text("conn/s")).to_have_count(4)
-    page.wait_for_function("document.querySelector('.sparkline polyline')?.points.length > 15")
-    page.set_viewport_size({"width": 1280, "height": 420})
+    expect(page.locator(".sparkline polyline")).to_have_attribute(
+        "points", re.compile(r"( \S+){30}")
+    )
     take(page, "traffic")
 
 
@@ -92,7 +97,8 @@ def main() -> None:
     with contextlib.closing(Clusters()) as clusters, chromium() as browser:
         cluster = clusters.shared(3, 3)
         cluster.apply(*(each.text for each in steps(GUIDE.read_text()) if isinstance(each, File)))
-        with shown(cluster) as link, opened(browser, link, viewport=VIEWPORT) as page:
+        viewport = {"width": WIDTH, "height": HEIGHT}
+        with shown(cluster) as link, opened(browser, link, viewport=viewport) as page:
             raft(page, cluster)
             control_loops(page, link, cluster)
             traffic(page, link)

@@ -100,6 +100,16 @@ def test_only_the_places_between_which_a_pod_moves_have_changed():
     assert (board.count(UNSCHEDULED), board.count("node-2"), board.tones.total()) == (0, 1, 1)
 
 
+def test_the_pods_that_stand_for_replicas_are_not_counted():
+    board, etcd = NodeBoard(), pod("etcd", "replica-1")
+    etcd["metadata"] |= {
+        "annotations": {node_board.MIRROR: ""},
+        "labels": {"tier": "control-plane"},
+    }
+    board.set_pod("kube-system/etcd", etcd)
+    assert board.tones.total() == 0
+
+
 def test_a_crowded_card_keeps_the_pod_that_fails():
     board = NodeBoard()
     for number in range(node_board.PODS_MAX):

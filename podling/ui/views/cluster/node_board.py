@@ -15,6 +15,7 @@ UNSCHEDULED: Final = ""
 """Stands for the node of the pods that have none."""
 PODS_MAX: Final = 120
 """The most pods on one card. Those that need attention come first."""
+MIRROR: Final = "kubernetes.io/config.mirror"
 URGENCY: Final = ("bad", "warning", "busy", "good", "idle")
 
 
@@ -51,7 +52,7 @@ class NodeBoard:
         self._touch(name)
 
     def set_pod(self, key: str, pod: Object | None) -> None:
-        summary = None if pod is None else pod_summary.summary(pod)
+        summary = None if pod is None or _is_replica(pod) else pod_summary.summary(pod)
         if (old := self._places.pop(key, None)) is not None:
             self.tones[self._pods[old].pop(key).tone] -= 1
             if not self._pods[old]:
@@ -96,6 +97,11 @@ class NodeBoard:
         self._versions[name] = self.version
         if name and name not in self.nodes and name not in self._pods:
             del self._versions[name]
+
+
+def _is_replica(pod: Object) -> bool:
+    """The pods that stand for the control plane are on no node, and the ring shows their state."""
+    return MIRROR in meta.annotations(pod) and meta.labels(pod).get("tier") == "control-plane"
 
 
 def _node(node: Object) -> Node:

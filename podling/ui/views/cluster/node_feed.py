@@ -70,7 +70,6 @@ class NodeFeed:
                         "shown": shown,
                         "matches": len(matches),
                         "ready": sum(node.tone != "bad" for node in board.nodes.values()),
-                        "placed": sum(map(board.count, board.nodes)),
                         "pods": dict(board.tones),
                     }
                 await asyncio.sleep(INTERVAL)

@@ -27,7 +27,6 @@ import { badge, emptyState, notice } from "../../shell/states.js";
  * @property {string[]} shown
  * @property {number} matches
  * @property {number} ready
- * @property {number} placed The pods on nodes, which those of the control plane are not.
  * @property {Partial<Record<Tone, number>>} pods
  */
 
@@ -123,9 +122,8 @@ function tileMap() {
  */
 function summary(changes, count, pods) {
   const ready = `${changes.ready.toLocaleString()} of ${count.toLocaleString()} ready`;
-  const placed = `${changes.placed.toLocaleString()} of them on nodes`;
   return [
-    h("span", { class: "muted" }, `${ready} · ${plural(pods, "pod")}, ${placed}`),
+    h("span", { class: "muted" }, `${ready} · ${plural(pods, "pod")}`),
     ...TONES.filter(([tone]) => changes.pods[tone]).map(([tone, word]) =>
       badge(tone, `${changes.pods[tone]?.toLocaleString()} ${word}`),
     ),
