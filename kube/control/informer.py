@@ -235,7 +235,8 @@ class Informer:
     def _notify_all(self, key: str, changed: Object | None = None) -> None:
         if recording.listeners and changed is not None:
             version = str(meta.resource_version(changed))
-            recording.announced = int(version) if version.isdecimal() else 0
+            # An aggregated server's version may be any text, but a revision fits into 63 bits.
+            recording.announced = int(version) if version.isdecimal() and len(version) < 19 else 0
         self._changing = True
         for subscriber in tuple(self._subscribers):
             self.notify(subscriber, key)

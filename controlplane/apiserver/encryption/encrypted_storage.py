@@ -85,6 +85,11 @@ class EncryptedStorage:
         watch = await self._storage.watch(start, end, after_revision=after_revision)
         return _DecryptingWatch(watch, self._keys)
 
+    async def watch_history(self, start: bytes, end: bytes, *, after_revision: int) -> Watch:
+        """Like `watch`, but a value stays encrypted if its key is gone, as after a rotation."""
+        watch = await self._storage.watch(start, end, after_revision=after_revision)
+        return _LenientWatch(watch, self._keys)
+
     def _concerns(self, kv: KeyValue) -> bool:
         return kv.key.startswith(self._keys.covered) or kv.value.startswith(ENCRYPTED)
 
@@ -131,6 +136,14 @@ class _DecryptingWatch:
         if not deleted:
             kv = KeyValue(kv.key, await self._keys.decrypt(kv.key, kv.value), *kv[2:])
         return Event(kv, previous and await _if_readable(self._keys, previous), deleted)
+
+
+class _LenientWatch(_DecryptingWatch):
+    async def _event(self, event: Event) -> Event:
+        try:
+            return await super()._event(event)
+        except Undecryptable:
+            return event
 
 
 async def _if_readable(keys: Keyring, kv: KeyValue | None) -> KeyValue | None:

@@ -6,6 +6,7 @@ import itertools
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.encryption.encrypted_storage import EncryptedStorage
 from podling.controlplane.apiserver.request.messages import Sink
 from podling.controlplane.apiserver.storage.interface import (
     Compacted,
@@ -37,7 +38,9 @@ class Trace:
             sink.write(line(type="error", message=str(error)))
 
     async def _send_after(self, after: int, now: int, follow: bool, sink: Sink) -> None:
-        watch = await self._core.storage.watch(START, END, after_revision=after)
+        storage = self._core.storage
+        begin = storage.watch_history if isinstance(storage, EncryptedStorage) else storage.watch
+        watch = await begin(START, END, after_revision=after)
         try:
             sink.write(line(type="start", after=after, revision=now))
             async with TaskSet("writes") as tasks:

@@ -1,19 +1,25 @@
 import asyncio
+from dataclasses import replace
 from random import Random
 
 import orjson
 import pytest
 
 from podling.aiokit.backoff import Backoff
+from podling.controlplane.apiserver.client_controls import ClientControls
+from podling.controlplane.apiserver.control_surroundings import Surroundings
+from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.apiserver.write_trace import subscriptions
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.control.causes import recording
-from podling.kube.control.informer import InformerFactory
+from podling.kube.control.causes import KeyCauses, recording
+from podling.kube.control.informer import Informer, InformerFactory
 from podling.kube.control.reconciler import DONE, Reconciler
-from tests.controlplane.apiserver.api import MemorySink, config_map
+from podling.kube.control.reflector import Source
+from podling.simulate.memory_storage import MemoryStorage
+from tests.controlplane.apiserver.api import CONFIG, MemorySink, config_map, running_api
 from tests.controlplane.apiserver.controlled import (
     CONTROLS,
     MAPS,
@@ -21,6 +27,7 @@ from tests.controlplane.apiserver.controlled import (
     acting_as,
     running_replicas,
 )
+from tests.controlplane.apiserver.encryption.files import static, write
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 
@@ -62,6 +69,40 @@ async def test_the_history_has_both_states_and_no_value_of_a_secret(cluster):
 
     await cluster.storage.compact(patched["revision"] - 1)
     assert await read(api, "writes", "write") == [patched]
+
+
+async def test_the_history_goes_on_past_a_secret_whose_key_was_rotated_out(tmp_path):
+    keys, old, new = tmp_path / "keys.yaml", static("aesgcm", "old"), static("aesgcm", "new")
+    write(keys, old)
+    async with running_api(
+        MemoryStorage(), replace(CONFIG, encryption=EncryptionFile(keys))
+    ) as api:
+        ClientControls(api.core, Surroundings(lambda: 0.0, Random(0)))
+        after = await api.reached()
+        secret = await api.create(SECRETS, {"metadata": {"name": "a"}, "stringData": {"a": "b"}})
+        write(keys, new, old)
+        await api.put(f"{SECRETS}/a", secret)
+        write(keys, new)
+        await api.create(SECRETS, {"metadata": {"name": "b"}})
+        states = [each["new"] for each in await read(api, f"writes?after={after}", "write")]
+    assert [each["metadata"]["name"] for each in states] == ["a", "b"]
+    assert states[0]["data"] == {"a": "(hidden)"}
+
+
+async def test_a_version_that_is_no_revision_is_no_cause_and_fails_no_write(cluster):
+    """An aggregated API server may use any text as a resourceVersion."""
+    api, waiting, informer = cluster.admin, KeyCauses(), Informer(Source(kinds.CONFIG_MAP))
+    await follow(api, "writers?follow=true")
+    informer.subscribe(waiting.note)
+    foreign = {"metadata": {"name": "a", "resourceVersion": "9" * 30}}
+    informer.put(foreign, orjson.dumps(foreign))
+    transport = InProcessTransport(api.core.handler.handle, OPERATOR)
+    with waiting.working("collector", "a"):
+        await Client(transport, user_agent="collector").create(
+            kinds.CONFIG_MAP, config_map("b"), "default"
+        )
+    await transport.close()
+    assert (await read(api, "writers", "writer"))[-1]["causes"] == []
 
 
 async def test_writers_and_causes_are_recorded_only_while_somebody_follows(cluster):
