@@ -113,6 +113,8 @@ class Connection:
         self._waited += tcp.DIAL_SECONDS
         first, *others = self._endpoints
         self._endpoints = (*others, first) if self._waited < tcp.LAST_DIAL_SECONDS else ()
+        now = self._shared.loop.time()
+        self._shared.outbound.failed(self._source, first, not self._endpoints, now)
         self._dial()
 
     def _redial(self, code: int) -> None:

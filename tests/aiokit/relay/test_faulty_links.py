@@ -2,13 +2,14 @@
 
 import asyncio
 import socket
-from contextlib import AsyncExitStack, closing
+from contextlib import AsyncExitStack, closing, suppress
 from random import Random
 
 import pytest
 
 from podling.aiokit.addresses import listen
 from podling.aiokit.links import Effect, Links
+from podling.aiokit.relay import tcp
 from podling.aiokit.relay.destinations import Outbound
 from podling.aiokit.relay.relays import Relays
 from tests.aiokit.relay.test_relays import InOrder, read_all
@@ -22,13 +23,15 @@ class Rig:
 
     def __init__(self, stack):
         self.stack, self.links = stack, Links(Random(1))
+        self.failures = []
 
     async def connect(self, protocol):
         enter, relays = self.stack.enter_context, Relays("test")
         self.stack.push_async_callback(relays.close)
         self.server, self.other = (enter(listen(host, 0, protocol)) for host in (SERVER, OTHER))
         self.destinations = InOrder([self.server.getsockname(), self.other.getsockname()])
-        listener, outbound = listen(RELAY, 0, protocol), Outbound(lambda *_: None, {}, self.links)
+        listener = listen(RELAY, 0, protocol)
+        outbound = Outbound(lambda *_: None, {}, self.links, lambda *f: self.failures.append(f))
         enter(closing(await relays.serve(listener, self.destinations, outbound)))
         client = enter(socket.socket(type=listener.type))
         client.bind((CLIENT, 0))
@@ -82,6 +85,16 @@ async def test_a_new_connection_goes_to_an_endpoint_that_its_client_can_reach(ri
     await rig.connect("TCP")
     await rig.accept(rig.other)
     assert not rig.destinations.slow
+
+
+async def test_attempts_behind_cut_links_are_reported_as_failed(rig, monkeypatch):
+    monkeypatch.setattr(tcp, "DIAL_SECONDS", 0.01)
+    monkeypatch.setattr(tcp, "LAST_DIAL_SECONDS", 0.02)
+    rig.links.replace(lambda *_: CUT)
+    with suppress(ConnectionResetError):
+        await read_all(await rig.connect("TCP"))
+    attempts = [(endpoint[0], was_last) for _, endpoint, was_last, _ in rig.failures]
+    assert attempts == [(SERVER, False), (OTHER, True)]
 
 
 async def test_a_cut_loses_datagrams(rig):
