@@ -1,6 +1,7 @@
 """The command `podling ui`."""
 
 import asyncio
+import logging
 import os
 import signal
 import subprocess
@@ -60,6 +61,8 @@ def ui(
         config = kubeconfig.load(path or layout.kubeconfig)
     except kubeconfig.KubeconfigError as error:
         raise click.ClickException(str(error)) from None
+    # The page tells when the cluster is down or refuses. Clients would warn of that here too.
+    logging.getLogger("podling.kube").setLevel(logging.ERROR)
     own = session.own_layout(config, layout)
     if target is not None:
         _export(config, own, target)
