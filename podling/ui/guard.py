@@ -5,6 +5,10 @@ localhost too, because cookies are not separated by port.
 """
 
 import hmac
+import os
+import socket
+import sys
+from pathlib import Path
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
@@ -28,21 +32,21 @@ def middleware(token: str, ticket: str) -> Middleware:
     """Return the check of each request.
 
     `ticket` leads to the page once. It is for the command that opens the browser, whose arguments
-    other users can read.
+    other users can read, so it is of no use to their processes.
     """
     tickets = [ticket]
 
     @web.middleware
     async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
         # Any port will do, so that the page works through an SSH tunnel.
-        if request.host.rpartition(":")[0] not in HOSTS:
+        if request.host.partition(":")[0] not in HOSTS:
             raise web.HTTPForbidden(text="This page is served only as 127.0.0.1 or localhost.")
         acts = request.method not in ("GET", "HEAD") or "Upgrade" in request.headers
         own = f"http://{request.host}"
         if request.headers.get("Origin", "" if acts else own) != own:
             raise web.HTTPForbidden(text="Requests from other sites are refused.")
         first = request.raw_path.split("/")[1]
-        if tickets and _equal(first, tickets[0]):
+        if tickets and _equal(first, tickets[0]) and _is_from_this_user(request):
             tickets.clear()
             raise web.HTTPFound(f"/{token}/")
         if not _equal(first, token):
@@ -54,6 +58,22 @@ def middleware(token: str, ticket: str) -> Middleware:
 
 async def add_headers(_: web.Request, response: web.StreamResponse) -> None:
     response.headers.update(HEADERS)
+
+
+def _is_from_this_user(request: web.Request) -> bool:
+    """Look up who owns the other end of the connection. Root can read the token anyway."""
+    ends = [request.get_extra_info(name) for name in ("peername", "sockname")]
+    try:
+        wanted = [
+            f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}"
+            for host, port in ends
+        ]
+        rows = map(str.split, Path("/proc/net/tcp").read_text("ascii").splitlines())
+    except (OSError, TypeError):
+        return False
+    own = ("0", str(os.geteuid()), os.environ.get("SUDO_UID"))
+    # A socket that its process has closed has no inode, and is listed as root's.
+    return any(row[1:3] == wanted and row[7] in own and row[9] != "0" for row in rows)
 
 
 def _equal(given: str, secret: str) -> bool:

@@ -1,7 +1,12 @@
 """Who may reach the server of `podling ui`."""
 
+import asyncio
+import os
+from subprocess import PIPE
+
 import aiohttp
 import pytest
+from yarl import URL
 
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.ui import server, session
@@ -36,8 +41,22 @@ async def test_the_link_for_the_browser_works_once(links):
     assert [await status(links.once), await status(links.once)] == [302, 403]
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
+async def test_another_user_cannot_take_the_link_for_the_browser(links):
+    """It is in the browser's arguments, and the browser takes a while to start."""
+    url = URL(links.once)
+    script = f"exec 3<>/dev/tcp/{url.host}/{url.port}; cat >&3; head -1 <&3"
+    other = await asyncio.create_subprocess_exec(
+        "setpriv", "--reuid=65534", "bash", "-c", script, stdin=PIPE, stdout=PIPE, cwd="/"
+    )
+    request = f"GET {url.path} HTTP/1.1\r\nHost: {url.host}:{url.port}\r\n\r\n"
+    response, _ = await other.communicate(request.encode())
+    assert [response.split()[1], await status(links.once)] == [b"403", 302]
+
+
 async def test_other_hosts_and_origins_are_refused(links):
     assert await status(links.page, Host="localhost:9") == 200
+    assert await status(links.page, Host="localhost") == 200  # Browsers leave out port 80.
     assert await status(links.page, Host="rebound.example:80") == 403
     assert await status(links.page, Origin="http://127.0.0.1:9") == 403
     assert await status(f"{links.page}action/kill", "POST") == 403
