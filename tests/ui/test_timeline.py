@@ -105,6 +105,17 @@ def test_markup_stays_text_and_secrets_stay_hidden_also_in_the_export(
 
 
 @pytest.mark.slow
+def test_a_loop_of_creations_and_deletions_stands_out(browser, podling_api):
+    maps = "/api/v1/namespaces/default/configmaps"
+    with shown(podling_api) as link, opened(browser, f"{link}#/timeline") as page:
+        for _ in range(8):
+            made = podling_api.api.request("POST", maps, {"metadata": {"generateName": "loop-"}})
+            podling_api.api.request("DELETE", f"{maps}/{made['metadata']['name']}")
+        page.locator(".busy").get_by_role("link", name="ConfigMap loop-*").click()
+        expect(writes(page, "keeps changing")).to_have_count(16)
+
+
+@pytest.mark.slow
 def test_a_busy_object_stands_out_and_the_slider_shows_its_past(browser, podling_api):
     with shown(podling_api) as link, opened(browser, f"{link}#/timeline") as page:
         for number in range(30):

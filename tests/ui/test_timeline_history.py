@@ -86,3 +86,30 @@ def test_large_objects_are_bounded_by_their_size(monkeypatch):
 def test_a_difference_marks_the_lines_of_both_states():
     lines = difference({"a": 1, "b": 2, "c": 3}, {"a": 1, "b": 4, "c": 3, "d": 5})
     assert lines == [" a: 1", "-b: 2", "+b: 4", " c: 3", "+d: 5"]
+
+
+def come_and_go(steps):
+    """Return what keeps changing after pods with generated names were created (+) and deleted."""
+    history = History()
+    for revision, (sign, *suffix) in enumerate(steps, 1):
+        pod = state("Pod", "web-" + "".join(suffix))
+        pod["metadata"]["generateName"] = "web-"
+        write(history, revision, *((None, pod) if sign == "+" else (pod, None)))
+    return [(row["prefix"], row["count"]) for row in history.busiest()]
+
+
+def test_objects_that_are_created_and_deleted_in_a_loop_stand_out_together():
+    assert come_and_go(f"{sign}{n}" for n in range(8) for sign in "+-") == [("web-", 16)]
+
+
+def test_scaling_and_replacing_older_objects_are_no_loop():
+    assert come_and_go(f"{sign}{n}" for sign in "+-" for n in range(40)) == []
+    assert come_and_go(f"{step}{n}" for n in range(40) for step in ("-old", "+new")) == []
+
+
+def test_kinds_of_one_name_in_two_groups_are_counted_apart():
+    history = History()
+    for revision in range(1, limits.BUSY_WRITES + 1):
+        api = "v1" if revision % 2 else "serving.knative.dev/v1"
+        write(history, revision, *(state("Service", "s", api=api, spec={"n": n}) for n in (1, 2)))
+    assert history.busiest() == []

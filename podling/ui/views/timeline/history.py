@@ -25,6 +25,8 @@ BUSY_WRITES, BUSY_SECONDS = 30, 10
 """An object keeps changing if, within the window, it has this many writes, or writes in this many
 different seconds.
 """
+BUSY_ROUNDS: Final = 5
+"""So do objects of one name or `generateName` that are made anew this often within the window."""
 BUSY_SHOWN: Final = 5
 
 
@@ -40,6 +42,8 @@ class Write:
     is_intent: bool
     about: float
     """The write's time, or else that of the last one before it that has a time."""
+    prefix: str
+    """The object's `generateName`."""
     version: int = 0
 
     def difference(self) -> list[str]:
@@ -121,19 +125,18 @@ class History:
             self._attribute(write, record)
 
     def busiest(self) -> list[Object]:
-        """Return the objects that keep changing, each as its newest row with a `count`."""
-        found: dict[tuple[str, str, str], list[Write]] = {}
+        """Return the objects that keep changing, each as its newest row with a `count`.
+
+        One with a `prefix` stands for all that a loop has created under generated names.
+        """
+        families: dict[tuple[str, ...], list[Write]] = {}
         for write in reversed(self._shelves[False]):
             if write.about < self.now - BUSY_WINDOW:
                 break
             row = write.row
-            found.setdefault((row["kind"], row["ns"], row["name"]), []).append(write)
-        busy = [
-            writes[0].row | {"count": len(writes)}
-            for writes in found.values()
-            if len(writes) >= BUSY_WRITES
-            or (len(writes) >= BUSY_SECONDS and len({int(w.about) for w in writes}) >= BUSY_SECONDS)
-        ]
+            key = row["api"].rpartition("/")[0], row["kind"], row["ns"], write.prefix or row["name"]
+            families.setdefault(key, []).append(write)
+        busy = [each for family in families.values() for each in _busy_among(family)]
         return sorted(busy, key=lambda row: -row["count"])[:BUSY_SHOWN]
 
     def _read(self, record: Object) -> Write:
@@ -171,8 +174,8 @@ class History:
         }
         # The copy is of the exact size, whereas orjson's result may hold a larger buffer.
         states = bytes(memoryview(orjson.dumps([old, new])))
-        owner = inference.owner_of(obj)
-        return Write(row, states, metadata.get("uid", ""), owner, is_intent, self._time)
+        owner, prefix = inference.owner_of(obj), metadata.get("generateName", "")
+        return Write(row, states, metadata.get("uid", ""), owner, is_intent, self._time, prefix)
 
     def _attribute(self, write: Write, record: Object) -> None:
         row, manager = write.row, record.get("manager", "")
@@ -205,6 +208,33 @@ class History:
         write.version = self.version = self.version + 1
         self._writes[write.row["id"]] = write
         self._writes.move_to_end(write.row["id"])
+
+
+def _busy_among(family: Sequence[Write]) -> Iterator[Object]:
+    """`family` has the recent writes of one name or `generateName`, newest first."""
+    if len(family) < BUSY_SECONDS:
+        return
+    if _rounds(family) >= BUSY_ROUNDS:
+        yield family[0].row | {"count": len(family), "prefix": family[0].prefix}
+        return
+    by_name: dict[str, list[Write]] = {}
+    for write in family:
+        by_name.setdefault(write.row["name"], []).append(write)
+    for writes in by_name.values():
+        if len(writes) >= BUSY_WRITES or len({int(each.about) for each in writes}) >= BUSY_SECONDS:
+            yield writes[0].row | {"count": len(writes), "prefix": ""}
+
+
+def _rounds(family: Sequence[Write]) -> int:
+    """Count how often a creation has followed the deletion of an object that was itself new."""
+    created, rounds, is_missing = set(), 0, False
+    for write in reversed(family):
+        if write.row["action"] == "created":
+            created.add(write.uid)
+            rounds, is_missing = rounds + is_missing, False
+        elif write.row["action"] == "deleted" and write.uid in created:
+            is_missing = True
+    return rounds
 
 
 def _identifier(revision: int, index: int) -> str:

@@ -62,11 +62,13 @@ export function filters(all, parameters, address) {
 /** @param {Busy} busy */
 export function busyObjects(busy) {
   const items = busy.map((row) => {
-    const { kind, ns, name } = row;
+    const { api, kind, ns, prefix } = row;
+    const name = prefix ? `${prefix}*` : row.name;
+    const filter = prefix ? { q: `${kind}/${prefix}` } : { name };
     return h(
       "li",
-      { "data-key": `${kind} ${ns} ${name}` },
-      h("a", { href: link("timeline", { kind, ns, name }) }, `${kind} ${name}`),
+      { "data-key": `${api} ${kind} ${ns} ${name}` },
+      h("a", { href: link("timeline", { kind, ns, ...filter }) }, `${kind} ${name}`),
       ` ${row.count} times`,
     );
   });
@@ -105,7 +107,7 @@ export function writes(shown, selected, busy, address) {
           { class: "what" },
           objectName(row),
           h("span", { class: "muted small" }, row.ns),
-          busy.some((each) => isSameObject(each, row)) && badge("warning", "keeps changing"),
+          busy.some((each) => standsFor(each, row)) && badge("warning", "keeps changing"),
         ),
         h("span", { class: "writer small" }, row.writer),
         h("span", { class: "gist muted small" }, gist(row)),
@@ -113,6 +115,15 @@ export function writes(shown, selected, busy, address) {
     );
   });
   return h("ol", { class: "writes", "aria-label": "Writes", onkeydown: moveFocus }, items);
+}
+
+/**
+ * @param {Busy[number]} busy
+ * @param {Row} row
+ */
+function standsFor(busy, row) {
+  const isGenerated = busy.prefix && row.name.startsWith(busy.prefix);
+  return isSameObject(isGenerated ? { ...busy, name: row.name } : busy, row);
 }
 
 /**

@@ -28,7 +28,8 @@
  * @property {boolean} isCurrent Whether the history has been read.
  * @property {number} after The revision after which no write was missed.
  * @property {[number, number]} oldest The first `n` that is kept, of ordinary and of routine rows.
- * @property {(Row & {count: number})[]} busy The objects that keep changing.
+ * @property {(Row & {count: number, prefix: string})[]} busy The objects that keep changing. One
+ *   with a prefix stands for all whose names were generated from it.
  */
 /** @typedef {{isFirst: boolean, rows: Row[], state: State}} Message */
 /** @typedef {import("../../shell/router.js").Parameters} Parameters */
@@ -121,7 +122,9 @@ export class Rows {
  * @param {Row} b
  */
 export function isSameObject(a, b) {
-  return a.name === b.name && a.kind === b.kind && a.ns === b.ns;
+  if (a.name !== b.name || a.kind !== b.kind || a.ns !== b.ns) return false;
+  const [one, other] = [a, b].map(({ api }) => api.slice(0, api.indexOf("/") + 1));
+  return one === other;
 }
 
 /**
