@@ -43,6 +43,7 @@ async def feed(
                 if (latest := picture(watcher.tree, selection) | {"scope": scope}) != sent:
                     yield (sent := latest)
             await asyncio.sleep(FRAME_SECONDS if sent else LOADING_SECONDS)
+        watcher.is_in_doubt = True
         raise _unreachable(failure.result())
 
 

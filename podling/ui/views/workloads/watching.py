@@ -42,6 +42,8 @@ class Watcher:
     def __init__(self, session: Session, namespace: str) -> None:
         self.tree = Tree()
         self.pods = session.informers.informer(kinds.POD, namespace=namespace)
+        self.is_in_doubt = False
+        """Whether the cluster has stopped responding, so that the tree may be out of date."""
         self._session = session
         self._namespace = namespace
         self._uids: dict[Informer, dict[str, str]] = {}
@@ -144,6 +146,9 @@ class Watchers:
         Raises ApiError or TransportError.
         """
         if known := self._by_namespace.get("") or self._by_namespace.get(namespace):
+            if known.is_in_doubt:
+                await probe(self._session.client, known.pods.source.namespace)
+                known.is_in_doubt = False
             return known
         try:
             await probe(self._session.client, "")
