@@ -2,6 +2,7 @@
 
 from podling.cluster import faults
 from podling.cluster.faults import Fault
+from podling.kube.objects import meta
 from podling.ui.views.cluster import node_board
 from podling.ui.views.cluster.consensus import ELECTION_SECONDS, Consensus
 from podling.ui.views.cluster.node_board import UNSCHEDULED, NodeBoard
@@ -103,7 +104,7 @@ def test_only_the_places_between_which_a_pod_moves_have_changed():
 def test_the_pods_that_stand_for_replicas_are_not_counted():
     board, etcd = NodeBoard(), pod("etcd", "replica-1")
     etcd["metadata"] |= {
-        "annotations": {node_board.MIRROR: ""},
+        "annotations": {meta.MIRROR: ""},
         "labels": {"tier": "control-plane"},
     }
     board.set_pod("kube-system/etcd", etcd)

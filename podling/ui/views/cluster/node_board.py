@@ -15,7 +15,6 @@ UNSCHEDULED: Final = ""
 """Stands for the node of the pods that have none."""
 PODS_MAX: Final = 120
 """The most pods on one card. Those that need attention come first."""
-MIRROR: Final = "kubernetes.io/config.mirror"
 URGENCY: Final = ("bad", "warning", "busy", "good", "idle")
 
 
@@ -101,7 +100,7 @@ class NodeBoard:
 
 def _is_replica(pod: Object) -> bool:
     """The pods that stand for the control plane are on no node, and the ring shows their state."""
-    return MIRROR in meta.annotations(pod) and meta.labels(pod).get("tier") == "control-plane"
+    return meta.MIRROR in meta.annotations(pod) and meta.labels(pod).get("tier") == "control-plane"
 
 
 def _node(node: Object) -> Node:
