@@ -8,11 +8,11 @@ from typing import Final
 import orjson
 
 from podling.aiokit.tasks import TaskSet
-from podling.kube.client.client import ANY_VERSION
 from podling.kube.client.transport import TransportError
 from podling.kube.kinds import NODE, POD
 from podling.kube.objects import quantity
 from podling.kube.objects.errors import ApiError
+from podling.ui import probing
 from podling.ui.endpoints import Parameters
 from podling.ui.session import Session
 from podling.ui.views.cluster import injuries
@@ -45,7 +45,8 @@ class NodeFeed:
         usage: dict[str, Json] = {}
         async with TaskSet("nodes") as tasks:
             tasks.spawn(self._measure(cards, usage), name="usage")
-            while True:
+            failure = tasks.spawn(probing.first_failure(self._client, NODE), name="probe")
+            while not failure.done():
                 changed, message = board.changed(version), {}
                 if order is not board.order():
                     order = message["order"] = board.order()
@@ -73,16 +74,19 @@ class NodeFeed:
                         "pods": dict(board.tones),
                     }
                 await asyncio.sleep(INTERVAL)
+            raise probing.explained(failure.result())
 
     async def _wait_for_lists(self) -> None:
-        """Informers try again in silence, so ask for the reason. Raises what the server says."""
+        """Raises ApiError or TransportError if the nodes or the pods cannot be listed."""
         for informer in (self._nodes, self._pods):
-            while not informer.synced:
-                await self._client.list(
-                    informer.kind, field_selector="metadata.name=-", resource_version=ANY_VERSION
-                )
+            while True:
+                try:
+                    await probing.probe(self._client, informer.kind)
+                except TransportError as error:
+                    raise probing.explained(error) from error
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(informer.wait_synced(), USAGE_SECONDS)
+                    break
 
     async def _measure(self, cards: dict[str, Json], usage: dict[str, Json]) -> None:
         """Keep `usage` up to date for the real nodes among `cards`."""

@@ -19,6 +19,7 @@ from podling.kube.objects.meta import Object
 from podling.proxy.gateway import api as gateway
 from podling.proxy.policy.denials import DENIED
 from podling.proxy.services.routing_table import SERVICE_NAME_LABEL
+from podling.ui import probing
 from podling.ui.endpoints import Parameters
 from podling.ui.session import Session
 from podling.ui.views.traffic import sources
@@ -88,8 +89,10 @@ class TrafficFeed:
         """Yield a picture every second. Raises if the cluster's Services cannot be listed."""
         rates, search = Rates(), parameters.get("search", "")
         while True:
-            # Informers try again in silence, so this request is there for its error.
-            await self._session.client.raw("GET", kinds.SERVICE.path(), query={"limit": "1"})
+            try:
+                await probing.probe(self._session.client, kinds.SERVICE)
+            except TransportError as error:
+                raise probing.explained(error) from error
             objects = self._objects
             await objects.follow_routes()
             with contextlib.suppress(TimeoutError):

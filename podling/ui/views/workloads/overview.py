@@ -6,9 +6,10 @@ from http import HTTPStatus
 from typing import Final
 
 from podling.aiokit.tasks import TaskSet
-from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
+from podling.kube.kinds import POD
 from podling.kube.objects.errors import ApiError
+from podling.ui import probing
 from podling.ui.endpoints import Parameters
 from podling.ui.session import Session
 from podling.ui.views.workloads import watching
@@ -16,7 +17,6 @@ from podling.ui.views.workloads.picture import Selection, picture
 
 FRAME_SECONDS: Final = 0.15
 LOADING_SECONDS: Final = 0.02
-PROBE_SECONDS: Final = 3.0
 
 
 async def feed(
@@ -32,10 +32,10 @@ async def feed(
         yield {"forbidden": str(error)}
         return
     except TransportError as error:
-        raise _unreachable(error) from error
+        raise probing.explained(error) from error
     scope = watcher.pods.source.namespace
     async with TaskSet("workloads") as tasks:
-        failure = tasks.spawn(_first_failure(session.client, scope), name="probe")
+        failure = tasks.spawn(probing.first_failure(session.client, POD, scope), name="probe")
         version, sent = -1, None
         while not failure.done():
             if watcher.tree.version != version and (sent or watcher.has_pods):
@@ -44,22 +44,4 @@ async def feed(
                     yield (sent := latest)
             await asyncio.sleep(FRAME_SECONDS if sent else LOADING_SECONDS)
         watcher.is_in_doubt = True
-        raise _unreachable(failure.result())
-
-
-async def _first_failure(client: Client, namespace: str) -> Exception:
-    """One failed probe is normal while the client moves on to another replica."""
-    failures = 0
-    while True:
-        await asyncio.sleep(PROBE_SECONDS / (1 + 2 * failures))
-        try:
-            await watching.probe(client, namespace)
-            failures = 0
-        except (ApiError, TransportError) as error:
-            if (failures := failures + 1) > 1:
-                return error
-
-
-def _unreachable(error: Exception) -> TransportError:
-    advice = "`podling status` tells whether it runs"
-    return TransportError(f"The cluster cannot be read; {advice}. The error is: {error}")
+        raise probing.explained(failure.result())

@@ -8,12 +8,12 @@ from typing import Final
 
 from podling.kube import kinds
 from podling.kube.client import discovery
-from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.control.informer import Informer, InformerFactory
 from podling.kube.kinds import Kind
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
+from podling.ui.probing import probe
 from podling.ui.session import Session
 from podling.ui.views.workloads import owner_summary
 from podling.ui.views.workloads.tree import Tree, item_of
@@ -147,21 +147,16 @@ class Watchers:
         """
         if known := self._by_namespace.get("") or self._by_namespace.get(namespace):
             if known.is_in_doubt:
-                await probe(self._session.client, known.pods.source.namespace)
+                await probe(self._session.client, kinds.POD, known.pods.source.namespace)
                 known.is_in_doubt = False
             return known
         try:
-            await probe(self._session.client, "")
+            await probe(self._session.client, kinds.POD, "")
             namespace = ""
         except ApiError as error:
             if error.code != HTTPStatus.FORBIDDEN or not namespace:
                 raise
-            await probe(self._session.client, namespace)
+            await probe(self._session.client, kinds.POD, namespace)
         if namespace not in self._by_namespace:
             self._by_namespace[namespace] = Watcher(self._session, namespace)
         return self._by_namespace[namespace]
-
-
-async def probe(client: Client, namespace: str) -> None:
-    """Raise the error that informers would keep to themselves, if pods cannot be listed."""
-    await client.raw("GET", kinds.POD.path(namespace), query={"limit": "1"})

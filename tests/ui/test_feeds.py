@@ -1,18 +1,19 @@
-"""What the feed of the view Workloads tells a page."""
+"""What the feeds tell a page when the cluster is down."""
 
 import pytest
 
 from podling.kube.client import kubeconfig
 from podling.kube.client.transport import TransportError
 from podling.ui import session
-from podling.ui.views import workloads
+from podling.ui.views import all_endpoints
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
-async def test_a_page_that_tries_again_gets_no_old_picture_of_a_cluster_that_is_down(podling_api):
+@pytest.mark.parametrize("name", ["nodes", "workloads", "traffic"])
+async def test_a_page_that_tries_again_gets_no_old_picture(podling_api, name):
     async with session.opened(kubeconfig.load(podling_api.kubeconfig), None) as opened:
-        feed = workloads.endpoints(opened).feeds["workloads"]
+        [feed] = [each.feeds[name] for each in all_endpoints(opened) if name in each.feeds]
         pictures = feed({})
         await anext(pictures)
         identifier = podling_api.directory.name.removeprefix("fork-")
