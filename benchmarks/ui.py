@@ -46,7 +46,9 @@ RECORDER = """
 const numbers = (selector, text) => [...document.querySelectorAll(selector)]
   .map((each) => Number(/^(?:.*a-marker-)?(\\d+)$/.exec(text(each))?.[1] ?? 0));
 window.readings = [];
+window.firstPicture = 0;
 (function look() {
+  if (!firstPicture && document.querySelector("%s")) firstPicture = Date.now() / 1000;
   const reading = (%s) ? Math.max(0, ...%s) : -1;
   if (reading > (readings.at(-1)?.[0] ?? -1)) readings.push([reading, Date.now() / 1000]);
   requestAnimationFrame(look);
@@ -59,8 +61,10 @@ class View:
     """How to tell, in JavaScript, what a view shows."""
 
     address: str
+    first: str
+    """A selector of what it shows first: nodes, owners or the latest writes."""
     is_complete: str
-    """Whether it shows the cluster, which has at least `{pods}` pods."""
+    """Whether it has read all `{pods}` pods, or the whole history."""
     numbers: str
     """The numbers of the markers that it shows or, with `by_revision`, of the revisions."""
     by_revision: bool = False
@@ -69,17 +73,20 @@ class View:
 VIEWS = {
     "cluster": View(
         "cluster?node={node}",
+        "[data-tile]",
         "document.querySelector('section.nodes')?.dataset.podCount >= {pods}",
         "numbers('[data-pod]', (each) => each.dataset.pod)",
     ),
     "workloads": View(
         "workloads",
+        ".row",
         "document.querySelector('.totals strong')?.textContent.replace(/\\D/g, '') >= {pods}",
         "numbers('.row .name', (each) => each.textContent)",
     ),
     "timeline": View(
         "timeline",
-        "document.querySelector('.writes li')",
+        ".writes li",
+        "document.querySelector('.heading .badge')?.textContent === 'Live'",
         "numbers('.writes li:first-child .when b', (each) => each.textContent)",
         by_revision=True,
     ),
@@ -159,7 +166,9 @@ async def served(cluster: TestCluster) -> AsyncIterator[tuple[str, int]]:
     """Yield the link and the process ID of a new `podling ui`."""
     program, root = Path(sys.executable).with_name("podling"), cluster.launcher.layout.root
     process = await asyncio.create_subprocess_exec(
-        program, "ui", "--no-browser", "--dir", root, stdout=asyncio.subprocess.PIPE
+        *(program, "ui", "--no-browser", "--dir", root),
+        stdout=asyncio.subprocess.PIPE,
+        start_new_session=True,  # As in a terminal of its own: Linux shares the CPU by sessions.
     )
     try:
         assert process.stdout is not None
@@ -187,15 +196,17 @@ async def measure(
     page = await browser.new_page(viewport={"width": 1440, "height": 900})
     page.set_default_timeout(30_000)
     is_complete = view.is_complete.format(pods=options.pods)
-    await page.add_init_script(RECORDER % (is_complete, view.numbers))
+    await page.add_init_script(RECORDER % (view.first, is_complete, view.numbers))
     opened = time.time()
     await page.goto(f"{link}#/{view.address.format(node=load.node)}")
     while not (readings := await page.evaluate("readings")):
-        if time.time() - opened > 30:
-            print(f"{name}: no picture within 30 s")
+        if time.time() - opened > 120:
+            print(f"{name}: no complete picture within 120 s")
             return
         await asyncio.sleep(0.1)
-    report(f"{name}: first picture", [readings[0][1] - opened], "s", FIRST_PICTURE)
+    first = await page.evaluate("firstPicture")
+    report(f"{name}: first picture", [first - opened], "s", FIRST_PICTURE)
+    report(f"{name}: complete picture", [readings[0][1] - opened], "s")
     marks: list[tuple[float, int, int]] = []
     samples = [await memories(browser, page, pid)]
     began, done, used = time.time(), load.done, sum(cpu_seconds(pid))

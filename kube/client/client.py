@@ -51,7 +51,12 @@ class Client:
     """A Kubernetes API client. It authenticates with the credentials of its transport."""
 
     def __init__(
-        self, transport: Transport, *, user_agent: str, request_timeout: float = 30.0
+        self,
+        transport: Transport,
+        *,
+        user_agent: str,
+        request_timeout: float = 30.0,
+        page_size: int = PAGE,
     ) -> None:
         """`request_timeout` is the seconds allowed for a whole response, or for a watch or log to
         begin.
@@ -59,6 +64,7 @@ class Client:
         self._transport = transport
         self._user_agent = user_agent
         self._timeout = request_timeout
+        self._page_size = page_size
 
     async def get(
         self,
@@ -113,7 +119,7 @@ class Client:
         resource_version: str = "",
     ) -> AsyncGenerator[ObjectList, None]:
         """Yield the pages of a list, all from the same revision."""
-        query = {"limit": str(limit or PAGE)} | _present(
+        query = {"limit": str(limit or self._page_size)} | _present(
             labelSelector=label_selector,
             fieldSelector=field_selector,
             resourceVersion=resource_version,

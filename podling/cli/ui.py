@@ -1,6 +1,7 @@
 """The command `podling ui`."""
 
 import asyncio
+import gc
 import logging
 import os
 import signal
@@ -16,6 +17,9 @@ from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.ui import export, server, session
+
+COLLECT_AFTER = (200_000, 20, 50)
+"""With Python's own thresholds, collecting garbage takes longer than decoding a large cluster."""
 
 
 @click.command()
@@ -63,6 +67,8 @@ def ui(
         raise click.ClickException(str(error)) from None
     # The page tells when the cluster is down or refuses. Clients would warn of that here too.
     logging.getLogger("podling.kube").setLevel(logging.ERROR)
+    gc.freeze()
+    gc.set_threshold(*COLLECT_AFTER)
     own = session.own_layout(config, layout)
     if target is not None:
         _export(config, own, target)

@@ -3,6 +3,7 @@
 import contextlib
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from random import Random
 
 from podling.aiokit import ids
@@ -12,12 +13,15 @@ from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
+from podling.kube.client.transport import Transport
 from podling.kube.control.informer import InformerFactory
 from podling.ui import failover
 
 USER_AGENT = "podling-ui"
 REQUEST_SECONDS = 5.0
 """Short, so that a replica that is paused or cut off is soon passed over."""
+PAGE_SIZE, LIST_SECONDS = 10_000, 20.0
+"""A list's first page comes from a cache, but the later ones of a busy kind come from the store."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,14 +61,17 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
         urls = {each.name: each.api_url for each in replicas}
     async with contextlib.AsyncExitStack() as stack:
 
-        def client(*endpoints: str) -> Client:
+        def connect(*endpoints: str) -> Transport:
             transport = kubeconfig.transport(config, endpoints)
             stack.push_async_callback(transport.close)
-            return Client(transport, user_agent=USER_AGENT, request_timeout=REQUEST_SECONDS)
+            return transport
 
-        each_alone = {name: client(url) for name, url in urls.items()}
-        any_one, rng = client(*urls.values()), ids.system_rng()
-        informers = InformerFactory(any_one, rng)
+        client = partial(Client, user_agent=USER_AGENT, request_timeout=REQUEST_SECONDS)
+        each_alone = {name: client(connect(url)) for name, url in urls.items()}
+        shared, rng = connect(*urls.values()), ids.system_rng()
+        any_one = client(shared)
+        lister = client(shared, request_timeout=LIST_SECONDS, page_size=PAGE_SIZE)
+        informers = InformerFactory(lister, rng)
         await informers.start()
         stack.push_async_callback(informers.stop)
         tasks = await stack.enter_async_context(TaskSet("ui"))

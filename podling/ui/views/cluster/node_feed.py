@@ -38,9 +38,9 @@ class NodeFeed:
 
     async def follow(self, parameters: Parameters) -> AsyncGenerator[object, None]:
         """The cards are those of the first nodes whose names contain the parameter `node`."""
-        await self._wait_for_lists()
+        await self._wait_for_nodes()
         board, wanted = self._board, parameters.get("node", "")
-        version, order, matches = -1, None, []
+        version, has_pods, order, matches = -1, False, None, []
         cards: dict[str, Json] = {}
         usage: dict[str, Json] = {}
         async with TaskSet("nodes") as tasks:
@@ -63,8 +63,12 @@ class NodeFeed:
                         "faults": injuries.of(name, faults) if name else [],
                         "target": name in self._controls.targets,
                     }
-                if message or version != board.version or cards != before:
-                    version = board.version
+                if message or (version, has_pods, before) != (
+                    board.version,
+                    self._pods.synced,
+                    cards,
+                ):
+                    version, has_pods = board.version, self._pods.synced
                     yield message | {
                         "tiles": {name: board.tile(name) for name in changed & board.nodes.keys()},
                         "cards": [card for name, card in cards.items() if card != before.get(name)],
@@ -72,21 +76,20 @@ class NodeFeed:
                         "matches": len(matches),
                         "ready": sum(node.tone != "bad" for node in board.nodes.values()),
                         "pods": dict(board.tones),
+                        "hasPods": has_pods,
                     }
                 await asyncio.sleep(INTERVAL)
             raise probing.explained(failure.result())
 
-    async def _wait_for_lists(self) -> None:
+    async def _wait_for_nodes(self) -> None:
         """Raises ApiError or TransportError if the nodes or the pods cannot be listed."""
-        for informer in (self._nodes, self._pods):
-            while True:
-                try:
-                    await probing.probe(self._client, informer.kind)
-                except TransportError as error:
-                    raise probing.explained(error) from error
-                with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(informer.wait_synced(), USAGE_SECONDS)
-                    break
+        while True:
+            try:
+                await asyncio.gather(*(probing.probe(self._client, each) for each in (NODE, POD)))
+            except TransportError as error:
+                raise probing.explained(error) from error
+            with contextlib.suppress(TimeoutError):
+                return await asyncio.wait_for(self._nodes.wait_synced(), USAGE_SECONDS)
 
     async def _measure(self, cards: dict[str, Json], usage: dict[str, Json]) -> None:
         """Keep `usage` up to date for the real nodes among `cards`."""

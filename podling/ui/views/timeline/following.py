@@ -73,15 +73,16 @@ def explained(error: Exception) -> str:
 class Follower:
     """Keeps a `History` current. All replicas have all writes, but each knows only its writers."""
 
-    def __init__(self, session: Session, after: int = 0) -> None:
+    def __init__(self, session: Session, after: int = 0, last: int = REVISIONS_MAX) -> None:
+        """It begins after the revision `after`, and at most `last` revisions ago."""
         self.history = History()
-        self.generation = 0
-        """Grows when the cluster turns out to be a new one, and `history` is replaced."""
+        """It is replaced if the cluster turns out to be a new one."""
         self.problem = ""
         self.revision = after
         """All writes up to this revision have been read."""
         self.is_current = False
         self._session = session
+        self._last = last
         self._target = 0
         self._news = asyncio.Event()
 
@@ -100,7 +101,7 @@ class Follower:
                 failures = failures + 1 if before is self._news else 1
                 if failures >= len(replicas):
                     self.problem = explained(error)
-                    self._announce()
+                    self.announce()
             if not 0 < failures < len(replicas):
                 await asyncio.sleep(RETRY_SECONDS)
 
@@ -116,17 +117,16 @@ class Follower:
 
     async def read_writes(self, client: Client, *, follow: bool) -> None:
         """Continue after the last complete revision. Raises ApiError or TransportError."""
-        stream = records(client, WRITES, after=self.revision, last=REVISIONS_MAX, follow=follow)
+        stream = records(client, WRITES, after=self.revision, last=self._last, follow=follow)
         async with contextlib.aclosing(stream):
             async for found in stream:
                 for record in found:
                     if record["type"] == "start" and record["revision"] < self.revision:
                         self.history, self.revision = History(), 0
-                        self.generation += 1
                         return
                     self._take(record)
                 self.problem = ""
-                self._announce()
+                self.announce()
 
     async def read_writers(self, client: Client, *, follow: bool) -> None:
         """Raises ApiError or TransportError."""
@@ -137,7 +137,7 @@ class Follower:
                     if record["type"] == "writer":
                         self.history.add_writer(record)
                 if self.history.version != before:
-                    self._announce()
+                    self.announce()
 
     def _take(self, record: Object) -> None:
         match record["type"]:
@@ -152,7 +152,8 @@ class Follower:
                 self.history.now = record["time"]
                 self.is_current = self.revision >= self._target
 
-    def _announce(self) -> None:
+    def announce(self) -> None:
+        """Wake those who wait for `news`."""
         self._news.set()
         self._news = asyncio.Event()
 

@@ -36,11 +36,13 @@ async def feed(
     scope = watcher.pods.source.namespace
     async with TaskSet("workloads") as tasks:
         failure = tasks.spawn(probing.first_failure(session.client, POD, scope), name="probe")
-        version, sent = -1, None
+        version, sent = None, None
         while not failure.done():
-            if watcher.tree.version != version and (sent or watcher.has_pods):
-                version = watcher.tree.version
-                if (latest := picture(watcher.tree, selection) | {"scope": scope}) != sent:
+            has_pods = watcher.has_pods
+            if (watcher.tree.version, has_pods) != version and (sent or watcher.can_be_shown):
+                version = watcher.tree.version, has_pods
+                latest = picture(watcher.tree, selection) | {"scope": scope, "hasPods": has_pods}
+                if latest != sent:
                     yield (sent := latest)
             await asyncio.sleep(FRAME_SECONDS if sent else LOADING_SECONDS)
         watcher.is_in_doubt = True

@@ -63,6 +63,12 @@ class Watcher:
         """Whether the first list of pods is in the tree."""
         return self.pods.synced and len(self._uids[self.pods]) >= len(self.pods)
 
+    @property
+    def can_be_shown(self) -> bool:
+        """Whether the pods are in the tree, or else all their owners, which are read sooner."""
+        owners = [each for each in self._uids if each is not self.pods]
+        return self.has_pods or (all(each.synced for each in owners) and any(map(len, owners)))
+
     def _follow(self, informer: Informer) -> None:
         uids = self._uids[informer] = {}
 

@@ -27,6 +27,7 @@ import { badge, emptyState, notice } from "../../shell/states.js";
  * @property {string[]} shown
  * @property {number} matches
  * @property {number} ready
+ * @property {boolean} hasPods Whether the pods have been read, which takes longer than the nodes.
  * @property {Partial<Record<Tone, number>>} pods
  */
 
@@ -123,7 +124,7 @@ function tileMap() {
 function summary(changes, count, pods) {
   const ready = `${changes.ready.toLocaleString()} of ${count.toLocaleString()} ready`;
   return [
-    h("span", { class: "muted" }, `${ready} · ${plural(pods, "pod")}`),
+    h("span", { class: "muted" }, `${ready} · ${changes.hasPods ? plural(pods, "pod") : "reading the pods…"}`),
     ...TONES.filter(([tone]) => changes.pods[tone]).map(([tone, word]) =>
       badge(tone, `${changes.pods[tone]?.toLocaleString()} ${word}`),
     ),

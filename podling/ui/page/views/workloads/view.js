@@ -12,7 +12,7 @@ import { tree } from "./tree.js";
 /** @typedef {import("./parts.js").Target} Target */
 /**
  * @typedef {{rows: import("./tree.js").Row[], page: number, pageSize: number, total: number,
- *   pods: Record<string, number>, namespaces: string[], scope: string}} Picture
+ *   pods: Record<string, number>, namespaces: string[], scope: string, hasPods: boolean}} Picture
  */
 
 const EXPLANATION = "What owns each pod, how far rollouts have come, and why a pod does not run.";
@@ -189,7 +189,7 @@ class Workloads {
       const advice = "Enter a namespace above in which your user may list pods.";
       return emptyState("You may not list pods here", `${advice} (${this.forbidden})`);
     }
-    if (!this.picture) {
+    if (!this.picture?.hasPods) {
       return this.problem
         ? emptyState("Waiting for the cluster", "The workloads appear as soon as it responds.")
         : emptyState("Loading…", "");
@@ -204,7 +204,8 @@ class Workloads {
 }
 
 /** @param {Picture} picture */
-function totals({ pods }) {
+function totals({ pods, hasPods }) {
+  if (!hasPods) return [h("span", { class: "muted" }, "Reading the pods…")];
   const all = Object.values(pods).reduce((sum, count) => sum + count, 0);
   const each = Object.entries(TONES)
     .filter(([tone]) => pods[tone])
