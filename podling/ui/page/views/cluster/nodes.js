@@ -124,7 +124,11 @@ function tileMap() {
 function summary(changes, count, pods) {
   const ready = `${changes.ready.toLocaleString()} of ${count.toLocaleString()} ready`;
   return [
-    h("span", { class: "muted" }, `${ready} · ${changes.hasPods ? plural(pods, "pod") : "reading the pods…"}`),
+    h(
+      "span",
+      { class: "muted" },
+      `${ready} · ${changes.hasPods ? plural(pods, "pod") : "reading the pods…"}`,
+    ),
     ...TONES.filter(([tone]) => changes.pods[tone]).map(([tone, word]) =>
       badge(tone, `${changes.pods[tone]?.toLocaleString()} ${word}`),
     ),
