@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator
 from typing import Final
 
 from podling.aiokit.tasks import TaskSet
+from podling.kube.objects.meta import Object
 from podling.ui.endpoints import Parameters
 from podling.ui.session import Session
 from podling.ui.views.timeline.following import Follower
@@ -30,7 +31,8 @@ class TimelineFeed:
 
     async def rows(self, _: Parameters) -> AsyncGenerator[object, None]:
         self._reading = self._reading or self._session.tasks.spawn(self._read(), name="timeline")
-        history, version, state = None, 0, None
+        history, version = None, 0
+        state: Object = {}
         while True:
             shown = self._shown
             news, is_first, history = shown.news, shown.history is not history, shown.history
