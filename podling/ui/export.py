@@ -64,7 +64,8 @@ def content(follower: Follower, title: str) -> Object:
         "rows": rows,
         "differences": differences,
         "state": follower.state(),
-        "leftOut": len(writes) - len(rows),
+        # Rows are numbered, so this includes those that the history has dropped.
+        "leftOut": max((each.row["n"] for each in writes), default=0) - len(rows),
     }
 
 

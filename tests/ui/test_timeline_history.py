@@ -1,6 +1,8 @@
 """What the timeline makes of the trace's records."""
 
+from podling.ui import export
 from podling.ui.views.timeline import history as limits
+from podling.ui.views.timeline.following import Follower
 from podling.ui.views.timeline.history import History
 from podling.ui.views.timeline.summaries import difference
 
@@ -113,3 +115,12 @@ def test_kinds_of_one_name_in_two_groups_are_counted_apart():
         api = "v1" if revision % 2 else "serving.knative.dev/v1"
         write(history, revision, *(state("Service", "s", api=api, spec={"n": n}) for n in (1, 2)))
     assert history.busiest() == []
+
+
+def test_an_export_counts_the_writes_that_the_history_has_dropped(monkeypatch):
+    monkeypatch.setattr(limits, "WRITES_MAX", 2)
+    follower = Follower(session=None)
+    for revision in range(1, 6):
+        write(follower.history, revision, None, state("ConfigMap", f"c{revision}"))
+    content = export.content(follower, "title")
+    assert (len(content["rows"]), content["leftOut"]) == (2, 3)

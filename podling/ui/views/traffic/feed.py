@@ -53,9 +53,7 @@ class _Objects:
             self._session.informers,
             await discovery.served_kinds(self._session.client),
         )
-        offered = (
-            (k.kind.resource, k.kind.version) for k in served if k.kind.group == gateway.GROUP
-        )
+        offered = ((k.kind.plural, k.kind.version) for k in served if k.kind.group == gateway.GROUP)
         wanted = {kind for kind in gateway.preferred_kinds(offered) if kind.kind in gateway.ROUTES}
         for each in self._routes:
             if each.kind not in wanted:
