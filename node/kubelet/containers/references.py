@@ -9,6 +9,7 @@ import base64
 import binascii
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Final
 
 from podling.kube.objects.meta import Object
@@ -65,6 +66,15 @@ class Credentials:
 Tokens = Mapping[TokenReference, str]
 
 
+@dataclass(frozen=True, slots=True)
+class PublishedVolume:
+    """A volume that a CSI driver has mounted for one pod."""
+
+    path: Path
+    apply_fs_group: bool
+    """Whether the kubelet gives its files the pod's fsGroup."""
+
+
 class MissingReferenceError(Exception):
     """An object or key that a pod refers to is missing; the message names it."""
 
@@ -82,6 +92,8 @@ class Sources:
     certificates: Mapping[CertificateReference, Credentials] = field(default_factory=dict)
     volumes: Mapping[str, Object] = field(default_factory=dict)
     """The PersistentVolumes of the pod's claims, by the name of the pod's volume."""
+    published: Mapping[str, PublishedVolume] = field(default_factory=dict)
+    """The pod's volumes that CSI drivers serve, by name."""
 
     def data(self, reference: Reference) -> dict[str, bytes] | None:
         """Return the decoded entries of a ConfigMap or Secret, or None if it is optional and

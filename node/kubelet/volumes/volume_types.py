@@ -8,6 +8,7 @@ A volume is a directory of the pod, or a symlink to another place on the node:
     image                                nothing: the runtime mounts it
     hostPath                             a symlink to the path, or to the pods' logs
     persistentVolumeClaim, ephemeral     a symlink to the PersistentVolume
+    csi, and claims of CSI drivers       a symlink to where the driver has mounted it
 """
 
 from collections.abc import Callable, Mapping
@@ -114,7 +115,17 @@ def _host_path(path: Path, given: SetUp) -> None:
     _link(path, logs or _checked(source, directories))
 
 
+def _published(path: Path, given: SetUp) -> None:
+    volume = given.sources.published[given.volume["name"]]
+    if volume.apply_fs_group and not path.is_symlink():
+        ownership.apply(volume.path, given.pod)
+    _link(path, volume.path)
+
+
 def _claimed(path: Path, given: SetUp) -> None:
+    if given.volume["name"] in given.sources.published:
+        _published(path, given)
+        return
     spec = given.sources.volumes[given.volume["name"]]["spec"]
     kind = next(field for field in spec if field not in NO_TYPE)
     find = PERSISTENT.get(kind)
@@ -164,6 +175,7 @@ PERSISTENT: Mapping[str, Callable[[Object, NodeDirectories], Path]] = {
 
 TYPES: Mapping[str, Callable[[Path, SetUp], None]] = {
     "configMap": _files,
+    "csi": _published,
     "downwardAPI": _secret_files,
     "emptyDir": _empty,
     "ephemeral": _claimed,
