@@ -70,6 +70,7 @@ from podling.controlplane.controllers.services.endpointslice import EndpointSlic
 from podling.controlplane.controllers.services.load_balancers import LoadBalancerController
 from podling.controlplane.controllers.services.service_cidrs import ServiceCidrController
 from podling.controlplane.controllers.storage.ephemeral_volumes import EphemeralVolumeController
+from podling.controlplane.controllers.storage.first_driver import AttachDetachOnDemand
 from podling.controlplane.controllers.storage.in_use_protection import (
     PROTECTED,
     InUseProtectionController,
@@ -304,6 +305,8 @@ class ControllerManager:
         yield binder, ClaimBindingController(named("persistentvolume-controller"), workers)
         yield binder, VolumeReclaimController(named("persistentvolume-controller"), workers)
         yield "persistentvolume-expander", VolumeResizer(named("volume_expand"), workers)
+        attacher = AttachDetachOnDemand(named("attachdetach-controller"))
+        yield "persistentvolume-attach-detach", attacher
         yield "ephemeral-volume", EphemeralVolumeController(named("ephemeral_volume"), workers)
         if self._config.volume_directory is not None:
             folders = self._folders or VolumeFolders(self._config.volume_directory)

@@ -24,6 +24,7 @@ NAMES = {
     "job-controller": "job",
     "namespace-controller": "namespace",
     "node-lifecycle-controller": "nodelifecycle",
+    "persistentvolume-attach-detach-controller": "attachdetach",
     "persistentvolume-binder-controller": "persistentvolume-binder",
     "persistentvolume-expander-controller": "persistentvolume-expander",
     "persistentvolume-protection-controller": "pv-protection",

@@ -9,6 +9,7 @@ import random
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from functools import cached_property
 from typing import Any
 
 from prometheus_client import CollectorRegistry
@@ -67,6 +68,11 @@ class ControllersTransport(InProcessTransport):
     unwatched = ""
     """A plural. Watches of it that begin from now on deliver nothing: the cache lags forever."""
 
+    @cached_property
+    def was_cut(self) -> asyncio.Event:
+        """Set once a request has not got through."""
+        return asyncio.Event()
+
     async def stream(self, request: HttpRequest, *, timeout: float) -> HttpStream:
         if request.path.endswith(f"/{self.unwatched}"):
             request = replace(request, query={**request.query, "labelSelector": "absent"})
@@ -74,6 +80,7 @@ class ControllersTransport(InProcessTransport):
 
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
         if self.cut and f"{request.method} {request.path}".startswith(self.cut):
+            self.was_cut.set()
             raise TransportError("cut off")
         return await super().request(request, timeout=timeout)
 
@@ -87,7 +94,9 @@ class World:
         manager: ControllerManager,
         tasks: TaskSet,
         transport: ControllersTransport,
+        informers: InformerFactory,
     ) -> None:
+        self.informers = informers
         self.client = client
         self.transport = transport
         self._manager = manager
@@ -239,7 +248,7 @@ async def controlling(
         manager = ControllerManager(config, context, provider)
         for component in (manager, informers, recorder):
             await component.start()
-        world = World(Client(admin, user_agent="test"), manager, tasks, transport)
+        world = World(Client(admin, user_agent="test"), manager, tasks, transport, informers)
         try:
             await world.until("the cluster begins", lambda: _has_default(world))
             yield world
