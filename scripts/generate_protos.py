@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Generate the Python modules of every `.proto` below `proto/`.
+"""Generate the Python modules of every `.proto` below `proto/` and `tests/`.
 
     scripts/generate_protos.py           write them beside the code that uses them
     scripts/generate_protos.py --check   fail if a committed module is stale or orphaned
 
 The path of a `.proto` below `proto/` says where its modules go:
-`proto/podling/node/cripb/api.proto` gives `podling/node/cripb/api_pb2.py`.
+`proto/podling/node/cripb/api.proto` gives `podling/node/cripb/api_pb2.py`. One below `tests/`
+gives a single module beside itself, which the wheel does not carry.
 
 Generated code is made one protobuf major behind the newest, so that users may have either; hence
 the compiler lives in an environment of its own (`.cache/protoc`), pinned below.
@@ -32,6 +33,7 @@ def main() -> int:
     check = parser.parse_args().check
     with tempfile.TemporaryDirectory() as scratch:
         generate(Path(scratch))
+        generate_for_tests(Path(scratch))
         wanted = {
             str(path.relative_to(scratch)): path.read_text()
             for path in sorted(Path(scratch).rglob("*"))
@@ -77,6 +79,16 @@ def generate(out: Path) -> None:
             path.unlink()
 
 
+def generate_for_tests(out: Path) -> None:
+    """Run protoc over the `.proto` files below `tests/`, which may import those in `proto/`."""
+    sources = sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("tests/**/*.proto"))
+    subprocess.run(
+        [tools() / "python", "-m", "grpc_tools.protoc", f"-I{ROOT / 'proto'}", f"-I{ROOT}",
+         f"--python_out={out}", *sources],
+        check=True,
+    )  # fmt: skip
+
+
 def tools() -> Path:
     """Create protoc's own virtual environment on first use, and return its `bin` directory."""
     marker = TOOLS / "pins"
@@ -95,7 +107,9 @@ def committed_modules() -> dict[str, str]:
     """Return the content of every generated module in the tree, by its import path as a file
     path.
     """
-    found: dict[str, str] = {}
+    found = {
+        str(path.relative_to(ROOT)): path.read_text() for path in ROOT.glob("tests/**/*_pb2.py")
+    }
     for floor in ("kube", "controlplane", "node", "proxy", "podling"):
         for pattern in GENERATED:
             for path in (ROOT / floor).rglob(pattern):
