@@ -65,18 +65,44 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
         os.close(current)
 
 
-def remove_tree(path: Path) -> bool:
+def remove_tree(path: Path, *, keep: Path | None = None) -> bool:
     """Remove a directory, including read-only parts, and return whether it is gone.
 
-    Mounts below it are left in place, as are entries that cannot be removed and a `path` that is a
-    symlink. This call blocks.
+    Nothing is removed through a mount, whether at `path` or below it. Also left in place are
+    entries that cannot be removed, a `path` that is a symlink, and the directory `keep` below it.
+    This call blocks.
     """
     with contextlib.suppress(OSError):
+        if is_mount_point(path):
+            return False
+        if keep is not None and os.path.lexists(keep):
+            _remove_around(path, keep)
+            return False
         for parent, name, is_directory in () if path.is_symlink() else walk(path, unlock=True):
             with contextlib.suppress(OSError):
                 (os.rmdir if is_directory else os.unlink)(name, dir_fd=parent)
         path.rmdir()
     return not os.path.lexists(path)
+
+
+def is_mount_point(path: Path) -> bool:
+    """Like `os.path.ismount`, but also true for bind mounts, and safe if the file system hangs."""
+    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+        parent = os.open(path.parent, os.O_PATH)
+        stack.callback(os.close, parent)
+        own = os.open(path, os.O_PATH | os.O_NOFOLLOW)
+        stack.callback(os.close, own)
+        return _mount_id(own) != _mount_id(parent)
+    return False
+
+
+def _remove_around(directory: Path, keep: Path) -> None:
+    for child in () if directory.is_symlink() else list(directory.iterdir()):
+        if child != keep:
+            try:
+                child.unlink()
+            except OSError:
+                remove_tree(child, keep=keep if keep.is_relative_to(child) else None)
 
 
 def _open(name: str, parent: int) -> int:

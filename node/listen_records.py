@@ -6,10 +6,10 @@ one system call.
 
 import contextlib
 import os
-import shutil
 from pathlib import Path
 
 from podling.aiokit import packet_rules
+from podling.aiokit.file_trees import remove_tree
 
 LATEST = "latest"
 NOT_REDIRECTED = "not-redirected"
@@ -26,7 +26,7 @@ class ListenRecords:
         """Clear the records for a new shim; `redirected` says whether it intercepts socket
         calls.
         """
-        shutil.rmtree(self._folder, ignore_errors=True)
+        remove_tree(self._folder)
         self._write(RULES_FORMAT, str(packet_rules.FORMAT))
         if not redirected:
             self._write(NOT_REDIRECTED, "true")

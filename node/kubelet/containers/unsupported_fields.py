@@ -4,8 +4,10 @@ A field that promises safety is applied or the container is refused (`refused`).
 applied or named in one Warning Event (`ignored`), so that usual manifests run without root.
 """
 
+import posixpath
 from collections.abc import Collection, Iterable, Iterator
 
+from podling.kube.objects import csi_volumes
 from podling.kube.objects.meta import Object
 from podling.node.isolation_levels import Feature, sysctl_feature
 from podling.node.kubelet.containers import security_context
@@ -38,19 +40,16 @@ def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
 
 
 def of_volumes(volumes: Iterable[Object]) -> list[str]:
-    """Return the fields of these PersistentVolumes that no isolation level supports.
+    """Return the fields of these PersistentVolumes that only NFS and CSI drivers apply.
 
     >>> of_volumes([{"metadata": {"name": "a"}, "spec": {"mountOptions": ["noexec"]}}])
     ['mountOptions of PersistentVolume a']
     """
     return [
-        f"{field} of PersistentVolume {volume['metadata']['name']}"
+        f"mountOptions of PersistentVolume {volume['metadata']['name']}"
         for volume in volumes
-        for field, used in (
-            ("mountOptions", volume["spec"].get("mountOptions")),
-            ("csi.readOnly", (volume["spec"].get("csi") or {}).get("readOnly")),
-        )
-        if used
+        if volume["spec"].get("mountOptions")
+        and not ("nfs" in volume["spec"] or csi_volumes.source_of(volume))
     ]
 
 
@@ -96,8 +95,19 @@ def _container_features(pod: Object, spec: Object) -> Iterator[Row]:
         if not mount["name"].startswith(pod_spec.API_ACCESS):
             yield Feature.NAMESPACES, f"mountPath {mount['mountPath']}", True
             yield Feature.NAMESPACES, "readOnly of a volume", mount.get("readOnly")
-        propagates = mount.get("mountPropagation") not in (None, "None")
-        yield Feature.MOUNT_PROPAGATION, "mountPropagation", propagates
+        if mount.get("mountPropagation") not in (None, "None"):
+            # The kubelet makes its own directory a shared mount, whatever the machine's root is.
+            inside = _is_in_kubelet_directory(pod, mount["name"])
+            needed = Feature.PRIVILEGES if inside else Feature.MOUNT_PROPAGATION
+            yield needed, "mountPropagation", True
+
+
+def _is_in_kubelet_directory(pod: Object, name: str) -> bool:
+    volumes = pod["spec"].get("volumes") or ()
+    volume: Object = next((each for each in volumes if each["name"] == name), {})
+    if "hostPath" in volume:
+        return f"{posixpath.normpath(volume['hostPath']['path'])}/".startswith("/var/lib/kubelet/")
+    return bool(volume.keys() & {"emptyDir", "csi", "nfs"})
 
 
 def _profile(context: Object, kind: str) -> str:

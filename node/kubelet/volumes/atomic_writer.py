@@ -11,10 +11,10 @@ directory's name is a hash of its content, so unchanged content is not written a
 import contextlib
 import hashlib
 import os
-import shutil
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from podling.aiokit.file_trees import remove_tree
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 
 DATA = "..data"
@@ -34,7 +34,7 @@ def write_files(
     if old == version:
         return False
     staged = directory / version
-    shutil.rmtree(staged, ignore_errors=True)
+    remove_tree(staged)
     staged.mkdir(mode=0o755)
     for file in files:
         path = staged / file.path
@@ -56,7 +56,7 @@ def write_files(
     swapped.rename(link)
     _link_names(directory, {file.path.split("/")[0] for file in files})
     if old:
-        shutil.rmtree(directory / old, ignore_errors=True)
+        remove_tree(directory / old)
     return True
 
 

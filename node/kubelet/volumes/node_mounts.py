@@ -4,16 +4,17 @@ import contextlib
 import ctypes
 import logging
 import os
-import re
 import tempfile
 import threading
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
+from podling.node.kubelet.volumes import kubelet_directory, mount_table
 
 log = logging.getLogger(__name__)
 
-MS_NOSUID, MS_NODEV, MS_BIND, MS_REC, MS_PRIVATE = 2, 4, 1 << 12, 1 << 14, 1 << 18
+MS_NOSUID, MS_NODEV, MS_BIND, MS_REC = 2, 4, 1 << 12, 1 << 14
+MS_PRIVATE, MS_SHARED = 1 << 18, 1 << 20
 MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
 SHARED_MEMORY = "/dev/shm"
 MEMORY = "memory"
@@ -22,8 +23,11 @@ SECRETS = "secrets"
 """The name of the tmpfs in the kubelet's directory that has a subdirectory for each pod. Upstream
 mounts one per volume, but every mount of the node is copied at each container start.
 """
+FLUSH_SECONDS = 1.0
+"""How long `release_node` waits for the unmounted file systems to write out their data."""
 
-_mounting = threading.Lock()
+_mounting = threading.RLock()
+"""Held while mounts change, and never while waiting for a file system."""
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -73,47 +77,126 @@ def bind(descriptor: int, target: Path) -> None:
     _mount(f"/proc/self/fd/{descriptor}", target, MS_BIND)
 
 
+def share(root: Path) -> None:
+    """Make mounts below the kubelet's directory propagate, unless they do. Raises OSError.
+
+    The directory is bound on itself, so that the machine's own mounts stay as they are.
+    """
+    root = root.resolve()
+    with _mounting, contextlib.ExitStack() as stack:
+        mounts = mount_table.read()
+        if (holder := mount_table.holding(mounts, root)) and holder.is_shared:
+            return
+        if not mount_table.is_bound_on_itself(mounts, root):
+            covered = os.open(root, os.O_PATH)
+            stack.callback(os.close, covered)
+            _mount(str(root), root, MS_BIND | MS_REC)
+            # The bind has copied the mounts below it. The originals would keep their directories
+            # busy forever, and only this descriptor still leads to them.
+            for mount in mount_table.below(mounts, root):
+                original = Path(f"/proc/self/fd/{covered}", os.path.relpath(mount.point, root))
+                with contextlib.suppress(OSError):
+                    while True:  # Until the last of several at one place is gone.
+                        unmount(original)
+        _mount("", root, MS_SHARED | MS_REC)
+
+
 def unmount(target: Path) -> None:
     """Unmount `target` and all mounts below it, even if they are in use. Raises OSError.
 
     They are made private first, so that the mounts from which they were bound stay in place.
     """
-    # Unmounting what lies below it must not propagate to where that came from.
-    _mount("", target, MS_PRIVATE | MS_REC)
-    _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), target)
+    with _mounting:
+        _mount("", target, MS_PRIVATE | MS_REC)
+        _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), target)
 
 
 def release(pod_directory: Path) -> bool:
-    """Free the mounts and memory of a pod's volumes, and return whether no mount is left."""
-    shared = pod_directory / MEMORY
-    if _is_own(shared):
-        remove_tree(shared.readlink())
-    remove_tree(_secrets_of(pod_directory))
-    return _unmount_below(pod_directory)
+    """Free the mounts and memory of a pod's volumes, and return whether that succeeded.
+
+    What CSI drivers have mounted stays.
+    """
+    _free_memory(pod_directory)
+    directory = pod_directory.resolve()
+    return _unmount_below(directory, [], directory / "volumes" / kubelet_directory.CSI_VOLUMES)
 
 
 def release_node(root: Path) -> bool:
-    """Like `release`, for all pods of the stopped kubelet whose directory is `root`."""
-    if not all(map(release, root.glob("pods/*"))):
-        return False
-    if os.path.ismount(root / SECRETS):
-        with contextlib.suppress(OSError):
-            unmount(root / SECRETS)
-    return not os.path.ismount(root / SECRETS)
+    """Free all mounts and memory of the stopped kubelet whose directory is `root`, including those
+    of CSI drivers, and return whether no mount is left. No file on a disk is removed.
+    """
+    root, flushing = root.resolve(), list[threading.Thread]()
+    for pod_directory in root.glob("pods/*"):
+        _free_memory(pod_directory)
+    released = _unmount_below(root, flushing)
+    while released and mount_table.is_bound_on_itself(mount_table.read(), root):
+        try:
+            unmount(root)
+        except OSError as error:
+            log.error("cannot unmount the kubelet's directory: %s", error)
+            return False
+        released = _unmount_below(root, flushing)
+    for thread in flushing:
+        thread.join(FLUSH_SECONDS / len(flushing))
+    return released
+
+
+def real_path(path: Path) -> Path:
+    """Resolve a path without asking the file system at its end, which may hang. Raises OSError."""
+    descriptor = os.open(path, os.O_PATH)
+    try:
+        return Path(f"/proc/self/fd/{descriptor}").readlink()
+    finally:
+        os.close(descriptor)
+
+
+def _free_memory(pod_directory: Path) -> None:
+    shared = pod_directory / MEMORY
+    if _is_own(shared):
+        with contextlib.suppress(FileNotFoundError):  # Another thread was faster.
+            remove_tree(shared.readlink())
+    remove_tree(_secrets_of(pod_directory))
 
 
 def _secrets_of(pod_directory: Path) -> Path:
     return pod_directory.parent.parent / SECRETS / pod_directory.name
 
 
-def _unmount_below(directory: Path) -> bool:
+def _unmount_below(
+    directory: Path, flushing: list[threading.Thread], spared: Path | None = None
+) -> bool:
+    """Unmount all that is below `directory` but not in `spared`, adding threads to `flushing`."""
     try:
-        while found := _mounts_below(directory.resolve()):
-            unmount(min(found))
+        with _mounting:
+            while found := [
+                mount
+                for mount in mount_table.below(mount_table.read(), directory)
+                if spared is None or not Path(mount.point).is_relative_to(spared)
+            ]:
+                for mount in found:
+                    if mount.type == "tmpfs":
+                        unmount(Path(mount.point))
+                    else:
+                        flushing.append(_unmount_without_waiting(Path(mount.point)))
     except OSError as error:
         log.error("cannot unmount a volume: %s", error)
         return False
     return True
+
+
+def _unmount_without_waiting(target: Path) -> threading.Thread:
+    """Unmount `target`, and return the thread that lets go of it last.
+
+    Whoever does that waits until the file system has written its data, possibly forever.
+    """
+    closing = threading.Thread(
+        target=os.close, args=[os.open(target, os.O_PATH | os.O_NOFOLLOW)], daemon=True
+    )
+    try:
+        unmount(target)
+    finally:
+        closing.start()
+    return closing
 
 
 def _is_own(link: Path) -> bool:
@@ -124,17 +207,11 @@ def _is_own(link: Path) -> bool:
         return False
 
 
-def _mounts_below(directory: Path) -> list[Path]:
-    prefix = bytes(directory) + b"/"
-    escaped = (line.split()[4] for line in Path("/proc/self/mountinfo").read_bytes().splitlines())
-    points = (re.sub(rb"\\(\d{3})", lambda code: bytes([int(code[1], 8)]), one) for one in escaped)
-    return [Path(os.fsdecode(point)) for point in points if point.startswith(prefix)]
-
-
 def _mount(source: str, target: Path, flags: int, options: str = "") -> None:
     """Call mount(2) with type tmpfs, which the kernel ignores for binds and propagation changes."""
     arguments = source.encode(), bytes(target), b"tmpfs", ctypes.c_ulong(flags), options.encode()
-    _check(_libc.mount(*arguments), target)
+    with _mounting:
+        _check(_libc.mount(*arguments), target)
 
 
 def _check(result: int, path: Path) -> None:

@@ -6,7 +6,7 @@ A volume is a directory of the pod, or a symlink to another place on the node:
     secret, downwardAPI, projected       a symlink into a tmpfs, or a directory
     emptyDir of medium Memory            a tmpfs, or a symlink into /dev/shm
     image                                nothing: the runtime mounts it
-    hostPath                             a symlink to the path, or to the pods' logs
+    hostPath                             a symlink to the path, or into the node's own directories
     persistentVolumeClaim, ephemeral     a symlink to the PersistentVolume
     csi, and claims of CSI drivers       a symlink to where the driver has mounted it
 """
@@ -22,7 +22,13 @@ from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.logs import log_directory
 from podling.node.kubelet.planning import pod_spec
-from podling.node.kubelet.volumes import atomic_writer, node_mounts, ownership, volume_files
+from podling.node.kubelet.volumes import (
+    atomic_writer,
+    kubelet_directory,
+    node_mounts,
+    ownership,
+    volume_files,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +54,8 @@ class SetUp:
     sources: Sources
     facts: PodFacts
     directories: NodeDirectories
+    root: Path
+    """The kubelet's directory."""
 
 
 def set_up(path: Path, given: SetUp) -> None:
@@ -110,9 +118,9 @@ def _memory_size(source: Object, given: SetUp) -> int:
 
 
 def _host_path(path: Path, given: SetUp) -> None:
-    source, directories = given.volume["hostPath"], given.directories
-    logs = log_directory.find(source["path"], directories.logs)
-    _link(path, logs or _checked(source, directories))
+    source = given.volume["hostPath"]
+    logs = log_directory.find(source["path"], given.directories.logs)
+    _link(path, logs or _checked(source, given))
 
 
 def _published(path: Path, given: SetUp) -> None:
@@ -122,31 +130,40 @@ def _published(path: Path, given: SetUp) -> None:
     _link(path, volume.path)
 
 
+def read_only_marker(path: Path) -> Path:
+    """Return the file whose existence says that the PersistentVolume at `path` is read-only."""
+    return path.with_name(f"{path.name}.read-only")
+
+
 def _claimed(path: Path, given: SetUp) -> None:
+    spec = given.sources.volumes.get(given.volume["name"], {}).get("spec", {})
+    if (spec.get("csi") or spec.get("nfs") or {}).get("readOnly"):
+        path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+        read_only_marker(path).touch()
     if given.volume["name"] in given.sources.published:
         _published(path, given)
         return
-    spec = given.sources.volumes[given.volume["name"]]["spec"]
     kind = next(field for field in spec if field not in NO_TYPE)
     find = PERSISTENT.get(kind)
     if find is None:
         raise MissingReferenceError(
             f"PersistentVolumes of type {kind} are not supported by this node"
         )
-    target = find(spec[kind], given.directories)
+    target = find(spec[kind], given)
     read_only = given.volume.get("persistentVolumeClaim", {}).get("readOnly")
+    read_only = read_only or read_only_marker(path).exists()
     if kind != "hostPath" and not read_only and not path.is_symlink() and target.is_dir():
         ownership.apply(target, given.pod)
     _link(path, target)
 
 
-def _local(source: Object, directories: NodeDirectories) -> Path:
-    return _existing(_allowed(source["path"], directories))
+def _local(source: Object, given: SetUp) -> Path:
+    return _existing(_allowed(source["path"], given))
 
 
-def _csi(source: Object, directories: NodeDirectories) -> Path:
+def _csi(source: Object, given: SetUp) -> Path:
     try:
-        return _existing(directories.own_volumes / own_volumes.folder(source))
+        return _existing(given.directories.own_volumes / own_volumes.folder(source))
     except ValueError as error:
         raise MissingReferenceError(str(error)) from None
 
@@ -166,9 +183,9 @@ NO_TYPE = frozenset(
 )  # fmt: skip
 """The fields of a PersistentVolume's spec that are not its volume source."""
 
-PERSISTENT: Mapping[str, Callable[[Object, NodeDirectories], Path]] = {
+PERSISTENT: Mapping[str, Callable[[Object, SetUp], Path]] = {
     "csi": _csi,
-    "hostPath": lambda source, directories: _checked(source, directories),
+    "hostPath": lambda source, given: _checked(source, given),
     "local": _local,
 }
 """For each PersistentVolume source type, the function that returns its path on this node."""
@@ -197,9 +214,14 @@ def _link(path: Path, target: Path) -> None:
     path.symlink_to(target)
 
 
-def _allowed(path: str, directories: NodeDirectories) -> Path:
-    """Resolve a host path. Raises MissingReferenceError if it is in the cluster's own directory."""
-    found, hidden = Path(path).resolve(), directories.hidden
+def _allowed(path: str, given: SetUp) -> Path:
+    """Resolve a host path. Raises MissingReferenceError if it is in the cluster's own directory,
+    unless it has led through /var/lib/kubelet into the kubelet's.
+    """
+    mapped, hidden = kubelet_directory.find(path, given.root), given.directories.hidden
+    found = (mapped or Path(path)).resolve()
+    if mapped and found.is_relative_to(given.root.resolve()):
+        return found
     if hidden is not None and found.is_relative_to(hidden.resolve()):
         raise MissingReferenceError(
             f"path {path} is inside the cluster's data directory, which pods may not see"
@@ -207,12 +229,12 @@ def _allowed(path: str, directories: NodeDirectories) -> Path:
     return found
 
 
-def _checked(source: Object, directories: NodeDirectories) -> Path:
+def _checked(source: Object, given: SetUp) -> Path:
     """Return a hostPath's resolved path, after checking it against its `type`.
 
     A missing path without a type is created, as container engines do.
     """
-    path, kind = _allowed(source["path"], directories), source.get("type") or ""
+    path, kind = _allowed(source["path"], given), source.get("type") or ""
     if kind == "DirectoryOrCreate" or (not kind and not path.exists()):
         path.mkdir(mode=0o755, parents=True, exist_ok=True)
     elif kind == "FileOrCreate":

@@ -1,6 +1,7 @@
 """Manages the volumes of the node's pods as directories, files and symlinks on the host.
 
 ROOT/pods/UID/volumes/NAME      one volume of one pod; see `volume_types`
+ROOT/pods/UID/volumes/*~*       the mount points of CSI and NFS volumes, to which NAME links
 ROOT/pods/UID/etc-hosts         the pod's /etc/hosts
 ROOT/pods/UID/volume-subpaths   mount points used while a container starts (`sub_paths`)
 ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
@@ -19,7 +20,13 @@ from podling.node.kubelet.containers import expansion, pod_dns
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources, VolumeError
 from podling.node.kubelet.logs import log_directory
-from podling.node.kubelet.volumes import node_mounts, sub_paths, volume_files, volume_types
+from podling.node.kubelet.volumes import (
+    kubelet_directory,
+    node_mounts,
+    sub_paths,
+    volume_files,
+    volume_types,
+)
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
 READ_LIMIT = 1 << 20
@@ -46,7 +53,7 @@ class Volumes:
         self._root.mkdir(mode=0o750, parents=True, exist_ok=True)
         failures = []
         for volume in pod["spec"].get("volumes") or []:
-            given = SetUp(pod, volume, sources, facts, self._directories)
+            given = SetUp(pod, volume, sources, facts, self._directories, self._root.parent)
             try:
                 volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
             except (OSError, MissingReferenceError) as error:
@@ -69,6 +76,8 @@ class Volumes:
             found, logs = [], []
             for index, entry in enumerate(spec.get("volumeMounts") or []):
                 mount, below = self._mount(pod, entry), _sub_path(entry, environment)
+                if mount.host_path:
+                    self._check_and_share(mount)
                 if pin:
                     logs += _protect_logs(mount, below, self._directories.logs)
                 if mount.HasField("image"):
@@ -98,7 +107,7 @@ class Volumes:
             path = self.directory(meta.uid(pod), entry["name"]).resolve()
             if not path.is_block_device():
                 raise MissingReferenceError(f'volume "{entry["name"]}" is not a block device')
-            access = "r" if _is_read_only(_volume(pod, entry["name"])) else "mrw"
+            access = "r" if self._is_read_only(pod, _volume(pod, entry["name"])) else "mrw"
             found.append(
                 cri.Device(
                     container_path=entry["devicePath"], host_path=str(path), permissions=access
@@ -132,12 +141,15 @@ class Volumes:
         return [cri.Mount(container_path=pod_dns.HOSTS, host_path=str(path), readonly=readonly)]
 
     def tear_down(self, uid: str, *, only_volumes: bool = False) -> None:
-        """Remove everything of a pod, or only its volumes; they may be gone already."""
+        """Remove everything of a pod, or only its volumes; they may be gone already.
+
+        The directory in which CSI drivers mount is left alone, so call this again once it is gone.
+        Several threads may call this at once, and it never waits for a mounted file system.
+        """
         directory = self._root / uid
         doomed = directory / "volumes" if only_volumes else directory
-        # Never through a mount: what is there is not the pod's.
         if doomed.exists() and node_mounts.release(directory):
-            remove_tree(doomed)
+            remove_tree(doomed, keep=directory / "volumes" / kubelet_directory.CSI_VOLUMES)
 
     def exist(self, uid: str) -> bool:
         return (self._root / uid / "volumes").exists()
@@ -149,12 +161,37 @@ class Volumes:
     def directory(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
 
+    def _check_and_share(self, mount: cri.Mount) -> None:
+        """Prepare the propagation of a mount, after checking once more where it leads: a pod may
+        have replaced a directory with a symlink since the volume was set up.
+        """
+        try:
+            source = node_mounts.real_path(Path(mount.host_path))
+        except OSError:
+            return  # The runtime reports it.
+        root, directories = self._root.parent.resolve(), self._directories
+        if source.is_relative_to(root):
+            if mount.propagation != cri.PROPAGATION_PRIVATE:
+                with contextlib.suppress(PermissionError):  # FieldsNotApplied has said so.
+                    node_mounts.share(root)
+        elif directories.hidden and source.is_relative_to(directories.hidden.resolve()):
+            shown = directories.own_volumes, directories.logs
+            if not any(source.is_relative_to(each.resolve()) for each in shown):
+                raise MissingReferenceError(
+                    f"the volume at {mount.container_path} leads into the cluster's data "
+                    "directory, which pods may not see"
+                )
+
+    def _is_read_only(self, pod: Object, volume: Object) -> bool:
+        marker = volume_types.read_only_marker(self.directory(meta.uid(pod), volume["name"]))
+        return _is_read_only(volume) or marker.exists()
+
     def _mount(self, pod: Object, entry: Object) -> cri.Mount:
         """Return the CRI mount for a volumeMount, ignoring its subPath."""
         volume = _volume(pod, entry["name"])
         mount = cri.Mount(
             container_path=os.path.join("/", entry["mountPath"]),
-            readonly=bool(entry.get("readOnly")) or _is_read_only(volume),
+            readonly=bool(entry.get("readOnly")) or self._is_read_only(pod, volume),
             propagation=PROPAGATIONS.get(
                 entry.get("mountPropagation", ""), cri.PROPAGATION_PRIVATE
             ),
@@ -234,5 +271,5 @@ def _sub_path(entry: Object, environment: Mapping[str, str]) -> str:
 
 
 def _is_read_only(volume: Object) -> bool:
-    claim = volume.get("persistentVolumeClaim") or {}
-    return bool(claim.get("readOnly")) or "image" in volume or volume_files.has_files(volume)
+    source = volume.get("persistentVolumeClaim") or volume.get("csi") or volume.get("nfs") or {}
+    return bool(source.get("readOnly")) or "image" in volume or volume_files.has_files(volume)

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePath
 from typing import Final
 
+from podling.aiokit.file_trees import remove_tree
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import OfficialImage
 from podling.node.runtime.official_images.relocation import Relocation
@@ -127,7 +128,7 @@ class StandIn:
 
     def _place(self, source: Path, target: str) -> None:
         path = self._at(target)
-        shutil.rmtree(path, ignore_errors=True)
+        remove_tree(path)
         path.unlink(missing_ok=True)
         path.parent.mkdir(parents=True, exist_ok=True)
         if not _is_below(target, [self._image.configuration]):

@@ -9,6 +9,7 @@ rebuilt entry by entry. With /home on a disk of its own:
 """
 
 import posixpath
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
@@ -23,7 +24,9 @@ PRIVATE: Final = ("/run", "/tmp")
 
 _TRANSIENT: Final = frozenset({"nsfs", "overlay", "tmpfs"})
 """The file system types that, deep in the tree, belong to other containers and are left out."""
-_LOWER_LAYERS: Final = frozenset(
+_OF_KUBELETS: Final = re.compile(r"/pods/[^/]+/(volumes|volume-subpaths)/|/plugins/kubernetes\.io/")
+"""Matches where any kubelet's volumes are mounted. A copy would keep them busy and expose them."""
+LOWER_LAYERS: Final = frozenset(
     {"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs"}
 )
 """File systems that are known to work below an overlay; others are shown read-only."""
@@ -102,6 +105,26 @@ def seen_through(bind: Bind, paths: Iterable[str]) -> list[str]:
     ]
 
 
+def without_repeats(binds: Sequence[Bind]) -> list[Bind]:
+    """Drop each bind that an enclosing bidirectional one shows anyway.
+
+    Mounting it would propagate to the node, and double the mounts there at each container start.
+    """
+
+    def is_repeat(bind: Bind) -> bool:
+        enclosing = [each for each in binds if each is not bind and is_in(bind.target, each.target)]
+        outer = max(enclosing, key=lambda each: len(each.target), default=None)
+        return (
+            outer is not None
+            and outer.propagation == "shared"
+            and outer.read_only == bind.read_only
+            and not is_in(outer.target, bind.target)
+            and seen_through(outer, [bind.source]) == [posixpath.normpath(bind.target)]
+        )
+
+    return [bind for bind in binds if not is_repeat(bind)]
+
+
 def is_in(path: str, directory: str) -> bool:
     """Whether `path` is `directory` or lies below it."""
     return bool(directory) and f"{path}/".startswith(directory.rstrip("/") + "/")
@@ -110,12 +133,13 @@ def is_in(path: str, directory: str) -> bool:
 def _show(tree: NodeTree, path: str, omitted: Sequence[str]) -> Iterator[Step]:
     filesystem = tree.mounts.get(path) if path != "/" else None
     transient = filesystem in _TRANSIENT and path.count("/") > 1
-    if transient or any(is_in(path, other) for other in omitted):
+    is_volume = filesystem is not None and _OF_KUBELETS.search(path)
+    if transient or is_volume or any(is_in(path, other) for other in omitted):
         return
     kind = tree.kind(path)
     if kind == "link":
         yield Step("link", path)
-    elif kind == "directory" and (filesystem is None or filesystem in _LOWER_LAYERS):
+    elif kind == "directory" and (filesystem is None or filesystem in LOWER_LAYERS):
         yield from _show_directory(tree, path, omitted)
     elif kind is not None:
         yield Step("read_only", path)

@@ -7,8 +7,9 @@ import contextlib
 import errno
 import os
 import stat
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from podling.node.runtime.shim import linux, process_table
@@ -55,7 +56,8 @@ class Overlays:
             self._overlay(_lower_layers(layers), self._new_layer(layers[0]), self.root)
             return
         programs = mount_plan.programs_in_tmp(self._spec, os.path.exists)
-        tree = NodeTree(process_table.mounts(), _kind, _entries, self._sandbox.rootless)
+        mounts = process_table.mounts()
+        tree = NodeTree(mounts, partial(_kind, mounts), _entries, self._sandbox.rootless)
         steps = mount_plan.plan(tree, replace(node, shown=(*node.shown, *programs)))
         needed = self._needed_directories() if os.getuid() else ()
         places = {path: mount_plan.nearest(steps, path) for path in needed}
@@ -75,7 +77,7 @@ class Overlays:
         if step.action == "link":
             os.symlink(os.readlink(step.path), target)
             return
-        make_mount_point(target, is_file=os.path.isfile(step.path))
+        make_mount_point(target, is_file=not _is_directory(step.path) and os.path.isfile(step.path))
         if step.action == "read_only":
             linux.bind(step.path, target, read_only=True)
             return
@@ -159,7 +161,18 @@ def _copy_run(run: str) -> None:
                 _make_like(f"{run}/{name}", original)
 
 
-def _kind(path: str) -> mount_plan.Kind | None:
+def _is_directory(path: str) -> bool:
+    """Like `os.path.isdir`, but without asking a file system that is mounted there."""
+    try:
+        os.close(os.open(path, os.O_PATH | os.O_DIRECTORY))
+    except OSError:
+        return False
+    return True
+
+
+def _kind(mounts: Mapping[str, str], path: str) -> mount_plan.Kind | None:
+    if path in mounts and mounts[path] not in mount_plan.LOWER_LAYERS and _is_directory(path):
+        return "directory"  # NFS or FUSE may never answer, and every container would wait.
     if os.path.islink(path):
         return "link"
     if os.path.isdir(path):

@@ -45,7 +45,8 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     if sandbox.spec.mapped_ids:
         linux.create_files_as(sandbox.spec.host_uid, sandbox.spec.host_gid)
     # Before the next line: a bidirectional volume has to remain a peer of the node's mount.
-    volumes = [_node_volume(bind, spec, sandbox, node) for bind in spec.binds if not bind.layers]
+    binds = mount_plan.without_repeats(spec.binds)
+    volumes = [_node_volume(bind, spec, sandbox, node) for bind in binds if not bind.layers]
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
     layers = overlays.Overlays(spec, sandbox)
     layers.mount(node)

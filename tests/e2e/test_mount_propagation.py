@@ -1,0 +1,106 @@
+"""A pod that does with mounts and loop devices what a CSI driver does, on a real node."""
+
+import json
+import os
+
+import pytest
+
+from tests.node.kubelet.volumes.mounting import points
+
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.slow,
+    pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount"),
+]
+
+PLUGINS = "/var/lib/kubelet/plugins"
+STAGED = "plugins/kubernetes.io/csi/disk/globalmount"
+
+
+def pod(name: str, paths: dict[str, str], **fields) -> dict:
+    """A pod with each host path of `paths` at the same place, with the given propagation."""
+    container = {
+        "name": "c",
+        "image": "busybox",
+        "command": ["sleep", "600"],
+        "terminationMessagePath": "/tmp/end",  # By default it would be made in the machine's /dev.
+        "securityContext": {"privileged": "Bidirectional" in paths.values()},
+        "volumeMounts": [
+            {"name": f"v{number}", "mountPath": path, "mountPropagation": propagation}
+            for number, (path, propagation) in enumerate(paths.items())
+        ],
+    }
+    volumes = [{"name": f"v{n}", "hostPath": {"path": path}} for n, path in enumerate(paths)]
+    spec = {"containers": [container], "volumes": volumes, "terminationGracePeriodSeconds": 1}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec | fields}
+
+
+@pytest.fixture
+def run(podling, tmp_path):
+    podling("up", "--replicas", "1", "--nodes", "1", "--network", "loopback")
+
+    def run(*pods: dict, wait: bool = True) -> None:
+        (tmp_path / "pods.json").write_text("\n".join(map(json.dumps, pods)))
+        podling("kubectl", "apply", "-f", str(tmp_path / "pods.json"))
+        if wait:
+            names = [f"pod/{each['metadata']['name']}" for each in pods]
+            podling("kubectl", "wait", "--for=condition=Ready", "--timeout=40s", *names)
+
+    return run
+
+
+def test_what_a_driver_mounts_reaches_the_node_and_outlives_the_driver(podling, run, tmp_path):
+    def shell(name: str, script: str) -> str:
+        return podling("kubectl", "exec", name, "--", "sh", "-ec", script).strip()
+
+    root, data = podling.root / "data/node-1/kubelet", tmp_path / "data"
+    data.mkdir()
+    (data / "file").write_text("precious")
+    both = dict.fromkeys(["/var/lib/kubelet", PLUGINS], "Bidirectional")
+    driver = pod("driver", {**both, "/dev": "None", str(data): "None"})
+    run(pod("bystander", {"/var/lib/kubelet": "None"}))
+    assert points(root) == ["secrets"]
+    run(driver, pod("watcher", {PLUGINS: "HostToContainer"}))
+    staged = f"/var/lib/kubelet/{STAGED}"
+    shell("driver", f"mkdir -p {staged}; mount --bind {data} {staged}")
+    assert shell("watcher", f"cat {staged}/file") == "precious"
+    podling("kubectl", "delete", "pod", "driver")
+    run(driver, pod("later", {"/var/lib/kubelet": "None"}), pod("unrelated", {}))
+    assert points(root) == [".", STAGED, "secrets"]
+    assert shell("later", f"cat {staged}/file") == "precious"
+    assert "globalmount" not in shell("unrelated", "cat /proc/self/mountinfo")
+    shell("driver", f"umount {staged}; rmdir {staged}")
+    assert points(root) == [".", "secrets"]
+    assert "FieldsNotApplied" not in podling("kubectl", "get", "events")
+
+    shell("driver", f"mkdir {staged}; mount --bind {data} {staged}")
+    podling("down", "--purge")
+    assert points(tmp_path) == []
+    assert (data / "file").read_text() == "precious"
+
+
+@pytest.mark.skipif(not os.path.exists("/dev/loop-control"), reason="no loop devices")
+def test_a_loop_device_that_a_driver_binds_on_a_file_is_a_block_volume(podling, run):
+    run(pod("driver", {PLUGINS: "Bidirectional", "/dev": "None"}))
+    in_driver = ("kubectl", "exec", "driver", "--", "sh", "-ec")
+    script = f"cd {PLUGINS}; echo blocks >disk; truncate -s 1M disk; losetup --find --show disk"
+    device = podling(*in_driver, script).strip()
+    try:
+        podling(*in_driver, f"cd {PLUGINS}; touch device; mount --bind {device} device")
+        size = {"accessModes": ["ReadWriteOnce"], "volumeMode": "Block", "storageClassName": ""}
+        volume = {"capacity": {"storage": "1Mi"}, "hostPath": {"path": f"{PLUGINS}/device"}}
+        claim = {"resources": {"requests": {"storage": "1Mi"}}}
+        head = {"apiVersion": "v1", "metadata": {"name": "raw"}}
+        run(
+            {**head, "kind": "PersistentVolume", "spec": size | volume},
+            {**head, "kind": "PersistentVolumeClaim", "spec": size | claim},
+            wait=False,
+        )
+        user = pod(
+            "user", {}, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "raw"}}]
+        )
+        user["spec"]["containers"][0]["volumeDevices"] = [{"name": "v", "devicePath": "/dev/raw"}]
+        run(user)
+        assert podling("kubectl", "exec", "user", "--", "head", "-c6", "/dev/raw") == "blocks"
+    finally:
+        podling(*in_driver, f"losetup --detach {device}")

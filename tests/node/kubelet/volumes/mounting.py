@@ -1,0 +1,57 @@
+"""Real mounts for tests, on directories that they have created."""
+
+import contextlib
+import ctypes
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from podling.node.kubelet.volumes import mount_table, node_mounts
+
+
+def points(directory: Path) -> list[str]:
+    """The mount points at or below `directory`, relative to it, with repeats."""
+    found = (Path(mount.point) for mount in mount_table.read())
+    return sorted(str(one.relative_to(directory)) for one in found if one.is_relative_to(directory))
+
+
+@contextlib.contextmanager
+def private_directory(directory: Path) -> Iterator[Path]:
+    """Yield a private tmpfs, which takes all mounts below it along. Skips without the right."""
+    directory.mkdir()
+    mount = ["mount", "--make-private", "-t", "tmpfs", "tmpfs", directory]
+    if subprocess.run(mount, capture_output=True, check=False).returncode:
+        pytest.skip("this user may not mount")
+    try:
+        yield directory
+    finally:
+        node_mounts.unmount(directory)
+
+
+def bind(source: Path, target: Path) -> None:
+    target.mkdir(parents=True, exist_ok=True)
+    descriptor = os.open(source, os.O_PATH)
+    try:
+        node_mounts.bind(descriptor, target)
+    finally:
+        os.close(descriptor)
+
+
+@contextlib.contextmanager
+def hung(target: Path) -> Iterator[None]:
+    """Mount a FUSE file system that never answers. At the end, whatever waits for it fails."""
+    try:
+        device = os.open("/dev/fuse", os.O_RDWR)
+    except OSError:
+        pytest.skip("this machine has no FUSE")
+    try:
+        target.mkdir(parents=True, exist_ok=True)
+        options = f"fd={device},rootmode=40000,user_id=0,group_id=0,allow_other".encode()
+        if ctypes.CDLL(None).mount(b"hung", bytes(target), b"fuse", ctypes.c_ulong(0), options):
+            pytest.skip("this user may not mount FUSE")
+        yield
+    finally:
+        os.close(device)
