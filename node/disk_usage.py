@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from podling.aiokit import file_trees
+from podling.node import mount_table
 
 SECONDS_PER_INODE = 0.001
 """Seconds per inode for which a result is cached: about a hundred times the cost of the walk."""
@@ -34,10 +35,21 @@ class DiskMeter:
             now = loop.time()
             self._known = {path: entry for path, entry in self._known.items() if entry[0] > now}
             stale = [path for path in wanted if path not in self._known]
-            found = await loop.run_in_executor(None, lambda: [walk(path) for path in stale])
+            found = await loop.run_in_executor(None, lambda: list(map(_own_usage, stale)))
             for path, used in zip(stale, found, strict=True):
                 self._known[path] = now + min(SECONDS_MAX, used.inodes * SECONDS_PER_INODE), used
             return {path: self._known[path][1] for path in wanted}
+
+
+def _own_usage(directory: Path) -> DiskUsage:
+    """Like `walk`, but zero if something other than memory is mounted on `directory`. That is not
+    the node's space, and may never answer.
+    """
+    if file_trees.is_mount_point(directory):
+        mount = mount_table.holding(mount_table.read(), directory.parent.resolve() / directory.name)
+        if mount is None or mount.type != "tmpfs":
+            return DiskUsage()
+    return walk(directory)
 
 
 def walk(directory: Path) -> DiskUsage:

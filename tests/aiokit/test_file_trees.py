@@ -25,16 +25,18 @@ def test_a_tree_of_any_depth_is_removed_and_no_link_followed(tmp_path: Path) -> 
     assert [path.name for path in tmp_path.rglob("*")] == ["kept", "a"]
 
 
-def test_a_bind_mount_of_the_same_disk_is_not_entered(tmp_path: Path) -> None:
+@pytest.mark.parametrize("top", ["tree", "tree/mount"])
+def test_a_bind_mount_of_the_same_disk_is_not_entered(tmp_path: Path, top: str) -> None:
     alone = ["unshare", "--map-root-user", "--mount"]
     if subprocess.run([*alone, "true"], check=False).returncode:
         pytest.skip("needs a mount namespace")
     for name in ("mine/thesis", "tree/mount", "tree/other"):
         (tmp_path / name).mkdir(parents=True)
-    program = f"from {file_trees.__name__} import *; remove_tree(Path('tree'))"
+    program = f"from {file_trees.__name__} import *; remove_tree(Path('{top}'))"
     script = f'mount --bind mine tree/mount && {sys.executable} -c "{program}"'
     subprocess.run([*alone, "sh", "-c", script], cwd=tmp_path, check=True)
-    assert (os.listdir(tmp_path / "mine"), os.listdir(tmp_path / "tree")) == (["thesis"], ["mount"])
+    assert os.listdir(tmp_path / "mine") == ["thesis"]
+    assert (tmp_path / "tree/other").exists() == (top != "tree")
 
 
 def test_an_ordinary_user_removes_directories_without_permissions() -> None:

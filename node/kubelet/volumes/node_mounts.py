@@ -9,7 +9,8 @@ import threading
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
-from podling.node.kubelet.volumes import kubelet_directory, mount_table
+from podling.node import mount_table
+from podling.node.kubelet.volumes import kubelet_directory
 
 log = logging.getLogger(__name__)
 

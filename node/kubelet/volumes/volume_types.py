@@ -9,9 +9,11 @@ A volume is a directory of the pod, or a symlink to another place on the node:
     hostPath                             a symlink to the path, or into the node's own directories
     persistentVolumeClaim, ephemeral     a symlink to the PersistentVolume
     csi, and claims of CSI drivers       a symlink to where the driver has mounted it
+    nfs, and claims of NFS volumes       a symlink to where the kubelet has mounted it
 """
 
-from collections.abc import Callable, Mapping
+import importlib
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -29,6 +31,9 @@ from podling.node.kubelet.volumes import (
     ownership,
     volume_files,
 )
+
+NFS_VOLUMES = "kubernetes.io~nfs"
+"""The directory among a pod's volumes in which NFS exports are mounted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +135,13 @@ def _published(path: Path, given: SetUp) -> None:
     _link(path, volume.path)
 
 
+def _nfs(path: Path, source: Object, options: Sequence[str] = ()) -> None:
+    """Mount an export. As upstream, its files do not get the pod's fsGroup."""
+    target = path.parent / NFS_VOLUMES / path.name
+    importlib.import_module("podling.node.kubelet.volumes.nfs").mount(source, options, target)
+    _link(path, target.absolute())
+
+
 def read_only_marker(path: Path) -> Path:
     """Return the file whose existence says that the PersistentVolume at `path` is read-only."""
     return path.with_name(f"{path.name}.read-only")
@@ -144,14 +156,17 @@ def _claimed(path: Path, given: SetUp) -> None:
         _published(path, given)
         return
     kind = next(field for field in spec if field not in NO_TYPE)
+    read_only = given.volume.get("persistentVolumeClaim", {}).get("readOnly")
+    read_only = read_only or read_only_marker(path).exists()
+    if kind == "nfs":
+        _nfs(path, spec[kind] | {"readOnly": read_only}, spec.get("mountOptions") or ())
+        return
     find = PERSISTENT.get(kind)
     if find is None:
         raise MissingReferenceError(
             f"PersistentVolumes of type {kind} are not supported by this node"
         )
     target = find(spec[kind], given)
-    read_only = given.volume.get("persistentVolumeClaim", {}).get("readOnly")
-    read_only = read_only or read_only_marker(path).exists()
     if kind != "hostPath" and not read_only and not path.is_symlink() and target.is_dir():
         ownership.apply(target, given.pod)
     _link(path, target)
@@ -198,6 +213,7 @@ TYPES: Mapping[str, Callable[[Path, SetUp], None]] = {
     "ephemeral": _claimed,
     "hostPath": _host_path,
     "image": lambda path, given: None,
+    "nfs": lambda path, given: _nfs(path, given.volume["nfs"]),
     "persistentVolumeClaim": _claimed,
     "projected": _secret_files,
     "secret": _secret_files,

@@ -9,7 +9,8 @@ ROOT/secrets/UID/NAME           the files of a volume that is kept in memory
 
 import contextlib
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
@@ -27,6 +28,7 @@ from podling.node.kubelet.volumes import (
     volume_files,
     volume_types,
 )
+from podling.node.kubelet.volumes.pod_threads import PodThreads, may_hang
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
 READ_LIMIT = 1 << 20
@@ -38,11 +40,39 @@ PROPAGATIONS = {
 
 
 class Volumes:
-    """Creates and removes the pod volumes below `root`. Calls block briefly on small files."""
+    """Creates and removes the pod volumes below `root`.
+
+    `set_up` and `mounts` block for as long as a volume's file system does; on the event loop, use
+    `prepare` and `mounted`. Other calls block briefly on small files.
+    """
 
     def __init__(self, root: Path, directories: NodeDirectories) -> None:
         self._root = root / "pods"
         self._directories = directories
+        self._threads = PodThreads()
+
+    async def prepare(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
+        """Call `set_up`, in a thread of the pod if it may take long. Raises VolumeError."""
+        if may_hang(pod):
+            await self._threads.run(meta.uid(pod), partial(self.set_up, pod, sources, facts))
+        else:
+            self.set_up(pod, sources, facts)
+
+    @contextlib.asynccontextmanager
+    async def mounted(
+        self, pod: Object, spec: Object, environment: Mapping[str, str], *, pin: bool = True
+    ) -> AsyncIterator[list[cri.Mount]]:
+        """Like `mounts`, which is entered in a thread of the pod if it may take long."""
+        stack = contextlib.ExitStack()
+        enter = partial(stack.enter_context, self.mounts(pod, spec, environment, pin=pin))
+        try:
+            found = await self._threads.run(meta.uid(pod), enter) if may_hang(pod) else enter()
+        except BaseException:
+            if not self._threads.defer(meta.uid(pod), stack.close):
+                stack.close()
+            raise
+        with stack:
+            yield found
 
     def set_up(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
         """Create or update all volumes of a pod.
@@ -146,6 +176,8 @@ class Volumes:
         The directory in which CSI drivers mount is left alone, so call this again once it is gone.
         Several threads may call this at once, and it never waits for a mounted file system.
         """
+        # A setup that was given up on may still create something.
+        self._threads.defer(uid, partial(self.tear_down, uid, only_volumes=only_volumes))
         directory = self._root / uid
         doomed = directory / "volumes" if only_volumes else directory
         if doomed.exists() and node_mounts.release(directory):

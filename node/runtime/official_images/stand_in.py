@@ -7,6 +7,7 @@ these names stays a mount, which the shim refuses.
 """
 
 import glob
+import itertools
 import os
 import re
 import shutil
@@ -14,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePath
 from typing import Final
 
-from podling.aiokit.file_trees import remove_tree
+from podling.aiokit.file_trees import remove_tree, walk
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import OfficialImage
 from podling.node.runtime.official_images.relocation import Relocation
@@ -185,10 +186,13 @@ class StandIn:
 
     def _finish(self, scripts: str) -> None:
         """Hand the directories to the container's user, and put the programs on its PATH."""
-        for directory, _, _ in os.walk(self._root):
-            os.chmod(directory, 0o755)
+        self._root.mkdir(parents=True, exist_ok=True)
+        # Not `os.walk`, which looks where the symlinks to volumes lead, and would hang with them.
+        below = ((each.name, each.parent) for each in walk(self._root) if each.is_directory)
+        for name, parent in itertools.chain(below, [(str(self._root), None)]):
+            os.chmod(name, 0o755, dir_fd=parent)
             if os.getuid() == 0:
-                os.chown(directory, self._user, -1)
+                os.chown(name, self._user, -1, dir_fd=parent)
         if not self._at("/bin").exists():
             return
         self._add_variables({"PATH": self._search_path})

@@ -116,10 +116,11 @@ def _set_up_and_exec(
         os.umask(0o022)
         linux.die_with_parent()
         cgroup = resources.prepare(plan.spec.resources)
-        _isolate(plan)
+        kept = [go, status, *([calls.fileno()] if calls else [])]
+        _isolate(plan, [*kept, *cgroup])
         resources.join_cgroup(cgroup, plan.spec)
         # Through /proc/self/fd, the working directory or the command could name the node's files.
-        linux.close_all_but([go, status, *([calls.fileno()] if calls else [])])
+        linux.close_all_but(kept)
         # Before the user changes: the way to the directory may be closed to the new one.
         os.chdir(plan.spec.cwd)
         if calls is not None:
@@ -141,7 +142,7 @@ def _set_up_and_exec(
             os._exit(code)
 
 
-def _isolate(plan: ChildPlan) -> None:
+def _isolate(plan: ChildPlan, kept: list[int]) -> None:
     user = (plan.spec.user or 0) + (plan.namespaces.sandbox.spec.host_uid if plan.namespaces else 0)
     for number, fd in enumerate((plan.stdin, plan.stdout, plan.stderr)):
         os.dup2(fd, number)
@@ -151,6 +152,9 @@ def _isolate(plan: ChildPlan) -> None:
     if plan.spec.terminal:
         fcntl.ioctl(0, termios.TIOCSCTTY, 0)
     if plan.namespaces is not None:
+        # A volume may hang, and copies of the shim's descriptors would then keep the streams and
+        # namespaces of other pods open.
+        linux.close_all_but([*kept, *plan.namespaces.sandbox.namespaces.values()])
         plan.namespaces.enter_root()
 
 

@@ -375,10 +375,16 @@ def _log_sinks(log_file: LogFile | None) -> tuple[Sink, Sink]:
 
 
 def _same_file(one: str, other: str) -> bool:
+    """Whether two paths lead to the same place. Unlike stat(2), this waits for no mount there."""
+    places = set()
     try:
-        return os.path.samefile(one, other)
+        for path in (one, other):
+            descriptor = os.open(path, os.O_PATH)
+            places.add(os.readlink(f"/proc/self/fd/{descriptor}"))
+            os.close(descriptor)
     except OSError:
         return False
+    return len(places) == 1
 
 
 async def _release_child(made: child.Child, spec: ProcessSpec, files: ProcessFiles) -> str:

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.node.kubelet.volumes import mount_table, node_mounts
+from podling.node import mount_table
+from podling.node.kubelet.volumes import node_mounts
 
 
 def points(directory: Path) -> list[str]:

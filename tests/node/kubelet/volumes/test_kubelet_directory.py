@@ -5,10 +5,11 @@ from pathlib import Path
 
 import pytest
 
+from podling.node import mount_table
 from podling.node.isolation_levels import Feature
 from podling.node.kubelet.containers import unsupported_fields
 from podling.node.kubelet.containers.references import MissingReferenceError
-from podling.node.kubelet.volumes import mount_table, node_mounts
+from podling.node.kubelet.volumes import node_mounts
 from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
 from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes

@@ -177,7 +177,7 @@ def test_a_sub_path_is_made_and_may_not_leave_the_volume(tmp_path: Path) -> None
             {"configMap": {"name": "settings", "items": [{"key": "a", "path": "../x"}]}},
             "would leave the volume",
         ),
-        ({"nfs": {"server": "x"}}, "volumes of type nfs are not supported"),
+        ({"iscsi": {"lun": 0}}, "volumes of type iscsi are not supported"),
         ({"projected": {"sources": [{"newest": {}}]}}, "not supported"),
         (
             {"projected": {"sources": [{"podCertificate": CERTIFICATE}]}},
@@ -227,7 +227,7 @@ def test_a_claimed_volume_is_found_by_its_type(tmp_path: Path, volume: str) -> N
 @pytest.mark.parametrize(
     ("kind", "source", "text"),
     [
-        ("nfs", {"server": "a", "path": "/"}, "PersistentVolumes of type nfs are not supported"),
+        ("iscsi", {"lun": 0}, "PersistentVolumes of type iscsi are not supported"),
         ("csi", {"driver": "ebs", "volumeHandle": "v"}, "driver name ebs not found"),
         ("csi", {"driver": "shared.podling.io", "volumeHandle": ".."}, "not a volume handle"),
         ("csi", {"driver": "shared.podling.io", "volumeHandle": "gone"}, "does not exist"),
@@ -239,8 +239,8 @@ def test_what_this_node_does_not_have_is_named(
 ) -> None:
     with pytest.raises(MissingReferenceError, match=text):
         set_up(tmp_path, with_volume(persistentVolumeClaim={}), claimed(kind, source))
-    with pytest.raises(MissingReferenceError, match="volumes of type nfs are not supported"):
-        set_up(tmp_path, with_volume(nfs={}))
+    with pytest.raises(MissingReferenceError, match="volumes of type iscsi are not supported"):
+        set_up(tmp_path, with_volume(iscsi={}))
 
 
 ANCHORS = [Authority.create(name, system_wall_clock).pem.decode() for name in "abc"]

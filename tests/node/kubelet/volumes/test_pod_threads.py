@@ -1,0 +1,51 @@
+"""A file system that never answers costs only the pod that uses it."""
+
+import asyncio
+import threading
+
+import pytest
+
+from podling.node.disk_usage import DiskMeter, DiskUsage
+from podling.node.kubelet.containers.references import VolumeError
+from podling.node.kubelet.volumes.pod_threads import PodThreads
+from tests.node.kubelet.builders import UID
+from tests.node.kubelet.volumes.mounting import hung, points
+from tests.node.kubelet.volumes.test_volumes import FACTS, SOURCES, volumes, with_volume
+
+
+async def test_a_call_that_timed_out_is_not_repeated_while_it_runs():
+    threads, answer, calls = PodThreads(0.02), threading.Event(), []
+    for _ in range(3):
+        with pytest.raises(VolumeError, match="timed out"):
+            await threads.run("a", lambda: (calls.append("call"), answer.wait()))
+    cleaned = threading.Event()
+    assert threads.defer("a", cleaned.set)
+    assert not threads.defer("b", cleaned.set)
+    answer.set()
+    assert await asyncio.get_running_loop().run_in_executor(None, cleaned.wait, 30)
+    assert calls == ["call"]
+
+
+async def test_hung_volumes_leave_the_loop_and_its_thread_pool_to_other_pods(machine):
+    node, source = volumes(machine / "kubelet"), {"path": str(machine / "hung")}
+    pod = with_volume({"subPath": "mine"}, hostPath=source)
+    await node.prepare(pod, SOURCES, FACTS)
+
+    async def start(pod):
+        async with node.mounted(pod, pod["spec"]["containers"][0], {}) as (mount,):
+            return mount
+
+    with hung(machine / "hung"):
+        many = [pod | {"metadata": {"uid": f"uid-{number}"}} for number in range(40)]
+        calls = [start(pod), *(node.prepare(each, SOURCES, FACTS) for each in many)]
+        stuck = asyncio.gather(*calls, return_exceptions=True)
+        assert await DiskMeter().measure([machine / "hung"]) == {machine / "hung": DiskUsage()}
+        other = with_volume(hostPath={"path": str(machine / "fine")})
+        other["metadata"]["uid"] = "other"
+        await node.prepare(other, SOURCES, FACTS)
+        assert (await start(other)).host_path == str(machine / "fine")
+        await asyncio.get_running_loop().run_in_executor(None, node.tear_down, UID)
+        assert not stuck.done()
+    await stuck
+    assert UID not in node.uids()
+    assert points(machine / "kubelet") == []
