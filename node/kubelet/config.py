@@ -8,6 +8,7 @@ import grpc.aio
 
 from podling.aiokit import clock_jumps
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.node.kubelet.csi.context import CsiTimings
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
@@ -108,3 +109,4 @@ class KubeletConfig:
     log_rotation: LogPolicy = field(default_factory=LogPolicy)
     image_gc: ImagePolicy = field(default_factory=ImagePolicy)
     shutdown: ShutdownPolicy = field(default_factory=ShutdownPolicy)
+    csi: CsiTimings = field(default_factory=CsiTimings)

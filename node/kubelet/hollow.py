@@ -3,12 +3,13 @@
 Source: Kubernetes' kubemark, whose hollow kubelet replaces the same parts.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers.node_facts import NodeFacts
 from podling.node.kubelet.containers.references import Reference
+from podling.node.kubelet.csi.gate import CsiGate
 from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
@@ -106,6 +107,15 @@ class HollowEvictionManager(EvictionManager):
         pass
 
 
+class HollowCsiGate(CsiGate):
+    """Looks for no drivers, and asks for no volumes to be attached."""
+
+    annotations: Mapping[str, str] = {}
+
+    async def start(self) -> None:
+        pass
+
+
 HOLLOW_PARTS = KubeletParts(
     facts=HollowNodeFacts,
     tools=HollowNodeTools,
@@ -116,4 +126,5 @@ HOLLOW_PARTS = KubeletParts(
     log_rotation=HollowLogRotation,
     image_collector=HollowImageCollector,
     eviction_manager=HollowEvictionManager,
+    csi=HollowCsiGate,
 )

@@ -35,6 +35,7 @@ from podling.node.kubelet.containers.pod_dns import DNS_PORT, DnsDefaults
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
+from podling.node.kubelet.csi.context import CsiContext
 from podling.node.kubelet.logs.container_logs import ContainerLogs
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.parts import REAL_PARTS, KubeletParts
@@ -129,6 +130,8 @@ class Kubelet:
         self._bound = informers.informer(
             kinds.POD, field_selector=f"spec.nodeName={config.node_name}"
         )
+        self._token_requests = asyncio.Semaphore(REQUESTS)
+        self._csi = parts.csi(self._csi_context())
         settings = self._worker_settings()
         self._pods = PodWorkers(self._bound, settings)
         self._stats = StatsProvider(config, settings, self._pods.active)
@@ -171,6 +174,7 @@ class Kubelet:
         if self._config.register_ready:
             self._readiness = READY
         await self._node.start()
+        await self._csi.start()
         self._tasks.spawn(self._become_ready(), name="become-ready")
         logs = self._parts.log_rotation(
             self._config.log_rotation, self._runtime, self._cache, self._clock
@@ -184,6 +188,7 @@ class Kubelet:
         await self._lease.stop()
         await self._api.stop()
         await self._pods.stop()
+        await self._csi.stop()
         await self._node.stop()
         await self._status.stop()
         await self._recorder.stop()
@@ -360,8 +365,24 @@ class Kubelet:
             api_port=self._config.api_port,
         )
 
+    def _pod_tokens(self) -> PodTokens:
+        return PodTokens(self._client, self._clock.real, self._rng, self._token_requests)
+
+    def _csi_context(self) -> CsiContext:
+        return CsiContext(
+            node_name=self._config.node_name,
+            root=self._config.root_directory.absolute(),
+            timings=self._config.csi,
+            client=self._client,
+            node=self._own_node,
+            facts=self._facts,
+            recorder=self._recorder,
+            tokens=self._pod_tokens,
+            clock=self._clock,
+            rng=self._rng,
+        )
+
     def _worker_settings(self) -> WorkerSettings:
-        token_requests = asyncio.Semaphore(REQUESTS)
         tools = self._parts.tools(
             runtime=self._runtime,
             events=self._events,
@@ -379,7 +400,8 @@ class Kubelet:
             images=ImagePuller(self._runtime, self._objects, self._clock.real),
             objects=self._objects,
             claims=ClaimedVolumes(self._client),
-            tokens=lambda: PodTokens(self._client, self._clock.real, self._rng, token_requests),
+            csi=self._csi,
+            tokens=self._pod_tokens,
             certificates=lambda: PodCertificates(
                 self._client, self._clock.real, self._rng, self._config.node_name
             ),
@@ -431,7 +453,7 @@ class Kubelet:
             self._report,
             self._clock,
             self._rng,
-            extra_labels=dict(self._config.labels),
+            extra={"labels": self._config.labels, "annotations": self._csi.annotations},
             spec=node_object.spec(self._config.provider_id, self._config.pod_cidr),
             interval=self._config.status_interval,
         )

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from podling.kube.client.client import Client
 from podling.node.kubelet.containers.node_facts import NodeFacts
 from podling.node.kubelet.cri.runtime_client import RuntimeClient
+from podling.node.kubelet.csi.gate import CsiGate
 from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
@@ -30,6 +31,7 @@ class KubeletParts:
     log_rotation: type[LogRotation] = LogRotation
     image_collector: type[ImageCollector] = ImageCollector
     eviction_manager: type[EvictionManager] = EvictionManager
+    csi: type[CsiGate] = CsiGate
     network_gate: NetworkGate = field(default_factory=OpenGate)
     watch_client: Client | None = None
     """A client with the kubelet's identity and no connection limit, to watch the objects that pods

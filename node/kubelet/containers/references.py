@@ -9,7 +9,6 @@ import base64
 import binascii
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Final
 
 from podling.kube.objects.meta import Object
@@ -70,7 +69,7 @@ Tokens = Mapping[TokenReference, str]
 class PublishedVolume:
     """A volume that a CSI driver has mounted for one pod."""
 
-    path: Path
+    path: str
     apply_fs_group: bool
     """Whether the kubelet gives its files the pod's fsGroup."""
 

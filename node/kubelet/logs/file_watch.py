@@ -1,6 +1,6 @@
 """Notifies of writes in a directory, without polling (inotify(7)).
 
-Where the kernel has no watch left, it polls five times a second instead.
+Where the kernel has no watch left, it polls instead.
 """
 
 import asyncio
@@ -26,8 +26,9 @@ _libc = ctypes.CDLL(None, use_errno=True)
 class FileWatch:
     """Calls `changed` whenever a file in `directory` is written, made, moved or removed."""
 
-    def __init__(self, directory: Path, changed: Callable[[], None]) -> None:
+    def __init__(self, directory: Path, changed: Callable[[], None], poll: float = POLL) -> None:
         self._changed = changed
+        self._interval = poll
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._descriptor = _watch(directory)
@@ -51,7 +52,7 @@ class FileWatch:
 
     def _poll(self) -> None:
         self._changed()
-        self._timer = self._loop.call_later(POLL, self._poll)
+        self._timer = self._loop.call_later(self._interval, self._poll)
 
 
 def _watch(directory: Path) -> int:

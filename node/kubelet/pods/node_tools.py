@@ -19,6 +19,7 @@ from podling.node.kubelet.containers.node_facts import NodeFacts, Recorder
 from podling.node.kubelet.containers.references import Reference
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
+from podling.node.kubelet.csi.gate import CsiGate
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.network_gate import NetworkGate, OpenGate
@@ -69,6 +70,7 @@ class NodeTools:
     images: ImagePuller
     objects: ObjectSource
     claims: ClaimedVolumes
+    csi: CsiGate
     tokens: Callable[[], PodTokens]
     """Creates the token manager for one pod."""
     certificates: Callable[[], PodCertificates]

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Container
 from dataclasses import replace
 from functools import partial
 
@@ -11,7 +11,11 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers import unsupported_fields
-from podling.node.kubelet.containers.references import MissingReferenceError, VolumeError
+from podling.node.kubelet.containers.references import (
+    MissingReferenceError,
+    PublishedVolume,
+    VolumeError,
+)
 from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.planning.start_failures import RETRY
@@ -48,6 +52,11 @@ class PodVolumes:
     def update_failed(self) -> bool:
         """Whether the last update failed, so that the volumes still have their old content."""
         return math.isfinite(self._retry_at)
+
+    @property
+    def is_published(self) -> bool:
+        """Whether a CSI driver may have a volume mounted for the pod."""
+        return self._uid in self._tools.csi.uids()
 
     def close(self) -> None:
         """Stop watching the objects that the volumes project."""
@@ -95,8 +104,14 @@ class PodVolumes:
             self.is_current = False
             raise
 
-    async def remove(self) -> None:
-        """Remove the volumes in a thread, because an emptyDir may hold any number of files."""
+    async def remove(self, pod: Object) -> None:
+        """Remove the volumes in a thread, because an emptyDir may hold any number of files.
+
+        This does not wait for CSI drivers, so that one that hangs delays no eviction or shutdown.
+        """
+        self._tools.csi.release(
+            self._uid, partial(self._tools.event, pod, WARNING, "FailedUnmount")
+        )
         if self._tools.volumes.exist(self._uid):
             remove = partial(self._tools.volumes.tear_down, self._uid, only_volumes=True)
             await asyncio.get_running_loop().run_in_executor(None, remove)
@@ -111,19 +126,33 @@ class PodVolumes:
                 self._certificates.read(pod),
                 self._tools.claims.read(pod),
             )
-            sources = replace(sources, tokens=shown, certificates=issued, volumes=claimed)
-            set_up = partial(self._tools.volumes.set_up, pod, sources, self._tools.pod_facts(()))
+            outcomes = await self._tools.csi.publish(pod, claimed)
+            failed = {name: one for name, one in outcomes.items() if isinstance(one, VolumeError)}
+            published = {n: one for n, one in outcomes.items() if isinstance(one, PublishedVolume)}
+            sources = replace(
+                sources, tokens=shown, certificates=issued, volumes=claimed, published=published
+            )
+            # The others are still updated, so that a missing driver does not let a token expire.
+            others = _without_volumes(pod, failed)
+            set_up = partial(self._tools.volumes.set_up, others, sources, self._tools.pod_facts(()))
             if fields := unsupported_fields.of_volumes(claimed.values()):
                 message = unsupported_fields.message(fields, "")
                 self._tools.event(pod, WARNING, "FieldsNotApplied", message)
-            if claimed:  # fsGroup may have to go through any number of files.
+            if claimed or published:  # fsGroup may have to go through any number of files.
                 await asyncio.get_running_loop().run_in_executor(None, set_up)
             else:
                 set_up()
+            for failure in failed.values():
+                raise failure
         except (MissingReferenceError, ApiError, TransportError) as error:
             prefix = "" if isinstance(error, VolumeError) else "MountVolume.SetUp failed: "
             self._tools.event(pod, WARNING, "FailedMount", f"{prefix}{error}")
             raise ActionFailedError(Waiting("ContainerCreating", str(error))) from None
+
+
+def _without_volumes(pod: Object, names: Container[str]) -> Object:
+    kept = [volume for volume in pod["spec"]["volumes"] if volume["name"] not in names]
+    return {**pod, "spec": {**pod["spec"], "volumes": kept}}
 
 
 def _inputs(pod: Object) -> object:

@@ -90,7 +90,8 @@ class PodWorker:
         self._eviction: Eviction | None = None
         self._halt: Halt | None = None
         self.finished = asyncio.Event()
-        """Set once the pod has terminated for good and its volumes are removed."""
+        """Set once the pod has terminated for good and its volumes are removed, except for
+        those that CSI drivers are still unmounting."""
         self._kills = PodKills(settings.tools, self._spawn)
         self._bringing_up: asyncio.Task[None] | None = None
         self._starting = ""
@@ -294,8 +295,10 @@ class PodWorker:
         if status["phase"] in pod_state.FINISHED:
             # Before the scheduler sees it and assigns its resources to another pod.
             self._tools.admissions.release(self.uid)
-        finished = plan.finished and view.stop_reason is StopReason.DELETED
-        urgent = finished or (
+        deleted = plan.finished and view.stop_reason is StopReason.DELETED
+        # Its claims stay protected, and its name taken, until drivers have unmounted its volumes.
+        finished = deleted and not self._volumes.is_published
+        urgent = deleted or (
             not meta.is_deleting(self._pod) and pod_status.is_urgent(before, status, plan)
         )
         if self._tools.network_gate.active and before.get("podIP") != status.get("podIP"):
@@ -388,7 +391,7 @@ class PodWorker:
 
     async def _finish(self) -> None:
         try:
-            await self._volumes.remove()
+            await self._volumes.remove(self._pod)
         finally:
             self._ending = None
             self.finished.set()

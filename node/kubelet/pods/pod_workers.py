@@ -36,6 +36,7 @@ class PodWorkers:
         self._complete = False
         self._postponed: set[str] | None = None
         """The keys of the pods whose workers will be started once the node is no longer halted."""
+        settings.tools.csi.released = self._volumes_released
 
     async def start(self) -> None:
         self._unsubscribe = self._pods.subscribe(self.pod_changed)
@@ -146,10 +147,18 @@ class PodWorkers:
         for uid in self._settings.cache.uids():
             if uid not in self._workers:
                 self._end_orphan(uid)
+        for uid in self._settings.tools.csi.uids() - self._workers.keys():
+            self._settings.tools.csi.release(uid)
         for uid in self._settings.tools.volumes.uids():
             if uid not in self._workers:
                 self._settings.tools.volumes.tear_down(uid)
         self._settings.tools.logs.keep(self._workers)
+
+    def _volumes_released(self, uid: str) -> None:
+        if worker := self._workers.get(uid):
+            worker.poke()
+        else:
+            self._settings.tools.volumes.tear_down(uid)
 
     def _end_orphan(self, uid: str) -> None:
         runtime = self._settings.cache.pod(uid)

@@ -6,7 +6,7 @@ have marked the node as dead), and otherwise every few minutes. The heartbeat is
 
 import asyncio
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from random import Random
 
 from podling.aiokit import cluster_clock
@@ -41,18 +41,18 @@ class NodeStatus:
         clock: WallClock,
         rng: Random,
         *,
-        extra_labels: dict[str, str],
+        extra: Mapping[str, Mapping[str, str]],
         spec: Object,
         interval: float,
     ) -> None:
-        """`node` is an informer of only this Node; `interval` is the seconds between idle
-        reports.
+        """`node` is an informer of only this Node; `extra` has further `labels` and
+        `annotations` for it, and `interval` is the seconds between idle reports.
         """
         self._client = client
         self._node = node
         self._report = report
         self._clock = clock
-        self._labels = extra_labels
+        self._extra = {field: dict(entries) for field, entries in extra.items() if entries}
         self._spec = spec
         self._interval = interval
         self._reported_at = -math.inf
@@ -122,13 +122,11 @@ class NodeStatus:
 
     async def _register(self, report: NodeReport) -> None:
         now = self._clock()
+        marks = self._extra | {"labels": node_object.labels(report) | self._extra.get("labels", {})}
         wanted: Object = {
             "apiVersion": "v1",
             "kind": "Node",
-            "metadata": {
-                "name": report.name,
-                "labels": node_object.labels(report) | self._labels,
-            },
+            "metadata": {"name": report.name, **marks},
             "spec": self._spec,
             "status": node_object.status(report, {}, now),
         }
@@ -138,13 +136,12 @@ class NodeStatus:
         except AlreadyExists:
             node = await self._client.get(kinds.NODE, report.name)
             missing = {
-                key: value
-                for key, value in wanted["metadata"]["labels"].items()
-                if meta.labels(node).get(key) != value
+                field: entries
+                for field, entries in marks.items()
+                if not entries.items() <= (meta.metadata(node).get(field) or {}).items()
             }
             if missing:
-                patch = {"metadata": {"labels": missing}}
-                node = await self._client.patch(kinds.NODE, report.name, patch)
+                node = await self._client.patch(kinds.NODE, report.name, {"metadata": missing})
         self._observe_node(node)
         self.registered.set()
 

@@ -89,7 +89,7 @@ def kubelet(node: str, pods: int, containers: Mapping[str, int], claims: Iterabl
         for each in claims
     }
     for name, field in _VOLUME_STATS.items():
-        samples = (f"{labels} {each[field]}" for labels, each in by_claim.items())
+        samples = (f"{labels} {each[field]}" for labels, each in by_claim.items() if field in each)
         text += _family(
             f"kubelet_volume_stats_{name}",
             "gauge",

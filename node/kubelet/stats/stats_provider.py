@@ -20,6 +20,7 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.stats import machine_stats, prometheus_text, summary
+from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
 
 WINDOW_MIN, WINDOW_MAX = 1.0, 90.0
 """The shortest and longest interval, in seconds, from which a CPU rate is calculated."""
@@ -81,7 +82,7 @@ class StatsProvider:
             self._config.node_name,
             len(self.running_pods()),
             Counter(each.state.value for each in self._cache.containers()),
-            [volume for of_pod in claims.values() for volume in of_pod],
+            [volume for of_pod in claims.values() for volume in of_pod if "pvcRef" in volume],
         )
 
     def running_pods(self) -> list[PodRuntime]:
@@ -126,24 +127,34 @@ class StatsProvider:
         return summary.pod(stats, started)
 
     async def _claims(self, pods: Sequence[Object]) -> dict[str, list[Object]]:
-        """VolumeStats of claimed volumes, by their pod's uid."""
+        """VolumeStats of claimed volumes and of inline CSI volumes, by their pod's uid."""
+        of_drivers = await self._tools.csi.stats(map(meta.uid, pods))
+        time = format_time(self._tools.clock())
 
-        def measure() -> dict[str, list[Object]]:
-            found: dict[str, list[Object]] = {}
-            for pod in pods:
-                for name, claim in volumes.claims_of(pod):
-                    path = self._tools.volumes.directory(meta.uid(pod), name)
-                    reference = {"name": claim, "namespace": meta.namespace(pod)}
-                    with contextlib.suppress(OSError):
-                        if path.is_dir():  # Not a block device, and set up.
-                            stats = {"name": name, "pvcRef": reference, "time": time}
-                            stats |= machine_stats.file_system(path)
-                            found.setdefault(meta.uid(pod), []).append(stats)
+        def measure(pod: Object) -> list[Object]:
+            uid, claims = meta.uid(pod), dict(volumes.claims_of(pod))
+            usage = dict(of_drivers.get(uid, {}))
+            for name in claims.keys() - usage.keys():
+                usage[name] = self._file_system(uid, name)
+            found = []
+            for name in sorted(filter(usage.get, usage)):
+                found.append({"name": name, "time": time, **usage[name]})
+                if name in claims:
+                    found[-1]["pvcRef"] = {"name": claims[name], "namespace": meta.namespace(pod)}
             return found
 
-        time = format_time(self._tools.clock())
         # In a thread: a file system of the network may take its time.
-        return await asyncio.get_running_loop().run_in_executor(None, measure)
+        return await asyncio.get_running_loop().run_in_executor(
+            None, lambda: {meta.uid(pod): measure(pod) for pod in pods}
+        )
+
+    def _file_system(self, uid: str, name: str) -> Object:
+        """Return the FsStats of a claimed volume, unless only its driver may be asked for them."""
+        path = self._tools.volumes.directory(uid, name)
+        with contextlib.suppress(OSError):
+            if CSI_VOLUMES not in path.readlink().parts and path.is_dir():
+                return machine_stats.file_system(path)
+        return {}
 
     async def _measure(self) -> Object:
         # CPU is used in real time, whatever the cluster's clock says.

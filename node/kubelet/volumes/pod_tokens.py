@@ -32,7 +32,9 @@ REQUESTS = 4
 
 
 @dataclass(frozen=True, slots=True)
-class _Token:
+class Token:
+    """An issued token, with the Unix times at which it is renewed and at which it expires."""
+
     text: str
     renewal: float
     end: float
@@ -59,7 +61,7 @@ class PodTokens:
         self._requests = requests
         self._clock = clock
         self._rng = rng
-        self._tokens: dict[TokenReference, _Token] = {}
+        self._tokens: dict[TokenReference, Token] = {}
 
     @property
     def renewal(self) -> float:
@@ -69,15 +71,16 @@ class PodTokens:
 
     async def read(self, pod: Object) -> Tokens:
         """All tokens that the pod's volumes refer to. Raises the client's errors."""
-        found = {}
-        for reference in references.tokens_of(pod):
-            token, now = self._tokens.get(reference), self._clock()
-            if token is None or token.due(now) <= now:
-                token = self._tokens[reference] = await self._renewed(pod, reference, token)
-            found[reference] = token.text
-        return found
+        return {each: (await self.token(pod, each)).text for each in references.tokens_of(pod)}
 
-    async def _renewed(self, pod: Object, reference: TokenReference, old: _Token | None) -> _Token:
+    async def token(self, pod: Object, reference: TokenReference) -> Token:
+        """Return one token of the pod, renewed if that is due. Raises the client's errors."""
+        token, now = self._tokens.get(reference), self._clock()
+        if token is None or token.due(now) <= now:
+            token = self._tokens[reference] = await self._renewed(pod, reference, token)
+        return token
+
+    async def _renewed(self, pod: Object, reference: TokenReference, old: Token | None) -> Token:
         try:
             return await self._request(pod, reference)
         except (ApiError, TransportError) as error:
@@ -85,9 +88,9 @@ class PodTokens:
             if old is None or old.end <= now:
                 raise
             log.warning("cannot renew the token of pod %s yet: %s", meta.key(pod), error)
-            return _Token(old.text, now + RETRY, old.end, now)
+            return Token(old.text, now + RETRY, old.end, now)
 
-    async def _request(self, pod: Object, reference: TokenReference) -> _Token:
+    async def _request(self, pod: Object, reference: TokenReference) -> Token:
         bound = {"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod)}
         spec: Object = {"expirationSeconds": reference.seconds, "boundObjectRef": bound}
         spec["audiences"] = [reference.audience] if reference.audience else []
@@ -101,4 +104,4 @@ class PodTokens:
         end = timestamps.parse_time(status["expirationTimestamp"])
         age = min(LIFETIME_USED * (end - began), AGE_MAX) - self._rng.uniform(0, JITTER)
         # Where this node's clock is ahead, a new token looks old.
-        return _Token(status["token"], began + max(age, RETRY), end, began)
+        return Token(status["token"], began + max(age, RETRY), end, began)

@@ -131,8 +131,8 @@ def _host_path(path: Path, given: SetUp) -> None:
 def _published(path: Path, given: SetUp) -> None:
     volume = given.sources.published[given.volume["name"]]
     if volume.apply_fs_group and not path.is_symlink():
-        ownership.apply(volume.path, given.pod)
-    _link(path, volume.path)
+        ownership.apply(Path(volume.path), given.pod)
+    _link(path, Path(volume.path))
 
 
 def _nfs(path: Path, source: Object, options: Sequence[str] = ()) -> None:
