@@ -36,7 +36,11 @@ class Binder:
         self.volumes = VolumeBinder(client, informers)
         self.devices = DeviceBinder(client, informers, notify)
         self.listers = Listers(
-            self.volumes.prefilter, self.volumes.get, self.devices.get, self.devices.allocator_for
+            self.volumes.prefilter,
+            self.volumes.get,
+            self.devices.get,
+            self.devices.allocator_for,
+            self.volumes.csi.attachments,
         )
 
     def subscribe(self) -> list[Callable[[], None]]:

@@ -1,6 +1,6 @@
 """Scheduling profiles: the plugins and weights used for each scheduler name. Pure."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -30,6 +30,7 @@ from podling.controlplane.scheduler.plugins.volume_binding import (
 from podling.controlplane.scheduler.plugins.volume_restrictions import VolumeRestrictions
 from podling.controlplane.scheduler.plugins.volume_zone import VolumeZone
 from podling.controlplane.scheduler.pod_info import DEFAULT_SCHEDULER, PodInfo
+from podling.kube.objects.meta import Object
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,12 +39,14 @@ class Listers:
 
     volumes_of: Callable[[PodInfo], PodVolumes] = lambda pod: NO_VOLUMES
     storage: GetObject = lambda kind, key: None
-    """Reads PersistentVolumes, their claims and classes, and CSINodes."""
+    """Reads PersistentVolumes, their claims and classes, CSINodes and CSIDrivers."""
     devices: GetObject = lambda kind, key: None
     """Reads ResourceClaims and DeviceClasses."""
     allocator_for: Callable[[NodeFacts], Allocator] = lambda node: Allocator(
         Inventory(), Allocations(), node
     )
+    attachments: Callable[[str], Iterable[Object]] = lambda node: ()
+    """Reads the VolumeAttachments of a node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +132,7 @@ def default_plugins(listers: Listers) -> Mapping[str, EnabledPlugin]:
         EnabledPlugin(NodePorts(), 0),
         EnabledPlugin(NodeResourcesFit(), 1),
         EnabledPlugin(VolumeRestrictions(listers.storage), 0),
-        EnabledPlugin(NodeVolumeLimits(listers.storage), 0),
+        EnabledPlugin(NodeVolumeLimits(listers.storage, listers.attachments), 0),
         EnabledPlugin(VolumeBinding(listers.volumes_of), 0),
         EnabledPlugin(VolumeZone(listers.storage), 0),
         EnabledPlugin(PodTopologySpread(), 2),

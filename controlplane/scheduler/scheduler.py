@@ -287,6 +287,7 @@ class Scheduler:
     async def _next(self) -> str:
         """Wait for the next pod to schedule, and return its key."""
         while True:
+            await self._binder.volumes.csi.wait_synced()
             self._pending.advance(self._now())
             key = self._pending.pop()
             if key is not None:

@@ -7,6 +7,7 @@ only once, and pods that share a claim follow it to its node.
 import asyncio
 from collections.abc import Callable
 
+from podling.controlplane.scheduler.csi_objects import CsiObjects
 from podling.controlplane.scheduler.node_info import NodeFacts
 from podling.controlplane.scheduler.plugins import volume_binding
 from podling.controlplane.scheduler.plugins.volume_binding import NO_VOLUMES, Bindings, PodVolumes
@@ -34,6 +35,7 @@ class VolumeBinder:
         self._classes = informers.informer(kinds.STORAGE_CLASS)
         others = (self._volumes, self._classes, informers.informer(kinds.CSI_NODE))
         self._informers = {informer.kind: informer for informer in (self._claims, *others)}
+        self.csi = CsiObjects(informers)
         self._promised: dict[str, str] = {}
         """Maps each promised volume's name to the key of its claim."""
         self._selected: dict[str, str] = {}
@@ -50,7 +52,7 @@ class VolumeBinder:
             self._news.set()
             changed(key)
 
-        return [
+        return [self.csi.subscribe(lambda: changed(""))] + [
             informer.subscribe(notify if informer is self._claims else lambda _: notify(""))
             for informer in self._informers.values()
         ]
@@ -60,13 +62,15 @@ class VolumeBinder:
             await informer.wait_synced()
 
     def get(self, kind: Kind, key: str) -> Object | None:
-        return self._informers[kind].get(key)
+        return self.csi.driver(key) if kind == kinds.CSI_DRIVER else self._informers[kind].get(key)
 
     def prefilter(self, pod: PodInfo) -> PodVolumes:
         if not pod.claims:
             return NO_VOLUMES
         classes = {meta.name(each): each for each in self._classes.objects()}
-        return volume_binding.prefilter(pod, self._claim, self._volumes.get, self._free, classes)
+        return volume_binding.prefilter(
+            pod, self._claim, self._volumes.get, self._free, classes, capacities=self.csi.capacities
+        )
 
     def _claim(self, key: str) -> Object | None:
         claim, selected = self._claims.get(key), self._selected.get(key)

@@ -1,7 +1,11 @@
-"""The NodeVolumeLimits plugin, which enforces each CSI driver's volume limit from the CSINode."""
+"""The NodeVolumeLimits plugin, which enforces each CSI driver's volume limit from the CSINode.
 
-from collections.abc import Mapping, Sequence
-from typing import Final
+A volume counts on a node while a pod there uses it, or it is still attached. The plugin also keeps
+a pod off the nodes that lack its driver, if the CSIDriver has `preventPodSchedulingIfMissing`.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple
 
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import (
@@ -15,43 +19,83 @@ from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube import kinds
 from podling.kube.objects import volumes
+from podling.kube.objects.meta import Object
 
 TOO_MANY: Final = "node(s) exceed max volume count"
+NO_DRIVER: Final = "{} CSI driver is not installed on the node"
 
 
-class NodeVolumeLimits(Plugin[Mapping[str, str]]):
+class _Volume(NamedTuple):
+    driver: str
+    """Empty if it is not a CSI volume."""
+    handle: str
+    """For a volume that does not exist, something else that tells it from all others."""
+
+
+class Needs(NamedTuple):
+    """A pod's volumes, and those of their drivers that must be registered on its node."""
+
+    volumes: frozenset[_Volume]
+    required: Sequence[str]
+
+
+class NodeVolumeLimits(Plugin[Needs]):
     name = "NodeVolumeLimits"
 
-    def __init__(self, get: GetObject) -> None:
+    def __init__(
+        self, get: GetObject, attachments: Callable[[str], Iterable[Object]] = lambda node: ()
+    ) -> None:
+        """`attachments` returns the VolumeAttachments of a node."""
         self._get = get
+        self._attachments = attachments
 
-    def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Mapping[str, str] | None:
-        """Return the CSI driver of each of the pod's claims."""
-        return {key: self._driver(key) for key in pod.claim_keys} if pod.claims else None
+    def prepare(self, pod: PodInfo, snapshot: Snapshot) -> Needs | None:
+        if not pod.claims:
+            return None
+        wanted = frozenset(map(self._of_claim, pod.claim_keys))
+        drivers = sorted({volume.driver for volume in wanted})
+        return Needs(wanted, [name for name in drivers if self._is_required(name)])
 
-    def filter(self, state: Mapping[str, str], node: NodeInfo) -> Sequence[str]:
-        csi_node = self._get(kinds.CSI_NODE, node.facts.name)
-        if csi_node is None:
+    def filter(self, state: Needs, node: NodeInfo) -> Sequence[str]:
+        csi_node = self._get(kinds.CSI_NODE, node.facts.name) or {"spec": {}}
+        limits = {
+            driver["name"]: (driver.get("allocatable") or {}).get("count")
+            for driver in csi_node["spec"].get("drivers") or ()
+        }
+        if missing := [name for name in state.required if name not in limits]:
+            return (NO_DRIVER.format(missing[0]),)
+        if all(limits.get(volume.driver) is None for volume in state.volumes):
             return ACCEPTED
-        attached = {key for pod in node.pods.values() for key in pod.claim_keys}
-        new = [driver for key, driver in state.items() if key not in attached]
-        drivers = [*new, *map(self._driver, attached)]
-        for driver in csi_node["spec"].get("drivers") or ():
-            name, limit = driver["name"], (driver.get("allocatable") or {}).get("count")
-            if limit is not None and name in new and drivers.count(name) > limit:
+        there = {self._of_claim(key) for pod in node.pods.values() for key in pod.claim_keys}
+        there.update(map(self._of_attachment, self._attachments(node.facts.name)))
+        drivers = [volume.driver for volume in there | state.volumes]
+        for name in {volume.driver for volume in state.volumes - there}:
+            if (limit := limits.get(name)) is not None and drivers.count(name) > limit:
                 return (TOO_MANY,)
         return ACCEPTED
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
         return isinstance(change, ClaimChange) or super().woken_by(pod, change)
 
-    def _driver(self, key: str) -> str:
-        """Return the CSI driver of a claim's volume, or its class's provisioner; empty if there is
-        none.
-        """
+    def _is_required(self, name: str) -> bool:
+        driver = self._get(kinds.CSI_DRIVER, name)
+        return driver is not None and bool(driver["spec"].get("preventPodSchedulingIfMissing"))
+
+    def _of_claim(self, key: str) -> _Volume:
         claim = self._get(kinds.PERSISTENT_VOLUME_CLAIM, key) or {"spec": {}}
-        volume = self._get(kinds.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
-        if volume is not None:
-            return str((volume["spec"].get("csi") or {}).get("driver", ""))
+        if found := self._named(claim["spec"].get("volumeName", "")):
+            return found
         storage_class = self._get(kinds.STORAGE_CLASS, volumes.class_of(claim)) or {}
-        return str(storage_class.get("provisioner", ""))
+        return _Volume(storage_class.get("provisioner", ""), f"claim {key}")
+
+    def _of_attachment(self, attachment: Object) -> _Volume:
+        spec = attachment["spec"]
+        found = self._named(spec["source"].get("persistentVolumeName") or "")
+        return found or _Volume(spec["attacher"], attachment["metadata"]["name"])
+
+    def _named(self, name: str) -> _Volume | None:
+        volume = self._get(kinds.PERSISTENT_VOLUME, name)
+        if volume is None:
+            return None
+        csi = volume["spec"].get("csi") or {}
+        return _Volume(csi.get("driver", ""), csi.get("volumeHandle", ""))

@@ -2,7 +2,8 @@
 
     bound claim                             the node must be able to reach its volume
     unbound claim of an Immediate class     the pod waits until the claim is bound
-    claim that waits for its consumer       needs a free volume that the node reaches, or a new one
+    claim that waits for its consumer       needs a free volume that the node reaches, or a new one,
+                                            for which its driver may have to report enough room
 
 It is pure, and the messages are upstream's.
 """
@@ -20,12 +21,14 @@ from podling.controlplane.scheduler.plugins.plugin import (
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
-from podling.kube.objects import meta, volumes
+from podling.kube.objects import label_selectors, meta, quantity, volumes
+from podling.kube.objects.label_selectors import LabelSelector
 from podling.kube.objects.meta import Object
 
 BIND_CONFLICT: Final = "node(s) didn't find available persistent volumes to bind"
 NODE_CONFLICT: Final = "node(s) didn't match PersistentVolume's node affinity"
 NO_VOLUME: Final = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
+NO_SPACE: Final = "node(s) did not have enough free storage"
 UNBOUND: Final = "pod has unbound immediate PersistentVolumeClaims"
 
 
@@ -37,6 +40,8 @@ class UnboundClaim:
     storage_class: Object
     candidates: tuple[Object, ...]
     """The volume that is reserved for the claim, or else those that are free."""
+    room: tuple[LabelSelector, ...] | None = None
+    """The nodes for which the driver has room for the claim; None if it does not tell."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +74,11 @@ def prefilter(
     volume_of: Callable[[str], Object | None],
     free: Callable[[Object], Iterable[Object]],
     classes: Mapping[str, Object],
+    *,
+    capacities: Callable[[Object], Iterable[Object] | None] = lambda storage_class: None,
 ) -> PodVolumes:
     """Sort a pod's claims into bound and unbound ones. `free` returns the volumes a claim might
-    get.
+    get, and `capacities` the CSIStorageCapacities of a class whose driver publishes them.
     """
     bound: list[Object | None] = []
     unbound = []
@@ -88,8 +95,22 @@ def prefilter(
             return PodVolumes(UNBOUND)
         else:
             assert storage_class is not None
-            unbound.append(UnboundClaim(claim, storage_class, _candidates(claim, free(claim))))
+            published = capacities(storage_class)
+            room = None if published is None else _room(claim, published)
+            candidates = _candidates(claim, free(claim))
+            unbound.append(UnboundClaim(claim, storage_class, candidates, room))
     return PodVolumes("", tuple(bound), tuple(unbound))
+
+
+def _room(claim: Object, capacities: Iterable[Object]) -> tuple[LabelSelector, ...]:
+    """Return the topology of each CSIStorageCapacity in which the claim's volume can be created."""
+    found = []
+    for each in capacities:
+        largest = each.get("maximumVolumeSize", each.get("capacity"))
+        fits = largest is not None and quantity.parse(largest) >= volumes.requested(claim)
+        if fits and each.get("nodeTopology") is not None:
+            found.append(label_selectors.readable(each["nodeTopology"]))
+    return tuple(found)
 
 
 def _candidates(claim: Object, found: Iterable[Object]) -> tuple[Object, ...]:
@@ -131,9 +152,18 @@ def filter_reasons(pod_volumes: PodVolumes, node: NodeFacts) -> list[str]:
         reasons.append(NO_VOLUME)
     if not all(one is None or _reaches(node, one) for one in pod_volumes.bound):
         reasons.append(NODE_CONFLICT)
-    if plan(pod_volumes, node) is None:
+    if (bindings := plan(pod_volumes, node)) is None:
         reasons.append(BIND_CONFLICT)
+    elif any(
+        not _has_room(wanted, node) and wanted.claim in bindings.provisioned
+        for wanted in pod_volumes.unbound
+    ):
+        reasons.append(NO_SPACE)
     return reasons
+
+
+def _has_room(wanted: UnboundClaim, node: NodeFacts) -> bool:
+    return wanted.room is None or any(each.matches(node.labels) for each in wanted.room)
 
 
 def plan(pod_volumes: PodVolumes, node: NodeFacts) -> Bindings | None:

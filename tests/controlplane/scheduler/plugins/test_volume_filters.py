@@ -14,15 +14,17 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.objects import a_node, a_pod, verdicts
 
-OBJECTS: dict[str, Object] = {
-    "PersistentVolumeClaim": {"spec": {"accessModes": ["ReadWriteOncePod"], "volumeName": "v"}},
-    "PersistentVolume": {"metadata": {"labels": {ZONE: "a__b"}}, "spec": {"csi": {"driver": "d"}}},
-    "CSINode": {"spec": {"drivers": [{"name": "d", "allocatable": {"count": 1}}]}},
-}
+CSI_NODE = {"spec": {"drivers": [{"name": "d", "allocatable": {"count": 1}}]}}
 
 
-def get(kind: Kind, _key: str) -> Object | None:
-    return OBJECTS.get(kind.kind)
+def get(kind: Kind, key: str) -> Object | None:
+    """Every claim has a volume of its own."""
+    if kind.kind == "PersistentVolumeClaim":
+        return {"spec": {"accessModes": ["ReadWriteOncePod"], "volumeName": key}}
+    if kind.kind == "PersistentVolume":
+        csi = {"driver": "d", "volumeHandle": key}
+        return {"metadata": {"labels": {ZONE: "a__b"}}, "spec": {"csi": csi}}
+    return CSI_NODE if kind.kind == "CSINode" else None
 
 
 def claiming(claim: str, name: str = "p", **more: Any) -> PodInfo:
