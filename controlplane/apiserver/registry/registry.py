@@ -166,7 +166,6 @@ class Registry:
         if not name:
             object_meta.require_name(resource.kind, obj)
         await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
-        call.warn([resource.warning] if resource.warning else [])
         await self._admission.validate(admission)
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:

@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from podling.controlplane.apiserver.resources import inactive, naming, selectable_fields
+from podling.controlplane.apiserver.resources import naming, selectable_fields
 from podling.controlplane.apiserver.resources.conversions import SECOND_VERSIONS, Convert
 from podling.controlplane.apiserver.resources.measured import measured
 from podling.controlplane.apiserver.resources.record import (
@@ -186,7 +186,6 @@ def _resource(
         selectable=selectable_fields.of(kind),
         returns_deleted_object=kind in RETURN_DELETED_OBJECTS,
         deprecation=DEPRECATIONS.get(kind, ""),
-        warning=inactive.warning(kind),
     )
 
 

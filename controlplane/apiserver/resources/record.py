@@ -110,10 +110,6 @@ class Resource:
     """Whether a delete responds with the object instead of a Status."""
     conversion: Conversion | None = None
     """The conversion to and from the storage version; None if this is the storage version."""
-    warning: str = ""
-    """The warning returned on create; not empty if nothing in Podling acts on the kind's objects
-    yet.
-    """
     spec_hash: int = 0
     """For a custom kind, a hash of its CRD's spec and accepted names.
 

@@ -2,7 +2,6 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from tests.controlplane.apiserver.api import Api
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 
 
@@ -29,9 +28,3 @@ def test_scale_is_a_kind_of_another_group() -> None:
     scale = CATALOGUE.of(kinds.DEPLOYMENT).subresources["scale"]
     assert (scale.api_version, scale.kind) == ("autoscaling/v1", "Scale")
     assert "scale" not in CATALOGUE.of(kinds.POD).subresources
-
-
-async def test_creating_an_inactive_kind_returns_a_warning(api: Api) -> None:
-    reply = await api.post(kinds.CSI_DRIVER.path(), {"metadata": {"name": "a"}, "spec": {}})
-    assert reply.status == 201
-    assert "nothing acts on this CSIDriver yet" in reply.headers["Warning"]
