@@ -43,9 +43,13 @@ def bound_volume(volume: Object) -> list[str]:
 
 
 def attributes_class(obj: Object) -> list[str]:
-    """Return the VolumeAttributesClasses that a claim or volume has or requests."""
+    """Return the VolumeAttributesClasses that a claim or volume has, requests or is getting."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
-    named = (spec.get("volumeAttributesClassName"), status.get("currentVolumeAttributesClassName"))
+    named = (
+        spec.get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
+    )
     return [name for name in named if name]
 
 

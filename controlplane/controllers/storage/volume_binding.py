@@ -24,6 +24,7 @@ from podling.kube.objects.meta import Object
 
 UNBOUND_INDEX = "controllers/unbound-claims"
 CONSUMER_INDEX = "controllers/unscheduled-consumers"
+PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity"
 WAITING = (
     "Waiting for a volume to be created either by the external provisioner '{}' or manually by the "
     "system administrator. If volume creation is delayed, please verify that the provisioner is "
@@ -161,7 +162,9 @@ def _bound_status(claim: Object, volume: Object) -> Object:
     status = claim.get("status") or {}
     taken: dict[str, Any] = {"accessModes": volume["spec"]["accessModes"], "phase": "Bound"}
     if status.get("phase") != "Bound":
-        taken["capacity"] = volume["spec"]["capacity"]
+        # The file system of a volume that a resizer has grown may still have its former size.
+        former = meta.annotations(volume).get(PRE_RESIZE_CAPACITY)
+        taken["capacity"] = {"storage": former} if former else volume["spec"]["capacity"]
         if name := volume["spec"].get("volumeAttributesClassName"):
             taken["currentVolumeAttributesClassName"] = name
     return {**status, **taken}

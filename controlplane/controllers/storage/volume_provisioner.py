@@ -33,6 +33,8 @@ def refusal(claim: Object, storage_class: Object) -> str:
         return f"{driver} does not support block volumes"
     if spec.get("dataSource") or spec.get("dataSourceRef"):
         return f"{driver} does not support data sources"
+    if spec.get("volumeAttributesClassName"):
+        return f"{driver} does not support VolumeAttributesClasses"
     if spec.get("selector") is not None:
         return "claim Selector is not supported"
     if storage_class.get("mountOptions"):
@@ -41,6 +43,12 @@ def refusal(claim: Object, storage_class: Object) -> str:
     if modes:
         return f"{driver} does not support {', '.join(sorted(modes))}; {own_volumes.SHARED} does"
     return ""
+
+
+def _is_populated(claim: Object) -> bool:
+    """Whether a claim's data source is of a kind that a volume populator serves."""
+    source = claim["spec"].get("dataSourceRef") or {}
+    return bool(source.get("apiGroup")) and source["apiGroup"] != "snapshot.storage.k8s.io"
 
 
 def new_volume(claim: Object, storage_class: Object, node: Object | None) -> Object:
@@ -108,6 +116,11 @@ class VolumeProvisioner(Controller):
             return DONE
         selected = annotations.get(volumes.SELECTED_NODE)
         if volumes.waits_for_consumer(storage_class) and selected is None:
+            return DONE
+        if _is_populated(claim):
+            # The populator fills the volume of a claim of its own, and then rebinds it to this one.
+            text = "Assuming an external populator will provision the volume"
+            self.context.recorder.event(claim, NORMAL, "Provisioning", text)
             return DONE
         if why := refusal(claim, storage_class):
             self._failed(claim, why)

@@ -1,12 +1,13 @@
 """Expands the volumes of Podling's own drivers when their claim asks for more.
 
 They are plain directories, so this only updates the volume's capacity and then the claim's status.
+They have no attributes to modify, which an Event tells a claim that names a VolumeAttributesClass.
 """
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.kube import kinds
-from podling.kube.control.event_recorder import NORMAL
+from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta, own_volumes, quantity, volumes
 from podling.kube.objects.meta import Object
@@ -22,12 +23,18 @@ class VolumeResizer(Controller):
 
     async def reconcile(self, key: str) -> Result:
         claim = self.owners.get(key)
-        if claim is None or not _wants_more(claim):
+        if claim is None or not (_wants_more(claim) or _wants_attributes(claim)):
             return DONE
         volume = self._volumes.get(claim["spec"]["volumeName"])
         if volume is None:
             return DONE
-        if (volume["spec"].get("csi") or {}).get("driver") not in own_volumes.DRIVERS:
+        driver = (volume["spec"].get("csi") or {}).get("driver")
+        if driver in own_volumes.DRIVERS and _wants_attributes(claim):
+            text = f"{driver} does not support VolumeAttributesClasses; the volume is unchanged"
+            self.context.recorder.event(claim, WARNING, "VolumeModifyFailed", text)
+        if not _wants_more(claim):
+            return DONE
+        if driver not in own_volumes.DRIVERS:
             text = "waiting for an external controller to expand this PVC"
             self.context.recorder.event(claim, NORMAL, "ExternalExpanding", text)
             return DONE
@@ -40,6 +47,10 @@ class VolumeResizer(Controller):
         text = f"Resize volume succeeded: {meta.name(volume)} has {size['storage']}"
         self.context.recorder.event(claim, NORMAL, "VolumeResizeSuccessful", text)
         return DONE
+
+
+def _wants_attributes(claim: Object) -> bool:
+    return volumes.is_bound(claim) and bool(claim["spec"].get("volumeAttributesClassName"))
 
 
 def _wants_more(claim: Object) -> bool:

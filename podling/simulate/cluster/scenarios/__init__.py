@@ -5,7 +5,15 @@ A scenario waits for each step to complete, so the set of created objects does n
 
 from collections.abc import Mapping
 
-from podling.simulate.cluster.scenarios import apps, batch, clocks, housekeeping, nodes, storage
+from podling.simulate.cluster.scenarios import (
+    apps,
+    attachments,
+    batch,
+    clocks,
+    housekeeping,
+    nodes,
+    storage,
+)
 from podling.simulate.cluster.world import Scenario
 
 SCENARIOS: Mapping[str, Scenario] = {
@@ -14,6 +22,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     "autoscaling": apps.autoscaling,
     "stateful-sets": storage.stateful_sets,
     "volumes": storage.volumes,
+    "attachments": attachments.attachments,
     "jobs": batch.jobs,
     "cron-jobs": batch.cron_jobs,
     "clock-jumps": clocks.clock_jumps,
