@@ -1,14 +1,26 @@
-"""Does the job of the attacher sidecar for the tests' driver, in a test's event loop."""
+"""Does the job of the attacher sidecar for the tests' driver.
+
+Use it in a test's event loop, or as a program that acts as a cluster's administrator:
+
+    python -m tests.csi.attacher CLUSTER_DIRECTORY DRIVER_NAME DATA_DIRECTORY
+"""
 
 import asyncio
 import contextlib
+import random
+import sys
+from pathlib import Path
 
 from grpc import StatusCode
 
 from podling.aiokit.tasks import TaskSet
+from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.tls import replicas_transport
 from podling.kube import kinds
+from podling.kube.client.client import Client
 from podling.kube.objects.errors import Conflict, NotFound
-from tests.csi.storage import Refusal, Violation
+from podling.launcher.local_cluster import LocalCluster
+from tests.csi.storage import Refusal, Storage, Violation
 
 FINALIZER = "tests.podling.io/attacher"
 RETRY_SECONDS = 0.05
@@ -118,3 +130,15 @@ class Attacher:
                 if driver["name"] == self._driver_name:
                     return driver["nodeID"]
         raise Refusal(StatusCode.NOT_FOUND, f"the driver is not registered on {node_name}")
+
+
+async def main(cluster_directory, driver_name, data_directory):
+    layout = Layout(Path(cluster_directory))
+    cluster = LocalCluster(layout, random.Random(), print).load()
+    client = Client(replicas_transport(layout, cluster, ADMIN), user_agent="attacher")
+    async with Attacher(client, driver_name, Storage(data_directory)):
+        await asyncio.Event().wait()
+
+
+if __name__ == "__main__":
+    asyncio.run(main(*sys.argv[1:]))
