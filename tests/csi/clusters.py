@@ -140,10 +140,10 @@ class Cluster:
 @pytest.fixture
 def cluster(tmp_path, request):
     """A cluster that is not up yet; root's, or that of the user given as indirect parameter."""
-    trial = ["unshare", "--net", "--pid", "--fork", "--mount-proc", "ip", "link", "add", "type", "veth"]
+    trial = "unshare --net --pid --fork --mount-proc ip link add type veth"
     if os.geteuid() or not all(map(shutil.which, ("ip", "nsenter", "unshare"))):
         pytest.skip("machines are namespaces: that takes root and iproute2")
-    if subprocess.run(trial, capture_output=True, check=False).returncode:
+    if subprocess.run(trial.split(), capture_output=True, check=False).returncode:
         pytest.skip("this machine allows no network namespaces")
     with closing(Lan(tmp_path, getattr(request, "param", 0))) as lan:
         yield Cluster(lan[1])

@@ -1,0 +1,73 @@
+"""The tests' CSI driver runs as a DaemonSet on real nodes, and makes real mounts."""
+
+import pytest
+
+from tests.csi import manifests
+from tests.csi.clusters import cluster
+from tests.csi.manifests import counter, existing_volume
+from tests.machines.lan import USER
+
+__all__ = ["cluster"]
+
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
+USE = ["ControllerPublishVolume", "NodeStageVolume", "NodePublishVolume"]
+RELEASE = ["NodeUnpublishVolume", "NodeUnstageVolume", "ControllerUnpublishVolume"]
+
+
+def steps(cluster, volume):
+    """Return the node and method of the calls that have changed a volume, without repetitions."""
+    calls = [
+        (node, method)
+        for node, method, volume_id, code in cluster.storage.history()
+        if (volume_id, code) == (volume, "OK") and method in USE + RELEASE
+    ]
+    return list(dict.fromkeys(calls))
+
+
+def on(node):
+    return {"nodeSelector": {"kubernetes.io/hostname": node}}
+
+
+def test_a_volume_follows_its_pod_past_a_driver_that_hangs_and_outlives_the_cluster(cluster):
+    cluster.up()
+    cluster.start_attacher()
+    cluster.storage.hang("NodeStageVolume", "stuck")
+    cluster.apply(*manifests.driver(), *existing_volume("moving"), *existing_volume("stuck"))
+    cluster.apply(counter("first", "moving", **on("node-1")))
+    cluster.apply(counter("stuck", "stuck", **on("node-2")))
+    cluster.wait_for_start("first", 1)
+    cluster.until(lambda: steps(cluster, "stuck"), "the other volume is attached")
+
+    cluster.apply(counter("second", "moving", **on("node-2")), counter("plain", **on("node-2")))
+    cluster.wait_for_event("second", "Multi-Attach")
+    cluster.wait_for_start("plain", 1)
+    cluster.kubectl("delete pod first")
+    cluster.wait_for_start("second", 2)
+    assert steps(cluster, "moving") == [
+        *(("node-1", method) for method in USE + RELEASE),
+        *(("node-2", method) for method in USE),
+    ]
+
+    assert cluster.get("pod stuck")["status"]["phase"] == "Pending"
+    cluster.storage.release()
+    cluster.wait_for_start("stuck", 1)
+
+    cluster.machine("podling down --purge")
+    assert not cluster.machine.layout.root.exists()
+    assert ".podling" not in cluster.machine("cat /proc/self/mountinfo")
+    assert (cluster.storage.path("moving") / "starts").read_text() == "\n\n"
+    assert (cluster.storage.path("stuck") / "starts").read_text() == "\n"
+    assert cluster.storage.violations == []
+
+
+@pytest.mark.parametrize("cluster", [USER], indirect=True)
+def test_the_node_of_an_ordinary_user_says_that_it_may_not_mount(cluster):
+    cluster.up(nodes=1)
+    driver = manifests.storage_object("CSIDriver", manifests.DRIVER, spec={"attachRequired": False})
+    cluster.apply(driver, *existing_volume("data"), counter("refused", "data"), counter("plain"))
+
+    cluster.wait_for_event("refused", "this node may not mount file systems")
+    cluster.wait_for_start("plain", 1)
+    assert cluster.get("pod refused")["status"]["phase"] == "Pending"
+    cluster.kubectl("delete pod refused --timeout 60s")
