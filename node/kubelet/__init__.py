@@ -4,6 +4,7 @@
     containers      builds the configuration and environment of containers (pure)
     cri             calls the runtime, follows its events, and caches its state
     volumes         sets up volumes, such as ConfigMaps, Secrets and claims
+    csi             registers CSI drivers, and has them mount volumes
     probes          runs readiness, liveness and startup probes
     logs            reads CRI log files
     pods            runs one worker per pod, which observes, plans and acts

@@ -127,9 +127,8 @@ class Kubelet:
         mounted = parts.watch_client
         turns = OwnConnections(rng) if mounted else SharedConnections(WATCHES)
         self._objects = ObjectSource(mounted or client, rng, turns)
-        self._bound = informers.informer(
-            kinds.POD, field_selector=f"spec.nodeName={config.node_name}"
-        )
+        bound_here = f"spec.nodeName={config.node_name}"
+        self._bound = informers.informer(kinds.POD, field_selector=bound_here)
         self._token_requests = asyncio.Semaphore(REQUESTS)
         self._csi = parts.csi(self._csi_context())
         settings = self._worker_settings()
