@@ -20,6 +20,7 @@ from podling.kube.objects.volumes import PROVISIONED_BY
 ROOT = b"/registry/"
 PODS, NODES, EVENTS = ROOT + b"pods/", ROOT + b"minions/", ROOT + b"events/"
 CLAIMS, VOLUMES = ROOT + b"persistentvolumeclaims/", ROOT + b"persistentvolumes/"
+ATTACHMENTS, CSI_NODES = ROOT + b"volumeattachments/csi-", ROOT + b"csinodes/"
 NAMESPACES, LEASES = ROOT + b"namespaces/", ROOT + b"leases/"
 DEFINITIONS = ROOT + b"apiextensions.k8s.io/customresourcedefinitions/"
 NODE_LEASES = LEASES + b"kube-node-lease/"
@@ -80,6 +81,8 @@ class _Planner:
             return saved and current
         if _is_heartbeat(key, either) or (current and _is_heartbeat(key, current)):
             return current
+        if self._is_about_a_driver(key, either):
+            return current
         if key.startswith(NODES) and self._has_kubelet(meta.name(either)) and current:
             return _as_running(saved, current) if saved else current
         if saved is None:
@@ -92,6 +95,16 @@ class _Planner:
 
     def _has_kubelet(self, node: str) -> bool:
         return any(NODE_LEASES + node.encode() in keys for keys in (self.stored, self.saved))
+
+    def _is_about_a_driver(self, key: bytes, obj: Object) -> bool:
+        """Whether the object records what a CSI driver has done on a running node. A volume is
+        moved only by its attacher, which the controller asks once the pods are back.
+        """
+        if key.startswith(ATTACHMENTS):
+            return self._has_kubelet(obj["spec"]["nodeName"])
+        return (
+            key.startswith(CSI_NODES) and bool(_owners(obj)) and self._has_kubelet(meta.name(obj))
+        )
 
     def _is_reclaimed(self, volume: Object) -> bool:
         """Whether a provisioner will delete the volume and its contents once its claim is gone."""
