@@ -56,10 +56,9 @@ def below(mounts: list[Mount], directory: Path) -> list[Mount]:
 
     Of several mounts at one place, it is the lowest.
     """
-    top, prefix = holding(mounts, directory), f"{directory}/"
-    inside = [
-        one for one in mounts if top and one.parent == top.id and one.point.startswith(prefix)
-    ]
+    inside = [one for one in mounts if one.point.startswith(f"{directory}/")]
+    if top := holding(mounts, directory):  # In a chroot, the table may lack that one.
+        inside = [one for one in inside if one.parent == top.id]
     return [
         one for one in inside if not any(one.point.startswith(f"{two.point}/") for two in inside)
     ]

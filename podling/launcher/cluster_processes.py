@@ -5,13 +5,17 @@ import os
 import signal
 from collections.abc import Callable, Sequence
 
+from podling.cluster.cluster_file import SHIM_SUFFIX
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher.forking import process_lock
+from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import process_table
 
 TERM_SECONDS = 10.0
+STUCK_SECONDS = 1.0
+"""Seconds after SIGKILL at which a file system is suspected of holding a process."""
 KILL_SECONDS = 60.0
 
 
@@ -44,19 +48,32 @@ class ClusterProcesses:
         """Stop the named processes with SIGTERM, and then with SIGKILL if they are still
         running.
         """
-        for number, patience in (
-            (signal.SIGTERM, TERM_SECONDS),
-            (signal.SIGKILL, KILL_SECONDS),
-        ):
-            for name in names:
-                if (pid := self.pid(name)) is not None:
-                    with contextlib.suppress(ProcessLookupError):
-                        os.kill(pid, number)
-                        os.kill(pid, signal.SIGCONT)  # a paused process hears nothing else
-            with contextlib.suppress(WaitTimeout):
-                Deadline(patience, self._say).wait_for(
-                    lambda: all(self.pid(name) is None for name in names),
-                    lambda: f"{', '.join(names)} to end",
-                )
-                return
-        raise ClusterError(f"some of {', '.join(names)} do not end, even when killed")
+        if self._end(names, signal.SIGTERM, TERM_SECONDS):
+            return
+        if self._end(names, signal.SIGKILL, STUCK_SECONDS):
+            return
+        for node in {name.removesuffix(SHIM_SUFFIX) for name in names}:
+            for kubelet in self._layout.kubelet_directories(node):
+                for point in node_mounts.abort_hung(kubelet):
+                    if self._say:
+                        self._say(f"warning: aborted the file system at {point}, which hung")
+        if not self._end(names, signal.SIGKILL, KILL_SECONDS):
+            raise ClusterError(
+                f"some of {', '.join(names)} do not end, even when killed; they may be waiting "
+                "for a disk or a file system"
+            )
+
+    def _end(self, names: Sequence[str], number: int, patience: float) -> bool:
+        """Signal the named processes, and return whether all have ended in `patience` seconds."""
+        for name in names:
+            if (pid := self.pid(name)) is not None:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, number)
+                    os.kill(pid, signal.SIGCONT)  # a paused process hears nothing else
+        with contextlib.suppress(WaitTimeout):
+            Deadline(patience, self._say).wait_for(
+                lambda: all(self.pid(name) is None for name in names),
+                lambda: f"{', '.join(names)} to end",
+            )
+            return True
+        return False

@@ -408,6 +408,8 @@ class LocalCluster:
 
     def _sweep(self) -> None:
         """Clean up the processes and mounts that the pods of a killed shim left behind."""
+        for kubelet in self.layout.kubelet_directories():
+            node_mounts.abort_hung(kubelet)  # Processes that wait there could not be killed.
         for state in (self.layout.root / "data").glob("*/shim"):
             try:
                 leftovers.kill_leftovers(state)

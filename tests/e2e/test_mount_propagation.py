@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from tests.node.kubelet.volumes.mounting import points
+from tests.node.kubelet.volumes.mounting import hung, points
 
 pytestmark = [
     pytest.mark.e2e,
@@ -14,6 +14,7 @@ pytestmark = [
 ]
 
 PLUGINS = "/var/lib/kubelet/plugins"
+WAIT_FOR_GO = "until [ -e /tmp/go ]; do sleep 0.1; done; sleep 0.5"
 STAGED = "plugins/kubernetes.io/csi/disk/globalmount"
 
 
@@ -104,3 +105,24 @@ def test_a_loop_device_that_a_driver_binds_on_a_file_is_a_block_volume(podling, 
         assert podling("kubectl", "exec", "user", "--", "head", "-c6", "/dev/raw") == "blocks"
     finally:
         podling(*in_driver, f"losetup --detach {device}")
+
+
+@pytest.mark.parametrize("takes_requests", [False, True])
+def test_a_file_system_that_hangs_holds_up_only_its_own_pods(podling, run, takes_requests):
+    volume = podling.root / "data/node-1/kubelet/plugins/fuse"
+    late = pod("late", {f"{PLUGINS}/fuse": "None"})
+    first = {"name": "first", "image": "busybox", "command": ["sh", "-c", WAIT_FOR_GO]}
+    late["spec"]["initContainers"] = [first]
+    run(late, wait=False)
+    initializing = "--for=jsonpath={.status.initContainerStatuses[0].state.running}"
+    podling("kubectl", "wait", initializing, "pod/late")
+    with hung(volume, takes_requests=takes_requests):
+        # One pod meets it in the runtime, the other in the kubelet.
+        podling("kubectl", "exec", "late", "-c", "first", "--", "touch", "/tmp/go")
+        run(pod("early", {f"{PLUGINS}/fuse": "None"}), wait=False)
+        podling("kubectl", "wait", "--for=condition=Initialized", "pod/late")
+        run(pod("other", {PLUGINS: "None"}))
+        assert podling("kubectl", "exec", "other", "--", "echo", "fine") == "fine\n"
+        podling("kubectl", "delete", "pod", "early", "--timeout=30s")
+        podling("down")
+        assert points(podling.root) == []

@@ -65,7 +65,7 @@ class ContainerStart:
                 raise self._failed(CONFIG_ERROR, problem)
             variables = await self._environment()
             pin = tools.facts.mounts_files_at(handler)
-            with tools.volumes.mounts(pod, self._spec, variables, pin=pin) as mounts:
+            async with tools.volumes.mounted(pod, self._spec, variables, pin=pin) as mounts:
                 await self._complete(mounts)
                 container_id = await self._create(self._config(image, variables, mounts))
                 await self._run(container_id)

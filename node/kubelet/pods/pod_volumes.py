@@ -134,14 +134,10 @@ class PodVolumes:
             )
             # The others are still updated, so that a missing driver does not let a token expire.
             others = _without_volumes(pod, failed)
-            set_up = partial(self._tools.volumes.set_up, others, sources, self._tools.pod_facts(()))
             if fields := unsupported_fields.of_volumes(claimed.values()):
                 message = unsupported_fields.message(fields, "")
                 self._tools.event(pod, WARNING, "FieldsNotApplied", message)
-            if claimed or published:  # fsGroup may have to go through any number of files.
-                await asyncio.get_running_loop().run_in_executor(None, set_up)
-            else:
-                set_up()
+            await self._tools.volumes.prepare(others, sources, self._tools.pod_facts(()))
             for failure in failed.values():
                 raise failure
         except (MissingReferenceError, ApiError, TransportError) as error:

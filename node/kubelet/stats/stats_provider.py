@@ -5,6 +5,7 @@ import contextlib
 import os
 from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 import grpc
@@ -16,16 +17,20 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.disk_usage import DiskMeter
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers.container_config import POD_UID
+from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.stats import machine_stats, prometheus_text, summary
 from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
+from podling.node.kubelet.volumes.pod_threads import PodThreads
 
 WINDOW_MIN, WINDOW_MAX = 1.0, 90.0
 """The shortest and longest interval, in seconds, from which a CPU rate is calculated."""
 FRESH_SECONDS = 5.0
 """Seconds for which a Summary is reused, since each API server requests its own."""
+VOLUME_SECONDS = 2.0
+"""How long a volume's file system may take to report its usage."""
 FEW = 10
 """The most pods for which the runtime is queried one by one, rather than for all at once."""
 
@@ -43,6 +48,7 @@ class StatsProvider:
         self._active = active
         self._started_at = settings.tools.clock()
         self._disk = DiskMeter()
+        self._threads = PodThreads(VOLUME_SECONDS)
         self._rates = summary.CpuRates()
         self._summary: Object = {}
         self._measuring = asyncio.Lock()
@@ -131,11 +137,13 @@ class StatsProvider:
         of_drivers = await self._tools.csi.stats(map(meta.uid, pods))
         time = format_time(self._tools.clock())
 
-        def measure(pod: Object) -> list[Object]:
+        async def measure(pod: Object) -> list[Object]:
             uid, claims = meta.uid(pod), dict(volumes.claims_of(pod))
             usage = dict(of_drivers.get(uid, {}))
             for name in claims.keys() - usage.keys():
-                usage[name] = self._file_system(uid, name)
+                with contextlib.suppress(VolumeError):  # One that does not answer is left out.
+                    ask = partial(self._file_system, uid, name)
+                    usage[name] = await self._threads.run(f"{uid}/{name}", ask)
             found = []
             for name in sorted(filter(usage.get, usage)):
                 found.append({"name": name, "time": time, **usage[name]})
@@ -143,10 +151,8 @@ class StatsProvider:
                     found[-1]["pvcRef"] = {"name": claims[name], "namespace": meta.namespace(pod)}
             return found
 
-        # In a thread: a file system of the network may take its time.
-        return await asyncio.get_running_loop().run_in_executor(
-            None, lambda: {meta.uid(pod): measure(pod) for pod in pods}
-        )
+        measured = await asyncio.gather(*map(measure, pods))
+        return dict(zip(map(meta.uid, pods), measured, strict=True))
 
     def _file_system(self, uid: str, name: str) -> Object:
         """Return the FsStats of a claimed volume, unless only its driver may be asked for them."""

@@ -16,7 +16,7 @@ log = logging.getLogger(__name__)
 
 MS_NOSUID, MS_NODEV, MS_BIND, MS_REC = 2, 4, 1 << 12, 1 << 14
 MS_PRIVATE, MS_SHARED = 1 << 18, 1 << 20
-MNT_DETACH, UMOUNT_NOFOLLOW = 2, 8
+MNT_FORCE, MNT_DETACH, UMOUNT_NOFOLLOW = 1, 2, 8
 SHARED_MEMORY = "/dev/shm"
 MEMORY = "memory"
 """The name of the symlink in a pod's directory to its directory in SHARED_MEMORY, if it has one."""
@@ -26,6 +26,8 @@ mounts one per volume, but every mount of the node is copied at each container s
 """
 FLUSH_SECONDS = 1.0
 """How long `release_node` waits for the unmounted file systems to write out their data."""
+ANSWER_SECONDS = 2.0
+"""How long a file system may take to answer before `abort_hung` counts it as hung."""
 
 _mounting = threading.RLock()
 """Held while mounts change, and never while waiting for a file system."""
@@ -140,6 +142,36 @@ def release_node(root: Path) -> bool:
     for thread in flushing:
         thread.join(FLUSH_SECONDS / len(flushing))
     return released
+
+
+def abort_hung(root: Path) -> list[str]:
+    """Abort each FUSE file system below the kubelet's directory that does not answer, and return
+    their mount points. Blocks.
+
+    A process that waits for such a file system survives even SIGKILL. One that is also mounted
+    outside of `root` is not the node's, and is left alone.
+    """
+    root, aborted = root.resolve(), []
+    mounts = mount_table.read() if os.geteuid() == 0 else []
+    foreign = {each.device for each in mounts if not Path(each.point).is_relative_to(root)}
+    own = {each.device: each for each in mounts if each.device not in foreign}
+    for mount in own.values():
+        if mount.type.startswith("fuse"):
+            # The descriptor keeps it busy, and so in place: no pod may get the empty directory.
+            with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+                stack.callback(os.close, os.open(mount.point, os.O_PATH))
+                asking = threading.Thread(target=_ask, args=[mount.point], daemon=True)
+                asking.start()
+                asking.join(ANSWER_SECONDS)
+                if asking.is_alive():
+                    _libc.umount2(os.fsencode(mount.point), MNT_FORCE | UMOUNT_NOFOLLOW)
+                    aborted.append(mount.point)
+    return aborted
+
+
+def _ask(path: str) -> None:
+    with contextlib.suppress(OSError):
+        os.statvfs(path)
 
 
 def real_path(path: Path) -> Path:

@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import os
+import struct
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -42,17 +43,27 @@ def bind(source: Path, target: Path) -> None:
 
 
 @contextlib.contextmanager
-def hung(target: Path) -> Iterator[None]:
-    """Mount a FUSE file system that never answers. At the end, whatever waits for it fails."""
+def hung(target: Path, *, takes_requests: bool = False) -> Iterator[None]:
+    """Mount a FUSE file system that never answers. At the end, whatever waits for it fails.
+
+    If it `takes_requests`, not even SIGKILL ends a process that waits.
+    """
     try:
         device = os.open("/dev/fuse", os.O_RDWR)
     except OSError:
         pytest.skip("this machine has no FUSE")
-    try:
+    with contextlib.ExitStack() as stack:
+        stack.callback(os.close, device)
         target.mkdir(parents=True, exist_ok=True)
         options = f"fd={device},rootmode=40000,user_id=0,group_id=0,allow_other".encode()
         if ctypes.CDLL(None).mount(b"hung", bytes(target), b"fuse", ctypes.c_ulong(0), options):
             pytest.skip("this user may not mount FUSE")
+        if takes_requests:
+            # The reply to FUSE_INIT, for version 7.22 of the protocol; see fuse(4).
+            unique = os.read(device, 1 << 20)[8:16]
+            os.write(device, struct.pack("Ii8s4I2HI", 40, 0, unique, 7, 22, 0, 0, 0, 0, 4096))
+            reader = stack.enter_context(
+                subprocess.Popen(["dd", "bs=1M", "of=/dev/null", "status=none"], stdin=device)
+            )
+            stack.callback(reader.kill)
         yield
-    finally:
-        os.close(device)

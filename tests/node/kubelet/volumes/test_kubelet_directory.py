@@ -123,3 +123,14 @@ def test_a_disk_that_holds_the_directory_stays_mounted(machine):
     assert node_mounts.release_node(machine / "kubelet")
     assert points(machine / "kubelet") == ["."]
     assert not mount_table.holding(mount_table.read(), machine / "kubelet").is_shared
+
+
+@pytest.mark.slow
+def test_only_a_hung_file_system_of_the_node_itself_is_aborted(machine):
+    root = machine / "kubelet"
+    with hung(root / "own", takes_requests=True), hung(machine / "users", takes_requests=True):
+        bind(machine / "users", root / "bound")
+        assert node_mounts.abort_hung(root) == [str(root / "own")]
+        assert points(root) == ["bound", "own"]
+        with pytest.raises(OSError, match="not connected"):
+            (root / "own").stat()
