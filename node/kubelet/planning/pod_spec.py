@@ -131,6 +131,15 @@ def volume_names(specs: Iterable[Object]) -> set[str]:
     }
 
 
+def shares_mounts(pod: Object) -> bool:
+    """Whether the mounts that a container of the pod makes can reach the node, as a driver's do."""
+    return any(
+        mount.get("mountPropagation") == "Bidirectional"
+        for spec in all_containers(pod)
+        for mount in spec.get("volumeMounts") or ()
+    )
+
+
 def needs_new_volume(pod: Object, name: str) -> bool:
     """Whether an ephemeral container uses a volume that was not set up when the pod started."""
     own = volume_names(spec for spec in ephemeral_containers(pod) if spec["name"] == name)

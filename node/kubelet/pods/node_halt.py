@@ -46,8 +46,9 @@ class NodeHalt:
         self._halts.append(Halt())
 
     def remaining(self, halt: Halt) -> dict[str, int]:
-        """The pods that still have a running container, with their grace periods in seconds."""
-        pods = map(stop_record.pod_of, self._running())
+        """The pods that are being stopped and still run, with their grace periods in seconds."""
+        stopping = (each for each in self._running() if each.uid not in self._pods.spared)
+        pods = map(stop_record.pod_of, stopping)
         return {meta.key(pod): int(min(pod_spec.grace_period(pod), halt.grace)) for pod in pods}
 
     def _apply(self) -> None:

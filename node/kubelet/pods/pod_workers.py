@@ -36,6 +36,9 @@ class PodWorkers:
         self._complete = False
         self._postponed: set[str] | None = None
         """The keys of the pods whose workers will be started once the node is no longer halted."""
+        self._halt: Halt | None = None
+        self.spared: set[str] = set()
+        """The UIDs of the CSI drivers' pods that a halt has not reached yet."""
         settings.tools.csi.released = self._volumes_released
 
     async def start(self) -> None:
@@ -84,8 +87,8 @@ class PodWorkers:
 
     def halt(self, halt: Halt | None) -> None:
         """Stop the containers of all known pods and start none; None lets them run again."""
-        for worker in self._workers.values():
-            worker.halt(halt)
+        self._halt = halt
+        self._apply_halt()
         postponed = self._postponed or set()
         self._postponed = None if halt is None else postponed
         if halt is None:
@@ -110,6 +113,8 @@ class PodWorkers:
     def runtime_changed(self, uid: str) -> None:
         """Notify the worker of a pod whose runtime state changed, or clean up an orphan."""
         worker = self._workers.get(uid)
+        if self.spared and not self._needed_drivers():
+            self._apply_halt()
         if worker is not None:
             worker.poke()
         elif self._complete and self._postponed is None:
@@ -121,6 +126,20 @@ class PodWorkers:
 
     def pod(self, namespace: str, name: str) -> Object | None:
         return self._wanted(meta.join_key(namespace, name))
+
+    def _apply_halt(self) -> None:
+        self.spared = set() if self._halt is None else self._needed_drivers()
+        for uid, worker in self._workers.items():
+            worker.halt(None if uid in self.spared else self._halt)
+
+    def _needed_drivers(self) -> set[str]:
+        """Return the pods that mount for others, as long as a pod with a CSI volume runs.
+
+        A driver may serve the file system itself, to which such a pod writes while it stops.
+        """
+        drivers = {uid for uid, each in self._workers.items() if pod_spec.shares_mounts(each.pod)}
+        users = map(self._settings.cache.pod, self._settings.tools.csi.uids() - drivers)
+        return drivers if any(user and user.running for user in users) else set()
 
     def _wanted(self, key: str) -> Object | None:
         if key in self._static:

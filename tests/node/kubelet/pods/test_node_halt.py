@@ -5,6 +5,7 @@ import pytest
 from podling.kube import kinds
 from podling.node.kubelet.planning.pod_view import Halt
 from tests.node.kubelet.builders import container_spec, pod
+from tests.node.kubelet.csi.storage_node import StorageNode
 from tests.node.kubelet.node_harness import NODE, Node, condition, restarts_of, state_of
 
 HOOK = {"preStop": {"exec": {"command": ["flush"]}}}
@@ -80,3 +81,24 @@ async def test_a_job_that_exits_with_zero_on_sigterm_runs_again_after_the_next_s
     await node.ready()
     again = await node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
     assert again["status"]["phase"] == "Running"
+
+
+@pytest.mark.slow
+async def test_a_csi_driver_stops_after_the_pods_that_use_its_volumes(ready_node):
+    node = StorageNode(ready_node)
+    driver = await node.install()
+    await node.claim()
+    node.runtime.stubborn.add("app")
+    await node.run(terminationGracePeriodSeconds=600)
+    mount = {"name": "v", "mountPath": "/pods", "mountPropagation": "Bidirectional"}
+    plugin = container_spec("plugin", volumeMounts=[mount], securityContext={"privileged": True})
+    volume = {"name": "v", "hostPath": {"path": str(node.directory / "host")}}
+    await node.create(pod(plugin, name="driver", volumes=[volume]))
+    await node.until_running("driver")
+    async with node.kubelet.halt.held(Halt()):
+        await node.until(lambda: node.runtime.calls["StopContainer"], "SIGTERM")
+        assert node.kubelet.halt.remaining(Halt()) == {"default/web": 600}
+        assert node.runtime.running("driver") == ["plugin"]
+        node.runtime.exit("web", "app")
+        await node.until(lambda: not node.runtime.running("driver"), "the driver to stop")
+    await driver.stop()
