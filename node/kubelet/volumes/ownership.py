@@ -36,6 +36,12 @@ def apply(directory: Path, pod: Object, permissions: int = READ_WRITE) -> None:
         _change(str(directory), None, group, permissions)
 
 
+def has_group(directory: Path, pod: Object) -> bool:
+    """Whether `directory` itself belongs to the pod's fsGroup, or the pod has none."""
+    group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
+    return group is None or bool(directory.stat().st_gid == group)
+
+
 def _change(name: str, parent: int | None, group: int, permissions: int) -> None:
     """Change one entry's group and mode, never through a symlink, which another pod may plant."""
     descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=parent)

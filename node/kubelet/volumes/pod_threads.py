@@ -20,11 +20,8 @@ ELSEWHERE = frozenset({"csi", "ephemeral", "hostPath", "nfs", "persistentVolumeC
 
 def may_hang(pod: Object) -> bool:
     """Whether a pod's volumes can be on a file system other than the kubelet's own."""
-    return any(ELSEWHERE & each.keys() for each in pod["spec"].get("volumes") or ()) or any(
-        mount.get("mountPropagation") == "Bidirectional"
-        for spec in pod_spec.all_containers(pod)
-        for mount in spec.get("volumeMounts") or ()
-    )
+    volumes = pod["spec"].get("volumes") or ()
+    return any(ELSEWHERE & each.keys() for each in volumes) or pod_spec.shares_mounts(pod)
 
 
 class PodThreads:

@@ -61,6 +61,8 @@ class SetUp:
     directories: NodeDirectories
     root: Path
     """The kubelet's directory."""
+    is_update: bool
+    """Whether the kubelet has set up this volume before, since it started."""
 
 
 def set_up(path: Path, given: SetUp) -> None:
@@ -130,7 +132,11 @@ def _host_path(path: Path, given: SetUp) -> None:
 
 def _published(path: Path, given: SetUp) -> None:
     volume = given.sources.published[given.volume["name"]]
-    if volume.apply_fs_group and not path.is_symlink():
+    # After a reboot the link is still there, but the driver may have made the volume anew. Updates
+    # do not check, or pods with different groups would keep taking a volume from each other.
+    if volume.apply_fs_group and not (
+        path.is_symlink() and (given.is_update or ownership.has_group(Path(volume.path), given.pod))
+    ):
         ownership.apply(Path(volume.path), given.pod)
     _link(path, Path(volume.path))
 

@@ -50,6 +50,8 @@ class Volumes:
         self._root = root / "pods"
         self._directories = directories
         self._threads = PodThreads()
+        self._done: dict[str, set[str]] = {}
+        """The names of the volumes that `set_up` has completed, by their pod's UID."""
 
     async def prepare(self, pod: Object, sources: Sources, facts: PodFacts) -> None:
         """Call `set_up`, in a thread of the pod if it may take long. Raises VolumeError."""
@@ -81,11 +83,15 @@ class Volumes:
         so that a deleted ConfigMap does not let a token expire.
         """
         self._root.mkdir(mode=0o750, parents=True, exist_ok=True)
-        failures = []
+        failures, done = [], self._done.setdefault(meta.uid(pod), set())
         for volume in pod["spec"].get("volumes") or []:
-            given = SetUp(pod, volume, sources, facts, self._directories, self._root.parent)
+            is_update = volume["name"] in done
+            given = SetUp(
+                pod, volume, sources, facts, self._directories, self._root.parent, is_update
+            )
             try:
                 volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
+                done.add(volume["name"])
             except (OSError, MissingReferenceError) as error:
                 failures.append(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}')
         if failures:
@@ -178,6 +184,7 @@ class Volumes:
         """
         # A setup that was given up on may still create something.
         self._threads.defer(uid, partial(self.tear_down, uid, only_volumes=only_volumes))
+        self._done.pop(uid, None)
         directory = self._root / uid
         doomed = directory / "volumes" if only_volumes else directory
         if doomed.exists() and node_mounts.release(directory):

@@ -16,6 +16,7 @@ from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import (
     Credentials,
     MissingReferenceError,
+    PublishedVolume,
     Sources,
 )
 from podling.node.kubelet.logs import log_directory
@@ -402,6 +403,23 @@ def test_fs_group_owns_the_files(tmp_path: Path, volume: Object, name: str, mode
     found = (set_up(tmp_path, of, sources) / name).stat()
     assert (found.st_gid, found.st_mode & 0o7777) == (group, mode)
     assert outside.stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to any group")
+def test_a_volume_that_its_driver_made_anew_gets_the_fs_group_after_a_reboot(
+    tmp_path: Path,
+) -> None:
+    disk, of, running = tmp_path / "disk", with_volume(csi={}), volumes(tmp_path)
+    of["spec"]["securityContext"] = {"fsGroup": 4321}
+    sources = Sources(published={"v": PublishedVolume(str(disk), apply_fs_group=True)})
+    disk.mkdir()
+    running.set_up(of, sources, FACTS)
+    disk.rmdir()
+    disk.mkdir()
+    running.set_up(of, sources, FACTS)
+    assert disk.stat().st_gid != 4321
+    volumes(tmp_path).set_up(of, sources, FACTS)
+    assert disk.stat().st_gid == 4321
 
 
 @pytest.mark.slow
