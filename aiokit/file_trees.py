@@ -65,15 +65,15 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
         os.close(current)
 
 
-def remove_tree(path: Path, *, keep: Path | None = None) -> bool:
+def remove_tree(path: Path, *, keep: Path | None = None, own_disk: bool = False) -> bool:
     """Remove a directory, including read-only parts, and return whether it is gone.
 
-    Nothing is removed through a mount, whether at `path` or below it. Also left in place are
-    entries that cannot be removed, a `path` that is a symlink, and the directory `keep` below it.
-    This call blocks.
+    Nothing is removed through a mount below `path`, nor through one at `path` unless `own_disk` is
+    set. Also left in place are entries that cannot be removed, a `path` that is a symlink, and the
+    directory `keep` below it. This call blocks.
     """
     with contextlib.suppress(OSError):
-        if is_mount_point(path):
+        if not own_disk and is_mount_point(path):
             return False
         if keep is not None and os.path.lexists(keep):
             _remove_around(path, keep)

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, BinaryIO
 
 import podling
-from podling.aiokit.file_trees import is_mount_point, remove_tree
+from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
 from podling.cluster import (
     addresses,
@@ -421,11 +421,10 @@ class LocalCluster:
 
     def _purge(self, *, keep_volumes: bool) -> None:
         root = self.layout.root
-        data = {root / "data"}
-        if keep_volumes and not is_mount_point(root / "data"):
-            data = set(root.glob("data/*")) - {self.layout.volumes}
+        data = set(root.glob("data/*")) - {self.layout.volumes} if keep_volumes else {root / "data"}
         for folder in (*data, root / "images", root / "logs", root / "pki"):
-            if not remove_tree(folder):
+            # A store that outlived its keys could never be opened again.
+            if not remove_tree(folder, own_disk=folder.parent == root):
                 self._say(f"kept in {folder}: mounts, and what this user may not remove")
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
         files += [self.layout.root / clock_file.NAME]
