@@ -30,6 +30,8 @@ class CsiTimings:
     """The longest delay between attempts to register a driver or to unmount a volume."""
     expansion: float = 10.0
     """The interval between checks for a resized claim. A node is not allowed to watch claims."""
+    settings: float = 60.0
+    """The interval between looks for a `nodeAllocatableUpdatePeriodSeconds` that was not set."""
     republish: float = 60.0
     """The interval between the calls of a driver that has `requiresRepublish`."""
 

@@ -61,7 +61,7 @@ class Expander:
                 request = requests.expand(size, found)
                 await node.NodeExpandVolume(request, timeout=self._context.timings.call)
         except DriverError as error:
-            if error.code is Code.FAILED_PRECONDITION or error.code in INFEASIBLE:
+            if error.code in {*INFEASIBLE, Code.FAILED_PRECONDITION, Code.UNIMPLEMENTED}:
                 self._refused_size = size
             raise
         self._known_size = size

@@ -15,6 +15,7 @@ from podling.node.kubelet.csi.publication import Publication
 from podling.node.kubelet.csi.registry import DriverRegistry
 from podling.node.kubelet.csi.specs import VolumeSpec
 
+STILL_RELEASING = "the volumes of an earlier run of this pod are still being unmounted"
 STATS_PATIENCE = 1.0
 """The most seconds for which a request for the node's statistics waits for drivers."""
 
@@ -65,9 +66,11 @@ class NodeCsi:
         self, pod: Object, claimed: Mapping[str, Object]
     ) -> dict[str, PublishedVolume | VolumeError]:
         """Publish what is not published yet, and return the outcome for each volume name."""
-        uid = meta.uid(pod)
+        uid, wanted = meta.uid(pod), specs.of_pod(pod, claimed)
+        if uid in self._releasing:  # A static pod, or one from a snapshot, returns with its UID.
+            error = VolumeError(STILL_RELEASING)
+            return {name: error for spec in wanted for name in spec.pod_volumes}
         state = self._pods.get(uid) or self._pods.setdefault(uid, _PodState(uid))
-        wanted = specs.of_pod(pod, claimed)
         outcomes = await asyncio.gather(*(self._publish(state, pod, spec) for spec in wanted))
         pairs = zip(wanted, outcomes, strict=True)
         return {name: outcome for spec, outcome in pairs for name in spec.pod_volumes}

@@ -38,6 +38,11 @@ def csi_node(node: Object, old: Object | None, entries: Iterable[Object]) -> Obj
     }
 
 
+def is_owner(node: Object, csi_node: Object) -> bool:
+    owners = meta.metadata(csi_node).get("ownerReferences") or ()
+    return any(owner["uid"] == meta.uid(node) for owner in owners)
+
+
 def collision(node: Object, driver: DriverInfo) -> str:
     """Return why the driver's topology contradicts the Node's labels, or "" if it does not."""
     labels = meta.labels(node)

@@ -38,8 +38,11 @@ class DriverReport:
                 node, node_fields.metadata_patch(node, [*others, new], driver.topology)
             )
             mine = next((each for each in entries if each["name"] == driver.name), None)
-            if mine is not None and not node_fields.is_same(mine, new, but_for_limit=True):
-                old = await self._write(node, old, others)
+            if old is not None and mine is not None:
+                if node_fields.is_same(mine, new) and node_fields.is_owner(node, old):
+                    return
+                if not node_fields.is_same(mine, new, but_for_limit=True):
+                    old = await self._write(node, old, others)
             await self._write(node, old, [*others, new])
 
     async def keep(self, names: Container[str]) -> None:

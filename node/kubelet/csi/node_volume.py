@@ -10,6 +10,7 @@ the pods that remain, which does nothing if the mounts exist, and restores them 
 import asyncio
 import contextlib
 import errno
+import logging
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -21,12 +22,16 @@ from podling.node.csipb import csi_pb2 as csi
 from podling.node.kubelet.csi import calls
 from podling.node.kubelet.csi.calls import Code, CsiError, DriverError
 from podling.node.kubelet.csi.context import CsiContext
-from podling.node.kubelet.csi.driver_info import DriverInfo
+from podling.node.kubelet.csi.driver_info import Capability, DriverInfo
 from podling.node.kubelet.csi.records import Records, VolumeRecord
 from podling.node.kubelet.csi.specs import VolumeSpec
 from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
 
+log = logging.getLogger(__name__)
+
 T = TypeVar("T")
+UNKNOWN_VOLUME = frozenset({Code.INVALID_ARGUMENT, Code.NOT_FOUND})
+"""The codes with which a driver says that it can do nothing with a volume's ID."""
 
 
 class NodeVolume:
@@ -39,6 +44,8 @@ class NodeVolume:
         self, record: VolumeRecord, records: Records, context: CsiContext, tasks: TaskSet
     ) -> None:
         self.record = record
+        self.staging_path = record.staging_path
+        """Where the volume is to be staged, whichever PersistentVolume a pod names it by."""
         self.is_staged = False
         """Whether this kubelet has seen the volume being staged."""
         self._records = records
@@ -70,17 +77,15 @@ class NodeVolume:
             raise outcome
         return outcome
 
-    async def stage(
-        self, driver: DriverInfo, spec: VolumeSpec, request: csi.NodeStageVolumeRequest
-    ) -> None:
+    async def stage(self, driver: DriverInfo, request: csi.NodeStageVolumeRequest) -> None:
         if self.is_staged:
             return
         if not self.record.staging_path:
-            self.record.staging_path = spec.staging_path
-            self._refused.add(spec.staging_path)
+            self.record.staging_path = self.staging_path
+            self._refused.add(self.staging_path)
         await self._save()
-        _make_directory(self._root / spec.staging_path)
-        with self._mounting(spec.staging_path):
+        _make_directory(self._root / self.staging_path)
+        with self._mounting(self.staging_path):
             async with calls.node_service(driver.socket) as node:
                 await node.NodeStageVolume(request, timeout=self._timeout)
         self.is_staged = True
@@ -125,11 +130,16 @@ class NodeVolume:
                 volume_id=record.handle, staging_target_path=driver.path(record.staging_path)
             )
             with self._unmounting(record.staging_path):
-                async with calls.node_service(driver.socket) as node:
-                    await node.NodeUnstageVolume(unstage, timeout=self._timeout)
+                if driver.can(Capability.STAGE_UNSTAGE_VOLUME):  # It may have been replaced.
+                    async with calls.node_service(driver.socket) as node:
+                        await node.NodeUnstageVolume(unstage, timeout=self._timeout)
             record.staging_path = ""
         record.targets.pop(uid, None)
-        await self._save()
+        try:
+            await self._save()
+        except OSError as error:
+            # A record may name too much, and deleting pods is how a full disk is emptied.
+            log.warning("cannot update the record of %s: %s", record.unique_name, error)
 
     async def _save(self) -> None:
         content = self.record.encoded()
@@ -158,9 +168,11 @@ class NodeVolume:
         try:
             yield
         except DriverError as error:
-            if not (error.code is Code.NOT_FOUND or (error.is_final and path in self._refused)):
+            if not (error.code in UNKNOWN_VOLUME or (error.is_final and path in self._refused)):
                 raise
-        _remove_mount_point(self._root / path)
+            _remove_mount_point(self._root / path, confirmed=False)
+        else:
+            _remove_mount_point(self._root / path, confirmed=True)
         self._refused.discard(path)
 
 
@@ -170,12 +182,17 @@ def _make_directory(path: Path) -> None:
         path.mkdir(mode=0o750, parents=True)
 
 
-def _remove_mount_point(path: Path) -> None:
-    """Remove an empty mount point and its own directories, but never a file of the volume."""
+def _remove_mount_point(path: Path, *, confirmed: bool) -> None:
+    """Remove an empty mount point and its own directories, but never a file of the volume.
+
+    A symlink is how some drivers publish, so it stays unless the driver has `confirmed` the call.
+    """
     try:
         try:
             path.rmdir()
         except NotADirectoryError:  # A block device was mounted on it.
+            if not confirmed and path.is_symlink():
+                raise CsiError(f"{path} is still published after the driver's call") from None
             path.unlink()
     except FileNotFoundError:
         pass

@@ -48,6 +48,7 @@ class NodeVolumes:
         if volume is None:
             volume = self._new(VolumeRecord(spec.driver, spec.handle))
             self._volumes[spec.unique_name] = volume
+        volume.staging_path = volume.staging_path or spec.staging_path
         volume.record.needs_attachment |= needs_attachment
         volume.record.targets.setdefault(spec.pod_uid, [])
         return volume

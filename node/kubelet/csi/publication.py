@@ -75,14 +75,14 @@ class Publication:
     async def mount(self) -> None:
         """Stage the volume if necessary, and publish it. Raises VolumeError."""
         client, volume = self._context.client, self._volume
-        if self._requests.is_staged and not volume.is_staged:
-            with failure_of("MountDevice", self.spec):
-                requests = self._current()
-                found = await secrets.read(client, requests, "nodeStageSecretRef")
-                stage = requests.stage(self._attachment, found)
-                await volume.exclusively(partial(volume.stage, requests.driver, self.spec, stage))
         with failure_of("SetUp", self.spec):
             requests = self._current()
+        if requests.is_staged and not volume.is_staged:
+            with failure_of("MountDevice", self.spec):
+                found = await secrets.read(client, requests, "nodeStageSecretRef")
+                stage = requests.stage(self._attachment, found)
+                await volume.exclusively(partial(volume.stage, requests.driver, stage))
+        with failure_of("SetUp", self.spec):
             found = await secrets.read(client, requests, "nodePublishSecretRef")
             request = requests.publish(self._attachment, found, await self._read_tokens())
             await volume.exclusively(partial(volume.publish, requests.driver, self.spec, request))
@@ -94,7 +94,7 @@ class Publication:
     @property
     def is_expandable(self) -> bool:
         can_expand = self._requests.driver.can(Capability.EXPAND_VOLUME)
-        return can_expand and self.spec.persistent is not None
+        return can_expand and self.spec.persistent is not None and not self.spec.read_only
 
     async def republish(self) -> None:
         """Publish again, with current secrets and tokens. A failure is recorded as an Event."""
@@ -105,6 +105,8 @@ class Publication:
 
     async def expand(self) -> None:
         """Expand the volume if its claim waits for that. A driver's failure becomes an Event."""
+        with contextlib.suppress(CsiError):  # A missing driver matters only if a call is due.
+            self._current()
         try:
             await self._volume.exclusively(lambda: self._expander.check(self._requests))
         except CsiError as error:
@@ -177,7 +179,9 @@ async def publish(
     volume = volumes.use(spec, needs_attachment=attached)
     with failure_of("WaitForAttach", spec):
         attachment = await volumes.report.attachment(spec.driver, spec.handle) if attached else {}
-    requests = Requests(pod, spec, driver, (csi_driver or {}).get("spec") or {})
+    requests = Requests(
+        pod, spec, driver, (csi_driver or {}).get("spec") or {}, volume.staging_path
+    )
     publication = Publication(context, drivers, volume, requests, attachment)
     await publication.mount()
     if publication.is_expandable:

@@ -48,7 +48,9 @@ class Records:
         self._directory = directory
 
     def read(self) -> list[VolumeRecord]:
-        """Return all records. One that cannot be read is left in place, with its mounts."""
+        """Return all records. One that cannot be read is left in place, with its mounts, unless
+        a pod still uses the volume: it is then written anew as the calls are repeated.
+        """
         found = []
         for path in sorted(self._directory.glob("*.json")):
             try:
@@ -64,6 +66,7 @@ class Records:
         """Replace a volume's file durably, or remove it if `content` is empty."""
         path = self._directory / f"{hashlib.sha256(unique_name.encode()).hexdigest()}.json"
         if not content:
+            path.with_suffix(".new").unlink(missing_ok=True)
             path.unlink(missing_ok=True)
             return
         with path.with_suffix(".new").open("wb") as file:

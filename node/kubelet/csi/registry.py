@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,6 +12,7 @@ from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError, Forbidden, Invalid, NotFound
 from podling.node.csipb import csi_pb2 as csi
 from podling.node.csipb.registration_pb2 import InfoRequest, PluginInfo, RegistrationStatus
@@ -39,29 +40,34 @@ class DriverRegistry:
         self._tasks = TaskSet("csi-drivers")
         self._followed: dict[Socket, asyncio.Task[None]] = {}
         self._drivers: dict[Socket, DriverInfo] = {}
-        self._registering: set[Socket] = set()
+        self._registering: dict[Socket, str] = {}
+        """The names of drivers that are being registered; empty until a new socket has told."""
+        self._node_marks: object = None
+        self._unsubscribe: Callable[[], None] = lambda: None
         self._changed = asyncio.Event()
         backoff = Backoff(first=0.05, cap=5.0, rng=context.rng)
-        self._pruning = Reconciler("csi-node", self._prune, backoff)
+        self._reporting = Reconciler("csi-node", self._report_all, backoff)
 
     async def start(self) -> None:
-        await self._pruning.start()
+        self._unsubscribe = self._context.node.subscribe(self._node_changed)
+        await self._reporting.start()
 
     async def stop(self) -> None:
+        self._unsubscribe()
         await self._tasks.close()
-        await self._pruning.stop()
+        await self._reporting.stop()
 
     def follow(self, sockets: Mapping[Path, object]) -> None:
         """Register the drivers of these sockets, and deregister all others."""
         for socket in self._followed.keys() - sockets.items():
             self._followed.pop(socket).cancel()
-            self._registering.discard(socket)
+            self._registering.pop(socket, None)
             if driver := self._drivers.pop(socket, None):
                 log.info("CSI driver %s has removed its socket %s", driver.name, socket[0].name)
         for socket in sockets.items() - self._followed.keys():
-            self._registering.add(socket)
+            self._registering[socket] = ""
             self._followed[socket] = self._tasks.spawn(self._serve(socket), name=socket[0].name)
-        self._pruning.enqueue("")
+        self._reporting.enqueue("")
 
     def get(self, name: str) -> DriverInfo:
         """Return the driver's latest registration. Raises CsiError."""
@@ -89,11 +95,25 @@ class DriverRegistry:
     def _names(self) -> set[str]:
         return {driver.name for driver in self._drivers.values()}
 
-    async def _prune(self, _: str) -> Result:
-        # After a restart of the kubelet, a driver stays listed while it is being asked again.
-        if not self._registering:
-            with contextlib.suppress(NotFound):  # The Node was deleted.
-                await self._report.keep(self._names())
+    def _node_changed(self, name: str) -> None:
+        # A Node that was created anew or restored lacks what its drivers have added.
+        node = self._context.node.view(name) or {}
+        marks = meta.uid(node), meta.labels(node), meta.annotations(node)
+        if marks != self._node_marks:
+            self._node_marks = marks
+            self._reporting.enqueue("")
+
+    async def _report_all(self, _: str) -> Result:
+        with contextlib.suppress(NotFound):  # The Node was deleted.
+            for name in sorted(self._names()):
+                if name in self._names() and name not in self._registering.values():
+                    try:
+                        await self._report.add(self.get(name))
+                    except (CsiError, Forbidden, Invalid) as error:
+                        log.warning("cannot report the CSI driver %s: %s", name, error)
+            # After a restart of the kubelet, a driver stays listed while it is being asked again.
+            if all(self._registering.values()):
+                await self._report.keep({*self._names(), *self._registering.values()})
         return DONE
 
     async def _serve(self, socket: Socket) -> None:
@@ -103,20 +123,20 @@ class DriverRegistry:
             # A socket that a killed driver left fails forever, which is worth one line.
             if failure != reported:
                 log.warning("cannot register the plugin of %s: %s", socket[0], failure)
-                self._pruning.enqueue("")
             reported = failure
             await asyncio.sleep(backoff.next())
-        self._pruning.enqueue("")
-        await self._update_limit(socket)
+        while True:
+            period = await self._update_limit(socket)
+            await asyncio.sleep(period)
 
     async def _try_to_register(self, socket: Socket) -> str:
-        self._registering.add(socket)
         try:
             await self._register(socket)
         except (CsiError, ApiError, TransportError) as error:
             return str(error) or repr(error)
         finally:
-            self._registering.discard(socket)
+            if self._registering.pop(socket, None) is not None:
+                self._reporting.enqueue("")
         return ""
 
     async def _register(self, socket: Socket) -> None:
@@ -124,6 +144,8 @@ class DriverRegistry:
         async with calls.connection(socket[0]) as channel:
             registration = RegistrationStub(channel)
             plugin = await registration.GetInfo(InfoRequest(), timeout=timeout)
+            self._registering[socket] = plugin.name or "?"
+            self._reporting.enqueue("")
             try:
                 driver = await self._introduce(plugin, socket[0])
                 await self._report.add(driver)
@@ -154,27 +176,22 @@ class DriverRegistry:
         limit = info.max_volumes_per_node
         return DriverInfo(plugin.name, socket, root, info.node_id, limit, topology, capabilities)
 
-    async def _update_limit(self, socket: Socket) -> None:
-        """Follow the driver's volume limit, if its CSIDriver asks for that."""
-        timings = self._context.timings
-        while True:
-            driver = self._drivers[socket]
-            try:
-                found = await self._context.client.get(kinds.CSI_DRIVER, driver.name)
-                if not (period := found["spec"].get("nodeAllocatableUpdatePeriodSeconds")):
-                    return
+    async def _update_limit(self, socket: Socket) -> float:
+        """Update the volume limit if the CSIDriver asks for that. Return when to look again."""
+        driver, timings, period = self._drivers[socket], self._context.timings, None
+        try:
+            found = await self._context.client.get(kinds.CSI_DRIVER, driver.name)
+            if period := found["spec"].get("nodeAllocatableUpdatePeriodSeconds"):
                 async with calls.node_service(driver.socket) as node:
                     info = await node.NodeGetInfo(csi.NodeGetInfoRequest(), timeout=timings.call)
                 if info.max_volumes_per_node != driver.volume_limit:
-                    driver = replace(driver, volume_limit=info.max_volumes_per_node)
-                    await self._report.add(driver)
-                    self._drivers[socket] = driver
-            except NotFound:
-                return
-            except (CsiError, ApiError, TransportError) as error:
-                log.warning("cannot update the volume limit of %s: %s", driver.name, error)
-                period = timings.last_retry
-            await asyncio.sleep(period)
+                    self._drivers[socket] = replace(driver, volume_limit=info.max_volumes_per_node)
+                    self._reporting.enqueue("")
+        except NotFound:
+            pass
+        except (CsiError, ApiError, TransportError) as error:
+            log.warning("cannot update the volume limit of %s: %s", driver.name, error)
+        return period or timings.settings
 
     def _warn(self, message: str) -> None:
         if node := self._context.node.get(self._context.node_name):

@@ -23,6 +23,8 @@ class Requests:
     spec: VolumeSpec
     driver: DriverInfo
     csi_driver: Object
+    staging_path: str
+    """The volume's one staging path, which another PersistentVolume may have named."""
 
     @property
     def is_staged(self) -> bool:
@@ -84,7 +86,7 @@ class Requests:
 
     @property
     def _staging_path(self) -> str:
-        return self.driver.path(self.spec.staging_path) if self.is_staged else ""
+        return self.driver.path(self.staging_path) if self.is_staged else ""
 
     @property
     def _target_path(self) -> str:

@@ -1,5 +1,6 @@
 """The node's part in resizing a claim."""
 
+import pytest
 from grpc import StatusCode
 
 from podling.kube import kinds
@@ -36,6 +37,7 @@ async def test_a_volume_in_use_is_expanded_despite_a_failure(node):
     assert "VolumeResizeFailed" in await node.reasons()
 
 
+@pytest.mark.slow
 async def test_a_volume_that_grew_while_unused_is_expanded_before_its_pod_starts(node):
     driver = await node.install()
     await node.claim()
@@ -45,6 +47,7 @@ async def test_a_volume_that_grew_while_unused_is_expanded_before_its_pod_starts
     assert (await node.claim_status())["capacity"] == {"storage": "2Gi"}
 
 
+@pytest.mark.slow
 async def test_a_size_that_the_driver_cannot_give_is_marked_infeasible(node):
     driver = await node.install()
     await node.claim()
@@ -57,6 +60,7 @@ async def test_a_size_that_the_driver_cannot_give_is_marked_infeasible(node):
     assert "code = OutOfRange" in status["conditions"][-1]["message"]
 
 
+@pytest.mark.slow
 async def test_a_shared_volume_is_also_expanded_after_another_node_has_completed_the_claim(node):
     driver = await node.install()
     await node.claim(accessModes=["ReadWriteMany"])
@@ -65,3 +69,27 @@ async def test_a_shared_volume_is_also_expanded_after_another_node_has_completed
     await node.until(lambda: EXPAND in driver.succeeded(), "the expansion")
     await node.remove()
     assert len(driver.requests(EXPAND)) == 1
+
+
+@pytest.mark.slow
+async def test_a_volume_is_not_expanded_through_a_read_only_mount(node):
+    driver = await node.install()
+    await node.claim()
+    await resize(node)
+    await node.run("reader", {"persistentVolumeClaim": {"claimName": "data", "readOnly": True}})
+    assert driver.requests(EXPAND) == []
+    await node.run("writer")
+    assert (await node.claim_status())["capacity"] == {"storage": "2Gi"}
+
+
+@pytest.mark.slow
+async def test_a_volume_is_expanded_by_the_latest_registration_of_its_driver(node):
+    old = await node.install()
+    await node.claim()
+    await node.run()
+    await old.stop()
+    new = node.driver()
+    new.endpoint = new.endpoint.with_name("new.sock")
+    await node.start(new)
+    await resize(node)
+    await node.until(lambda: EXPAND in new.succeeded(), "the expansion")

@@ -1,5 +1,6 @@
 """What becomes of volumes when a driver, the kubelet or the machine fails."""
 
+import asyncio
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -7,6 +8,7 @@ from pathlib import Path
 import pytest
 from grpc import StatusCode
 
+from podling.kube import kinds
 from podling.node.kubelet.csi.records import Records, VolumeRecord
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.csi.storage_node import DRIVER, PUBLISH, QUICK, STAGE, UNPUBLISH, UNSTAGE
@@ -49,6 +51,7 @@ async def test_a_call_has_a_deadline_and_is_repeated(node, driver):
 @pytest.mark.parametrize(
     ("method", "undone"), [(STAGE, [UNSTAGE]), (PUBLISH, [STAGE, UNPUBLISH, UNSTAGE])]
 )
+@pytest.mark.slow
 async def test_a_call_that_failed_halfway_is_undone(node, driver, method, undone):
     driver.fail(method, code=StatusCode.INTERNAL, times=100, after=True)
     await node.create_pod()
@@ -58,6 +61,7 @@ async def test_a_call_that_failed_halfway_is_undone(node, driver, method, undone
     await node.until_clean()
 
 
+@pytest.mark.slow
 async def test_a_volume_that_the_driver_rejects_does_not_keep_its_pod(node, driver):
     for method in (STAGE, UNSTAGE):
         driver.fail(method, code=StatusCode.INVALID_ARGUMENT, times=1000)
@@ -67,6 +71,7 @@ async def test_a_volume_that_the_driver_rejects_does_not_keep_its_pod(node, driv
     await node.until_clean()
 
 
+@pytest.mark.slow
 async def test_a_pod_stays_until_its_driver_is_back_and_has_unmounted(node, driver):
     await node.run()
     await driver.stop()
@@ -94,6 +99,7 @@ async def test_files_that_a_driver_leaves_at_the_mount_point_are_not_deleted(nod
     assert (target / "file").read_text() == "kept"
 
 
+@pytest.mark.slow
 async def test_a_restarted_kubelet_keeps_what_is_used_and_unmounts_the_rest(node, driver):
     await node.claim("other")
     await node.run()
@@ -136,3 +142,77 @@ def test_records_of_format_1_are_read_and_others_are_left_alone(tmp_path):
     assert Records(tmp_path).read() == [record]
     Records(tmp_path).write(record.unique_name, b"")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["later.json", "torn.json"]
+
+
+@pytest.mark.slow
+async def test_an_unreadable_record_is_written_anew_for_the_pods_that_remain(node, driver):
+    await node.run()
+    await node.stop_kubelet()
+    (record,) = node.root.glob("csi/*.json")
+    content = record.read_bytes()
+    record.write_text('{"format": 2}')
+    await node.ready()
+    await node.until(lambda: record.read_bytes() == content, "the record")
+    await node.remove()
+    await node.until_clean()
+
+
+@pytest.mark.slow
+async def test_a_pod_that_returns_with_its_uid_waits_for_its_former_release(node, driver):
+    running = await node.run()
+    uid, csi = running["metadata"]["uid"], node.kubelet._csi
+    claimed = {"v": await node.client.get(kinds.PERSISTENT_VOLUME, "pv-data")}
+    driver.hang(UNPUBLISH)
+    csi.release(uid)
+    await node.until(lambda: driver.requests(UNPUBLISH), "the release to begin")
+    async with asyncio.timeout(5):
+        assert "still being unmounted" in str((await csi.publish(running, claimed))["v"])
+    driver.release()
+    await node.until(lambda: uid not in csi.uids(), "the release to end")
+    await csi.publish(running, claimed)
+    assert driver.succeeded() == [STAGE, PUBLISH, UNPUBLISH, UNSTAGE, STAGE, PUBLISH]
+
+
+@pytest.mark.slow
+async def test_a_driver_that_no_longer_stages_is_not_asked_to_unstage(node, driver):
+    await node.run()
+    await driver.stop()
+    driver.reboot()
+    await node.start(node.driver(capabilities=()))
+    await node.remove()
+    await node.until_clean()
+
+
+@pytest.mark.slow
+async def test_a_rejected_volume_does_not_keep_its_pod_after_a_restart(node, driver):
+    for method in (STAGE, UNSTAGE):
+        driver.fail(method, code=StatusCode.INVALID_ARGUMENT, times=10_000)
+    await node.create_pod()
+    await node.until_message("FailedMount")
+    await node.restart_kubelet()
+    await node.remove()
+    await node.until_clean()
+
+
+@pytest.mark.slow
+async def test_a_link_that_the_driver_failed_to_remove_counts_as_published(node, driver):
+    driver.fail(PUBLISH, times=100, after=True)
+    driver.fail(UNPUBLISH, times=1)
+    await node.create_pod()
+    await node.until_message("FailedMount")
+    await node.remove()
+    assert driver.succeeded() == [STAGE, UNPUBLISH, UNSTAGE]
+
+
+@pytest.mark.slow
+async def test_a_full_disk_stops_new_mounts_but_no_deletion(node, driver):
+    await node.run("one")
+    await node.run("two")
+    (record,) = node.root.glob("csi/*.json")
+    record.with_suffix(".new").symlink_to("/dev/full")
+    await node.create_pod("three")
+    assert "No space left" in await node.until_message("FailedMount", "three")
+    for name in ("one", "three", "two"):
+        await node.remove(name)
+    assert len(driver.requests(PUBLISH)) == 2
+    await node.until_clean()

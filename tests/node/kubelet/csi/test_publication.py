@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from podling.kube import kinds
 from podling.kube.objects import csi_volumes
 from tests.csi.attacher import Attacher
@@ -51,6 +53,7 @@ async def test_a_volume_is_reported_in_use_before_it_is_mounted_and_until_it_is_
     await node.until_equal(node.in_use, [])
 
 
+@pytest.mark.slow
 async def test_a_pod_that_waits_for_an_attachment_is_deleted_at_once(node):
     driver = await node.install(attach=True)
     await node.claim()
@@ -96,6 +99,7 @@ async def test_the_driver_gets_secrets_options_and_the_identity_of_the_pod(node)
     assert b"two" not in b"".join(path.read_bytes() for path in node.root.glob("csi/*"))
 
 
+@pytest.mark.slow
 async def test_an_inline_volume_is_published_again_with_its_new_secret(node):
     spec = {
         "volumeLifecycleModes": ["Ephemeral"],
@@ -113,6 +117,7 @@ async def test_an_inline_volume_is_published_again_with_its_new_secret(node):
     await node.until_clean()
 
 
+@pytest.mark.slow
 async def test_a_finished_pod_gives_up_its_volume(node):
     driver = await node.install(capabilities=())
     await node.claim()
@@ -122,6 +127,7 @@ async def test_a_finished_pod_gives_up_its_volume(node):
     assert await node.pod() is not None
 
 
+@pytest.mark.slow
 async def test_a_second_pod_cannot_use_a_read_write_once_pod_volume(node):
     driver = await node.install()
     await node.claim(accessModes=["ReadWriteOncePod"])
@@ -132,6 +138,7 @@ async def test_a_second_pod_cannot_use_a_read_write_once_pod_volume(node):
     assert driver.succeeded() == [STAGE, PUBLISH]
 
 
+@pytest.mark.slow
 async def test_a_pod_is_told_that_its_driver_is_missing(node):
     await node.claim()
     await node.create_pod()
@@ -151,6 +158,7 @@ async def test_a_node_that_may_not_mount_says_so(node):
     assert driver.succeeded() == []
 
 
+@pytest.mark.slow
 async def test_the_statistics_of_a_volume_come_only_from_its_driver(node):
     driver = await node.install()
     await node.claim()
@@ -159,3 +167,23 @@ async def test_the_statistics_of_a_volume_come_only_from_its_driver(node):
     assert line in await node.kubelet._stats.kubelet_metrics()
     driver.fail("NodeGetVolumeStats", times=1)
     assert "persistentvolumeclaim" not in await node.kubelet._stats.kubelet_metrics()
+
+
+@pytest.mark.slow
+async def test_a_block_volume_with_two_names_is_staged_at_one_path(node):
+    driver = await node.install()
+    use = {"volumeDevices": [{"name": "v", "devicePath": "/dev/disk"}]}
+    for name in ("one", "two"):
+        await node.claim(name, {"volumeHandle": "data"}, volumeMode="Block")
+        await node.create_pod(name, {"persistentVolumeClaim": {"claimName": name}}, use)
+        # The tests' driver publishes a plain file, which no container is given as a device.
+        assert "is not a block device" in await node.until_message("Failed", name)
+    devices = node.root / "plugins/kubernetes.io/csi/volumeDevices"
+    for name, request in zip(("one", "two"), driver.requests(PUBLISH), strict=True):
+        uid = (await node.pod(name))["metadata"]["uid"]
+        assert request.volume_capability.HasField("block")
+        assert request.staging_target_path == f"{devices}/staging/pv-one"
+        assert request.target_path == f"{devices}/publish/pv-{name}/{uid}"
+        await node.remove(name)
+    assert driver.succeeded() == [STAGE, PUBLISH, PUBLISH, UNPUBLISH, UNPUBLISH, UNSTAGE]
+    await node.until_clean()

@@ -2,6 +2,7 @@
 
 import json
 import socket
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from podling.kube.objects import csi_volumes
 from podling.node.csipb.registration_pb2 import PluginInfo
 from podling.node.kubelet.csi import driver_info
 from tests.node.kubelet.builders import pod
-from tests.node.kubelet.csi.storage_node import DRIVER
+from tests.node.kubelet.csi.storage_node import DRIVER, QUICK
 from tests.node.kubelet.node_harness import NODE
 
 ZONE = "topology.example.com/zone"
@@ -39,6 +40,7 @@ async def test_a_driver_is_listed_until_it_removes_its_socket(node):
     await node.until_equal(node.listed_drivers, [])
 
 
+@pytest.mark.slow
 async def test_a_restarted_kubelet_follows_what_changed_while_it_was_down(node):
     gone = await node.install(name="gone.example.com")
     renamed = await node.install(node_id="old")
@@ -54,6 +56,7 @@ async def test_a_restarted_kubelet_follows_what_changed_while_it_was_down(node):
     await node.until_equal(node_ids, [(DRIVER, "new")])
 
 
+@pytest.mark.slow
 async def test_a_hanging_plugin_and_a_dead_socket_do_not_delay_another_driver(node):
     with socket.socket(socket.AF_UNIX) as dead:
         dead.bind(str(node.root / "plugins_registry" / "dead.sock"))
@@ -64,6 +67,7 @@ async def test_a_hanging_plugin_and_a_dead_socket_do_not_delay_another_driver(no
     assert [each["name"] for each in await node.listed_drivers()] == [DRIVER]
 
 
+@pytest.mark.slow
 async def test_registration_is_repeated_after_a_failure(node):
     driver = node.driver()
     driver.fail("GetInfo", times=1)
@@ -72,6 +76,7 @@ async def test_registration_is_repeated_after_a_failure(node):
     assert [each.plugin_registered for each in driver.registrations] == [False, True]
 
 
+@pytest.mark.slow
 async def test_a_driver_whose_topology_contradicts_the_node_is_told_so(node):
     await node.client.patch(kinds.NODE, NODE, {"metadata": {"labels": {ZONE: "b"}}})
     driver = node.driver(topology={ZONE: "a"})
@@ -113,3 +118,39 @@ def test_a_driver_gets_paths_as_it_sees_them(endpoint, socket_path, root):
     registration = Path("/node/plugins_registry/a.sock")
     found = driver_info.locate(PluginInfo(endpoint=endpoint), registration, Path("/node"))
     assert found == (Path(socket_path), root)
+
+
+@pytest.mark.slow
+async def test_a_driver_that_hangs_in_registration_keeps_no_other_listed(node):
+    driver = await node.install()
+    hanging = node.driver("hanging.example.com")
+    hanging.hang("NodeGetInfo")
+    await hanging.start()
+    await node.until(lambda: hanging.requests("NodeGetInfo"), "the call that hangs")
+    await driver.stop()
+    await node.until_equal(node.listed_drivers, [])
+
+
+@pytest.mark.slow
+async def test_a_node_that_is_created_anew_gets_its_drivers_back(node):
+    await node.install(topology={ZONE: "a"})
+    entries = await node.listed_drivers()
+    await node.client.delete(kinds.NODE, NODE)
+    await node.client.delete(kinds.CSI_NODE, NODE)
+    await node.client.create(kinds.NODE, {"metadata": {"name": NODE}})
+    await node.until_equal(node.listed_drivers, entries)
+    assert (await node.node_object())["metadata"]["labels"][ZONE] == "a"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kubelet_changes", [{"csi": replace(QUICK, settings=0.02)}])
+async def test_the_volume_limit_is_followed_once_the_csi_driver_asks_for_it(node):
+    driver = await node.install(max_volumes=3)
+    await node.claim()
+    await node.run()
+    assert len(driver.requests("NodeGetInfo")) == 1
+    (entry,) = await node.listed_drivers()
+    object.__setattr__(driver.options, "max_volumes", 2)
+    patch = {"spec": {"nodeAllocatableUpdatePeriodSeconds": 10}}
+    await node.client.patch(kinds.CSI_DRIVER, DRIVER, patch)
+    await node.until_equal(node.listed_drivers, [entry | {"allocatable": {"count": 2}}])

@@ -25,7 +25,7 @@ def spec_of(persistent):
 
 def requests(spec, *capabilities, csi_driver=None, **pod_spec):
     driver = DriverInfo(spec.driver, Path(), ROOT, "n", 0, {}, frozenset(capabilities))
-    return Requests(pod(**pod_spec), spec, driver, csi_driver or {})
+    return Requests(pod(**pod_spec), spec, driver, csi_driver or {}, spec.staging_path)
 
 
 def test_volumes_of_the_built_in_drivers_need_no_driver():
