@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from tests.node.kubelet.volumes.mounting import hung, points
+from tests.node.kubelet.volumes.mounting import bind, hung, points
 
 pytestmark = [
     pytest.mark.e2e,
@@ -78,6 +78,24 @@ def test_what_a_driver_mounts_reaches_the_node_and_outlives_the_driver(podling, 
     podling("down", "--purge")
     assert points(tmp_path) == []
     assert (data / "file").read_text() == "precious"
+
+
+def test_a_volume_inside_a_bidirectional_one_is_not_mounted_on_the_node(podling, run):
+    root = podling.root / "data/node-1/kubelet"
+    driver = pod("driver", {PLUGINS: "Bidirectional"})
+    container = driver["spec"]["containers"][0]
+    container["terminationMessagePath"] = f"{PLUGINS}/end"
+    container["volumeMounts"].append({"name": "own", "mountPath": f"{PLUGINS}/disk/own"})
+    driver["spec"]["volumes"].append({"name": "own", "emptyDir": {}})
+    run(driver)
+    script = f"cd {PLUGINS}; touch disk/own/file; mkdir later; mount --bind disk/own later"
+    podling("kubectl", "exec", "driver", "--", "sh", "-ec", script)
+    assert points(root) == [".", "plugins/later", "secrets"]
+    assert os.listdir(root / "plugins/later") == ["file"]
+    assert os.listdir(root / "plugins/disk/own") == []
+
+    bind(root / "plugins/later", root / "plugins/of-node")
+    assert podling("kubectl", "exec", "driver", "--", "ls", f"{PLUGINS}/of-node") == "file\n"
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/loop-control"), reason="no loop devices")

@@ -44,6 +44,7 @@ MNT_DETACH = 2
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = -100, 0x1000, 0x8000
 _OPEN_TREE_CLONE = 1
 _MOVE_MOUNT_F_EMPTY_PATH, _MOVE_MOUNT_T_SYMLINKS = 0x4, 0x10
+_MOVE_MOUNT_T_EMPTY_PATH, _MOVE_MOUNT_SET_GROUP = 0x40, 0x100
 _MOUNT_ATTR_IDMAP = 0x100000
 _SECBIT_NO_SETUID_FIXUP = 4
 _SECCOMP_MODE_FILTER = 2
@@ -188,9 +189,9 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = 
     _check(result, "mount", target)
 
 
-def clone_tree(path: str) -> int:
-    """A descriptor of a detached, recursive bind mount of `path` (open_tree(2))."""
-    flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
+def clone_tree(path: str, *, recursive: bool = True) -> int:
+    """A descriptor of a detached bind mount of `path` (open_tree(2))."""
+    flags = _OPEN_TREE_CLONE | (_AT_RECURSIVE if recursive else 0) | os.O_CLOEXEC
     tree: int = _libc.syscall(_OPEN_TREE, _AT_FDCWD, os.fsencode(path), flags)
     _check(min(tree, 0), "open_tree", path)
     return tree
@@ -217,9 +218,15 @@ def set_read_only(tree: int, *, recursive: bool) -> None:
     _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, MS_RDONLY, 0)
 
 
-def set_propagation(tree: int, propagation: int) -> None:
-    """Set MS_PRIVATE, MS_SLAVE or MS_SHARED on all mounts of a tree."""
-    _set_mount_attributes(tree, _AT_RECURSIVE, 0, propagation)
+def set_propagation(tree: int, propagation: int, *, recursive: bool = True) -> None:
+    """Set MS_PRIVATE, MS_SLAVE or MS_SHARED on the mounts of a tree."""
+    _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, 0, propagation)
+
+
+def copy_propagation(source: int, target: int) -> None:
+    """Give the private mount `target` the peers and the master of the mount `source`."""
+    flags = _MOVE_MOUNT_F_EMPTY_PATH | _MOVE_MOUNT_T_EMPTY_PATH | _MOVE_MOUNT_SET_GROUP
+    _check(_libc.syscall(_MOVE_MOUNT, source, b"", target, b"", flags), "move_mount (Linux 5.15)")
 
 
 def set_id_map(tree: int, user_namespace: int) -> None:

@@ -8,11 +8,15 @@
 Runs in a forked child with a mount namespace of its own: it must neither log nor import.
 """
 
+import contextlib
 import errno
 import os
 import stat
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from pathlib import Path
 
+from podling.aiokit.file_trees import is_mount_point
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import kernel_files, mount_plan, overlays
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
@@ -57,8 +61,9 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     linux.pivot_root(layers.root)
     for path in spec.root.writable_paths if spec.root.read_only else ():
         _keep_writable(os.path.realpath(path))
+    shared = [bind.target for bind in binds if bind.propagation == "shared"]
     for volume in sorted(volumes, key=lambda each: os.path.realpath(each.bind.target).count("/")):
-        _attach(volume)
+        _attach(volume, shared)
     for directory in filter(None, (spec.root.home, spec.cwd)):
         os.makedirs(os.path.realpath(directory), exist_ok=True)
     if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
@@ -109,7 +114,8 @@ def _image_volume(bind: Bind, directory: str) -> _Volume:
     return _Volume(bind, linux.clone_tree(source))
 
 
-def _attach(volume: _Volume) -> None:
+def _attach(volume: _Volume, shared: list[str]) -> None:
+    """Mount a volume. `shared` has the targets of the container's bidirectional volumes."""
     target = os.path.realpath(volume.bind.target)
     if target == "/" or mount_plan.is_in(target, "/proc"):
         raise _cannot_mount(volume.bind, "a volume cannot replace the root or be in /proc")
@@ -119,9 +125,36 @@ def _attach(volume: _Volume) -> None:
         raise _cannot_mount(
             volume.bind, "one of source and target is a file, the other a directory"
         )
-    linux.attach_tree(volume.tree, target)
+    enclosing = (os.path.realpath(each) for each in shared if each != volume.bind.target)
+    is_nested = any(mount_plan.is_in(target, each) for each in enclosing)
+    with _not_propagating(target) if is_nested else contextlib.nullcontext():
+        linux.attach_tree(volume.tree, target)
     for path in volume.masked:
         _mask(path)
+
+
+@contextlib.contextmanager
+def _not_propagating(path: str) -> Iterator[None]:
+    """Take the mount that holds `path` out of its peer group for the time of the context.
+
+    What is mounted there would otherwise appear on the node, and stay when the container ends.
+    """
+    point = _mount_point_of(path)
+    holder, peer = os.open(point, os.O_PATH), linux.clone_tree(point, recursive=False)
+    trial = linux.clone_tree(point, recursive=False)
+    try:
+        linux.set_propagation(trial, linux.MS_PRIVATE)
+        linux.copy_propagation(peer, trial)
+    except OSError:  # It has no peers, or this kernel could not put it back among them.
+        yield
+        return
+    linux.set_propagation(holder, linux.MS_PRIVATE, recursive=False)
+    yield
+    linux.copy_propagation(peer, holder)
+
+
+def _mount_point_of(path: str) -> str:
+    return str(next(filter(is_mount_point, (Path(path), *Path(path).parents)), "/"))
 
 
 def _keep_writable(path: str) -> None:
