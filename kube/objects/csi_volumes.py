@@ -16,6 +16,12 @@ MANAGED: Final = "volumes.kubernetes.io/controller-managed-attach-detach"
 """Annotation of a Node whose volumes the attach and detach controller attaches."""
 NODE_IDS: Final = "csi.volume.kubernetes.io/nodeid"
 """Annotation of a Node: a JSON object with each registered driver's name for the node."""
+VOLUME: Final = "podling.io/volume"
+"""On a VolumeAttachment, the annotation with the volume's unique name, and the label with its
+digest. They identify the volume even after its PersistentVolume is gone.
+"""
+EXCLUSIVE: Final = "podling.io/exclusive"
+"""Annotation of a VolumeAttachment that is refused while another has the same label VOLUME."""
 
 
 def source_of(volume: Object) -> Object | None:

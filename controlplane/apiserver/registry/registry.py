@@ -27,7 +27,12 @@ from podling.controlplane.apiserver.admission.attributes import CREATE, DELETE, 
 from podling.controlplane.apiserver.admission.chain import AdmissionChain
 from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
 from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
-from podling.controlplane.apiserver.registry import deletion, object_meta, write_steps
+from podling.controlplane.apiserver.registry import (
+    deletion,
+    exclusive_attachments,
+    object_meta,
+    write_steps,
+)
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.write_hooks import NoHook, WriteHook
 from podling.controlplane.apiserver.request.options import DeleteOptions, WriteOptions
@@ -390,7 +395,11 @@ class Registry:
                 call.weight, write_steps.dump, resource.kind, obj, kv, self._dependencies.values_max
             )
             patient = old is not None and resource.strategy.can_wait(obj, old)
-            result = await quota.put(admission, Put(key, value, expected, lease), patient=patient)
+            put = Put(key, value, expected, lease)
+            if old is None and exclusive_attachments.applies(resource, obj):
+                result = await exclusive_attachments.create(self._storage, resource, obj, put)
+            else:
+                result = await quota.put(admission, put, patient=patient)
         except OutcomeUnknown:
             raise
         except Exception:

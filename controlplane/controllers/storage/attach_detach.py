@@ -14,11 +14,12 @@ from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.storage import attachment_plan
 from podling.controlplane.controllers.storage.attachment_caches import AttachmentCaches, listed_as
-from podling.controlplane.controllers.storage.attachment_plan import VOLUME, Plan, Site, Step
+from podling.controlplane.controllers.storage.attachment_plan import Plan, Site, Step
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
 from podling.kube.objects import meta
+from podling.kube.objects.csi_volumes import VOLUME
 from podling.kube.objects.errors import ApiError, NotFound
 from podling.kube.objects.meta import Object
 
@@ -157,7 +158,9 @@ class AttachDetachController:
                 await self._client.delete(kinds.VOLUME_ATTACHMENT, name, uid=uid)
 
     async def _attach(self, node_name: str, site: Site, memory: _Memory) -> None:
-        attachment = attachment_plan.new_attachment(site.consumers[0].volume, node_name)
+        volume = site.consumers[0].volume
+        exclusive = attachment_plan.is_exclusive([volume, *self._caches.volumes(site.volume)])
+        attachment = attachment_plan.new_attachment(volume, node_name, exclusive=exclusive)
         answered = False
         try:
             await self._client.create(kinds.VOLUME_ATTACHMENT, attachment)

@@ -9,11 +9,12 @@ from collections import defaultdict
 from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.relations import Relate
 from podling.controlplane.controllers.storage import attachment_plan
-from podling.controlplane.controllers.storage.attachment_plan import VOLUME, Consumer
+from podling.controlplane.controllers.storage.attachment_plan import Consumer
 from podling.controlplane.controllers.storage.in_use_protection import claims_of_pod
 from podling.kube import kinds
 from podling.kube.control.informer import Informer, InformerFactory
 from podling.kube.objects import csi_volumes, meta, pod_state, volumes
+from podling.kube.objects.csi_volumes import VOLUME
 from podling.kube.objects.meta import Object
 
 VOLUME_INDEX = "controllers/csi-volume"

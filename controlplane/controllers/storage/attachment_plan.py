@@ -16,12 +16,9 @@ from typing import Final
 
 from podling.controlplane.controllers.nodes.taint_eviction import OUT_OF_SERVICE
 from podling.kube.objects import conditions, csi_volumes, meta, timestamps
+from podling.kube.objects.csi_volumes import EXCLUSIVE, VOLUME
 from podling.kube.objects.meta import Object
 
-VOLUME: Final = "podling.io/volume"
-"""On a VolumeAttachment, the annotation with the volume's unique name, and the label with its
-digest. They identify the volume even after its PersistentVolume is gone.
-"""
 UNMOUNT_SECONDS: Final = 360.0
 """Time that an unhealthy node gets to unmount a volume before it is detached anyway."""
 ATTACH_SECONDS: Final = 120.0
@@ -121,7 +118,7 @@ def digest(volume: str) -> str:
     return hashlib.sha256(volume.encode()).hexdigest()[:40]
 
 
-def new_attachment(volume: Object, node_name: str) -> Object:
+def new_attachment(volume: Object, node_name: str, *, exclusive: bool) -> Object:
     """Return the VolumeAttachment of a PersistentVolume to a node."""
     driver, handle = volume["spec"]["csi"]["driver"], volume["spec"]["csi"]["volumeHandle"]
     unique = csi_volumes.unique_name(driver, handle)
@@ -131,7 +128,7 @@ def new_attachment(volume: Object, node_name: str) -> Object:
         "metadata": {
             "name": csi_volumes.attachment_name(driver, handle, node_name),
             "labels": {VOLUME: digest(unique)},
-            "annotations": {VOLUME: unique},
+            "annotations": {VOLUME: unique} | ({EXCLUSIVE: "true"} if exclusive else {}),
         },
         "spec": {
             "attacher": driver,
@@ -161,7 +158,7 @@ def plan(sites: Mapping[str, Site], now: float, *, exclusive: bool) -> Plan:
         elif not exclusive or (name == first and len(holders) <= 1):
             _acquire(result, name, site, now)
         elif name != first and not site.is_reported and first is not None:
-            # It has an attachment only if a former leader's request came late. That was never
+            # It has an attachment only if another API server let a late request in. That was never
             # reported, so the kubelet has not mounted the volume, whatever it lists as in use.
             if _is_live(site.attachment):
                 result.steps[name] = Step.DETACH

@@ -30,7 +30,7 @@ def a_node(
 
 
 def an_attachment(*, attached: bool = True, deleting: bool = False) -> Object:
-    made = attachment_plan.new_attachment(VOLUME, "a")
+    made = attachment_plan.new_attachment(VOLUME, "a", exclusive=True)
     made["metadata"] |= {"creationTimestamp": STAMP}
     made["metadata"] |= {"deletionTimestamp": STAMP} if deleting else {}
     return made | {"status": {"attached": attached}}
