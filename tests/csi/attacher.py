@@ -38,6 +38,8 @@ class Attacher:
         self._storage = storage
         self._tasks = TaskSet("attacher", self._died)
         self._turns = {}
+        self._volumes = {}
+        """Remembered, because a PersistentVolume may be deleted before it is detached."""
         self._errors = []
 
     async def __aenter__(self):
@@ -101,7 +103,9 @@ class Attacher:
 
     async def _call(self, spec, detach):
         name = spec["source"]["persistentVolumeName"]
-        volume = (await self._client.get(kinds.PERSISTENT_VOLUME, name))["spec"]
+        if not detach or name not in self._volumes:
+            self._volumes[name] = (await self._client.get(kinds.PERSISTENT_VOLUME, name))["spec"]
+        volume = self._volumes[name]
         volume_id, node_id = volume["csi"]["volumeHandle"], await self._node_id(spec["nodeName"])
         method = "ControllerUnpublishVolume" if detach else "ControllerPublishVolume"
         about = (method, volume_id, node_id)

@@ -62,7 +62,7 @@ class Cluster:
         self.machine(shlex.join(["podling", "image", "map", name, "--", str(program)]))
 
     def kubectl(self, line):
-        return self.machine(f"{KUBECTL} {line}")
+        return self.machine(f"{KUBECTL} {line}", SECONDS + 10)
 
     def apply(self, *objects):
         text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})

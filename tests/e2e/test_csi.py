@@ -61,6 +61,37 @@ def test_a_volume_follows_its_pod_past_a_driver_that_hangs_and_outlives_the_clus
     assert cluster.storage.violations == []
 
 
+def test_nodes_catch_up_after_outages_of_the_machine_the_node_and_the_driver(cluster):
+    cluster.up(options="--network loopback")
+    cluster.start_attacher()
+    first = counter("first", "data", **on("node-1"))
+    mounts = first["spec"]["containers"][0]["volumeMounts"]
+    mounts.append({"name": "data", "mountPath": "/part", "subPath": "part"})
+    cluster.apply(*manifests.driver(), *existing_volume("data"), first)
+    cluster.wait_for_start("first", 1)
+    cluster.kubectl("exec first -- touch /part/file")
+    cluster.cut_power_and_boot()
+    cluster.start_attacher()
+    cluster.wait_for_start("first", 2)
+
+    cluster.machine("podling chaos kill node-1")
+    cluster.kubectl("delete pod first --force --grace-period 0")
+    cluster.apply(counter("second", "data", **on("node-2")))
+    cluster.machine("podling up")
+    cluster.wait_for_start("second", 3)
+
+    cluster.kubectl("delete daemonset driver --cascade=foreground")
+    cluster.wait_for_drivers(0)
+    cluster.kubectl("delete pod/second pvc/data pv/data --wait=false")
+    cluster.kill_node_processes()
+    assert "deletionTimestamp" in cluster.get("pod second")["metadata"]
+    cluster.apply(*manifests.driver())
+    cluster.wait_until_nothing_is_left()
+    assert (cluster.storage.path("data") / "starts").read_text() == "\n" * 3
+    assert (cluster.storage.path("data") / "part/file").exists()
+    assert cluster.storage.violations == []
+
+
 @pytest.mark.parametrize("cluster", [USER], indirect=True)
 def test_the_node_of_an_ordinary_user_says_that_it_may_not_mount(cluster):
     cluster.up(nodes=1)
