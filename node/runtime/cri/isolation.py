@@ -11,6 +11,7 @@ from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS, Feature
 from podling.node.runtime.cri import pod_files
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+from podling.node.runtime.shim.isolation import mount_plan
 from podling.node.runtime.shim.protocol import Bind, Pids, Propagation, Root, SandboxSpec
 
 HOME: Final = "/pod"
@@ -149,4 +150,5 @@ def binds(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> 
     for name in pod_files.NAMES if sandbox.isolated else ():
         if not taken & {"/etc", f"/etc/{name}"}:
             found.append(Bind(str(folder / name), f"/etc/{name}", read_only))
-    return tuple(found)
+    # Here rather than in the shim, which may be older: it keeps running through an upgrade.
+    return tuple(mount_plan.without_repeats(found))

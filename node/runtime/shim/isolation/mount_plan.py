@@ -108,7 +108,7 @@ def seen_through(bind: Bind, paths: Iterable[str]) -> list[str]:
 def without_repeats(binds: Sequence[Bind]) -> list[Bind]:
     """Drop each bind that an enclosing bidirectional one shows anyway.
 
-    Mounting it would propagate to the node, and double the mounts there at each container start.
+    If mounting it propagated to the node, each container start would double the mounts there.
     """
 
     def is_repeat(bind: Bind) -> bool:

@@ -49,8 +49,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     if sandbox.spec.mapped_ids:
         linux.create_files_as(sandbox.spec.host_uid, sandbox.spec.host_gid)
     # Before the next line: a bidirectional volume has to remain a peer of the node's mount.
-    binds = mount_plan.without_repeats(spec.binds)
-    volumes = [_node_volume(bind, spec, sandbox, node) for bind in binds if not bind.layers]
+    volumes = [_node_volume(bind, spec, sandbox, node) for bind in spec.binds if not bind.layers]
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
     layers = overlays.Overlays(spec, sandbox)
     layers.mount(node)
@@ -61,7 +60,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     linux.pivot_root(layers.root)
     for path in spec.root.writable_paths if spec.root.read_only else ():
         _keep_writable(os.path.realpath(path))
-    shared = [bind.target for bind in binds if bind.propagation == "shared"]
+    shared = [bind.target for bind in spec.binds if bind.propagation == "shared"]
     for volume in sorted(volumes, key=lambda each: os.path.realpath(each.bind.target).count("/")):
         _attach(volume, shared)
     for directory in filter(None, (spec.root.home, spec.cwd)):

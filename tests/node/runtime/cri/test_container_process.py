@@ -42,6 +42,14 @@ def test_the_sandboxs_files_are_mounted_unless_a_volume_replaces_them() -> None:
     assert spec(config, cri.PodSandboxConfig()).binds == (Bind("/h", "/etc/hosts"),)
 
 
+def test_no_shim_is_asked_for_a_mount_that_a_bidirectional_one_shows_anyway() -> None:
+    paths = {"/k": "/kubelet", "/k/plugins": "/kubelet/plugins", "/other": "/kubelet/other"}
+    both = cri.PROPAGATION_BIDIRECTIONAL
+    mounts = [cri.Mount(host_path=h, container_path=c, propagation=both) for h, c in paths.items()]
+    binds = spec(cri.ContainerConfig(mounts=mounts), cri.PodSandboxConfig()).binds
+    assert [bind.source for bind in binds] == ["/k", "/other"]
+
+
 def test_a_user_without_a_group_gets_group_0() -> None:
     config = cri.ContainerConfig()
     config.linux.security_context.run_as_user.value = 1001
