@@ -82,9 +82,11 @@ class PodControl:
         except FAILURES as error:
             if _is_namespace_terminating(error):
                 return  # the owner will follow
-            # Each attempt has another name. Use the name prefix, so that all attempts count as one
-            # Event.
-            text = str(error).replace(name, meta.metadata(pod).get("generateName") or name)
+            # Unless the Event names the pod, each attempt has another name. Use the name prefix
+            # then, so that all attempts count as one Event.
+            text = str(error)
+            if "{pod}" not in self._texts.not_created:
+                text = text.replace(name, meta.metadata(pod).get("generateName") or name)
             self._record(owner, name, WARNING, "FailedCreate", self._texts.not_created, text)
             raise
         self._record(owner, name, NORMAL, "SuccessfulCreate", self._texts.created)

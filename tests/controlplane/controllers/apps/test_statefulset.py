@@ -2,8 +2,8 @@
 
 import pytest
 
+from podling.kube.kinds import EVENT, POD, STATEFUL_SET
 from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
-from podling.kube.kinds import POD, STATEFUL_SET
 from podling.kube.objects import meta
 from podling.simulate.cluster.scenarios import specs
 from tests.controlplane.controllers.world import ControllersTransport, World, running
@@ -60,3 +60,17 @@ async def test_a_claim_that_is_going_holds_up_only_its_own_pod(cluster: World) -
         return not await cluster.gone(POD, "db-1")
 
     await cluster.until("the other pod exists", has_other)
+
+
+async def test_the_event_about_a_pod_that_cannot_be_created_has_its_name(cluster: World) -> None:
+    spec = specs.workload("db")
+    spec["template"]["spec"]["containers"][0]["volumeMounts"] = [
+        {"name": "none", "mountPath": "/a"}
+    ]
+    await cluster.make(STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec})
+
+    async def failures() -> list[str]:
+        return [e["message"] for e in await cluster.list(EVENT) if e["reason"] == "FailedCreate"]
+
+    await cluster.until("the set has an Event", failures)
+    assert 'Pod "db-0" is invalid' in (await failures())[0]
