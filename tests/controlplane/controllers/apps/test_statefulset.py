@@ -64,13 +64,11 @@ async def test_a_claim_that_is_going_holds_up_only_its_own_pod(cluster: World) -
 
 async def test_the_event_about_a_pod_that_cannot_be_created_has_its_name(cluster: World) -> None:
     spec = specs.workload("db")
-    spec["template"]["spec"]["containers"][0]["volumeMounts"] = [
-        {"name": "none", "mountPath": "/a"}
-    ]
+    spec["template"]["spec"]["priorityClassName"] = "missing"
     await cluster.make(STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec})
 
     async def failures() -> list[str]:
         return [e["message"] for e in await cluster.list(EVENT) if e["reason"] == "FailedCreate"]
 
     await cluster.until("the set has an Event", failures)
-    assert 'Pod "db-0" is invalid' in (await failures())[0]
+    assert 'pods "db-0" is forbidden' in (await failures())[0]
