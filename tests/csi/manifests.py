@@ -102,7 +102,11 @@ def counter_spec(**fields):
         "command": ["sh", "-c", COUNT_STARTS],
         "volumeMounts": [{"name": "data", "mountPath": "/data"}],
     }
-    return {"containers": [container], "terminationGracePeriodSeconds": 1, **fields}
+    # On a busy machine, a restarted node may be away for long enough to have its pods evicted.
+    taints = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+    tolerations = [{"key": key, "operator": "Exists", "effect": "NoExecute"} for key in taints]
+    spec = {"containers": [container], "terminationGracePeriodSeconds": 1}
+    return spec | {"tolerations": tolerations} | fields
 
 
 def counter(name, claim_name="", **fields):

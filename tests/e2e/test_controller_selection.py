@@ -12,7 +12,7 @@ pytestmark = pytest.mark.e2e
 @pytest.mark.slow
 def test_an_unknown_controller_is_refused_before_anything_is_made(podling: Shell) -> None:
     output = podling("up", "--controllers", "*,-jobs", fails=True)
-    assert '"-jobs" is not in the list of known controllers: bootstrapsigner, ' in output
+    assert '"-jobs" is not in the list of known controllers: attachdetach, ' in output
     assert not podling.root.exists()
 
 

@@ -83,8 +83,11 @@ def test_nodes_catch_up_after_outages_of_the_machine_the_node_and_the_driver(clu
     cluster.kubectl("delete daemonset driver --cascade=foreground")
     cluster.wait_for_drivers(0)
     cluster.kubectl("delete pod/second pvc/data pv/data --wait=false")
-    cluster.kill_node_processes()
+    cluster.wait_for_event("second", "UnmountVolume.TearDown failed")
     assert "deletionTimestamp" in cluster.get("pod second")["metadata"]
+    cluster.kill_node_processes()  # If that makes the node unreachable, the pod is removed.
+    status = cluster.get("node node-2")["status"]
+    assert len(status["volumesInUse"]) == len(status["volumesAttached"]) == 1
     cluster.apply(*manifests.driver())
     cluster.wait_until_nothing_is_left()
     assert (cluster.storage.path("data") / "starts").read_text() == "\n" * 3
