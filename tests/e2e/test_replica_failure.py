@@ -63,7 +63,7 @@ async def stored(cluster: TestCluster) -> set[str]:
     return {meta.name(item) for item in listed.items}
 
 
-@pytest.mark.parametrize("blow", ["kill", "pause"])
+@pytest.mark.parametrize("blow", ["kill", pytest.param("pause", marks=pytest.mark.slow)])
 async def test_no_acknowledged_write_is_lost_with_the_leader(
     podling_cluster: TestCluster, blow: str
 ) -> None:
