@@ -64,12 +64,14 @@ class VolumeSpec:
 
 def of_pod(pod: Object, claimed: Mapping[str, Object]) -> list[VolumeSpec]:
     """Return a pod's CSI volumes, given the PersistentVolumes of its claims by volume name."""
-    uid, found = meta.uid(pod), dict[tuple[bool, str], VolumeSpec]()
+    uid, found = meta.uid(pod), dict[str, VolumeSpec]()
     for volume in pod["spec"].get("volumes") or ():
         name, persistent = volume["name"], claimed.get(volume["name"])
         if (source := volume.get("csi")) is not None:
             handle, read_only = f"csi-{_digest(uid + name)}", bool(source.get("readOnly"))
-            found[False, name] = VolumeSpec(name, uid, (name,), handle, source, None, read_only)
+            # The name is part of the path, which a PersistentVolume of this pod may have too.
+            own = f"{name}~inline" if name in map(meta.name, claimed.values()) else name
+            found[own] = VolumeSpec(own, uid, (name,), handle, source, None, read_only)
         elif persistent is not None and (source := csi_volumes.source_of(persistent)):
             claim = volume.get("persistentVolumeClaim") or {}
             read_only = bool(source.get("readOnly") or claim.get("readOnly"))
@@ -77,10 +79,10 @@ def of_pod(pod: Object, claimed: Mapping[str, Object]) -> list[VolumeSpec]:
                 meta.name(persistent), uid, (name,), source["volumeHandle"], source, persistent,
                 read_only,
             )  # fmt: skip
-            if earlier := found.get((True, spec.name)):
+            if earlier := found.get(spec.name):
                 names = (*earlier.pod_volumes, name)
                 spec = replace(spec, pod_volumes=names, read_only=read_only and earlier.read_only)
-            found[True, spec.name] = spec
+            found[spec.name] = spec
     return list(found.values())
 
 

@@ -118,3 +118,9 @@ def test_a_volume_is_refused_in_a_mode_that_its_driver_or_its_container_does_not
     assert "Persistent" in specs.refusal(spec_of(volume()), pod(), only_inline)
     mounting = pod(container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}]))
     assert "volumeMode Block" in specs.refusal(spec_of(volume(volumeMode="Block")), mounting, None)
+
+
+def test_an_inline_volume_and_a_persistent_volume_of_the_same_name_have_different_paths():
+    inline = {"name": "pv", "csi": {"driver": "disk.example.com"}}
+    found = specs.of_pod(pod(volumes=[inline, CLAIM]), {"v": volume()})
+    assert len({spec.target_path for spec in found}) == 2
