@@ -5,6 +5,7 @@ claim's next sync finishes the binding. `volume_claims` makes the decisions, `vo
 handles volumes, and an annotation tells a provisioner that it has to create one.
 """
 
+import contextlib
 from typing import Any
 
 from podling.controlplane.controllers.context import ControllerContext
@@ -19,7 +20,7 @@ from podling.controlplane.controllers.storage.volume_claims import (
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, Result
-from podling.kube.objects import meta, pod_state, volumes
+from podling.kube.objects import meta, pod_state, quantity, volumes
 from podling.kube.objects.meta import Object
 
 UNBOUND_INDEX = "controllers/unbound-claims"
@@ -163,8 +164,11 @@ def _bound_status(claim: Object, volume: Object) -> Object:
     taken: dict[str, Any] = {"accessModes": volume["spec"]["accessModes"], "phase": "Bound"}
     if status.get("phase") != "Bound":
         # The file system of a volume that a resizer has grown may still have its former size.
-        former = meta.annotations(volume).get(PRE_RESIZE_CAPACITY)
-        taken["capacity"] = {"storage": former} if former else volume["spec"]["capacity"]
+        taken["capacity"] = volume["spec"]["capacity"]
+        with contextlib.suppress(KeyError, quantity.QuantityError):
+            former = quantity.parse(meta.annotations(volume)[PRE_RESIZE_CAPACITY])
+            if former.value() > 0:
+                taken["capacity"] = {"storage": str(former)}
         if name := volume["spec"].get("volumeAttributesClassName"):
             taken["currentVolumeAttributesClassName"] = name
     return {**status, **taken}

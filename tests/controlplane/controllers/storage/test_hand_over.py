@@ -81,3 +81,17 @@ async def test_the_own_drivers_say_what_they_leave_undone(user: User) -> None:
     assert "not support VolumeAttributesClasses" in await told(user, "fast", "ProvisioningFailed")
     assert "not support VolumeAttributesClasses" in await told(user, "plain", "VolumeModifyFailed")
     assert len(user.state.of(VOLUME)) == 1
+
+
+@simulated()
+async def test_a_claim_gets_the_size_that_its_volume_had_before_a_resize(user: User) -> None:
+    for name, former, expected in (("grown", "1Gi", "1Gi"), ("garbled", "a lot", "2Gi")):
+        spec = {
+            "accessModes": ["ReadWriteOnce"],
+            "capacity": {"storage": "2Gi"},
+            "csi": {"driver": DRIVER, "volumeHandle": name},
+        }
+        annotations = {"volume.alpha.kubernetes.io/pre-resize-capacity": former}
+        await user.create(VOLUME, name, spec, metadata={"annotations": annotations})
+        await user.create(CLAIM, name, specs.claim(storageClassName="", volumeName=name))
+        await user.until_status(CLAIM, name, phase="Bound", capacity={"storage": expected})
