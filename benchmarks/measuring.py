@@ -1,8 +1,10 @@
 """Shared helpers of the whole-cluster benchmarks: a test cluster, and reports against goals."""
 
+import asyncio
 import contextlib
 import os
 import statistics
+import sys
 import time
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
@@ -50,6 +52,23 @@ async def patient_client(cluster: TestCluster) -> AsyncIterator[Client]:
         yield Client(transport, user_agent="benchmark", request_timeout=60)
     finally:
         await transport.close()
+
+
+@contextlib.asynccontextmanager
+async def served_page(cluster: TestCluster) -> AsyncIterator[tuple[str, int]]:
+    """Yield the link and the process ID of a new `podling ui`."""
+    program, root = Path(sys.executable).with_name("podling"), cluster.launcher.layout.root
+    process = await asyncio.create_subprocess_exec(
+        *(program, "ui", "--no-browser", "--dir", root),
+        stdout=asyncio.subprocess.PIPE,
+        start_new_session=True,  # As in a terminal of its own: Linux shares the CPU by sessions.
+    )
+    try:
+        assert process.stdout is not None
+        yield (await process.stdout.readline()).decode().split()[-1], process.pid
+    finally:
+        process.terminate()
+        await process.wait()
 
 
 def memory(pid: int) -> tuple[float, float]:

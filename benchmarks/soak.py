@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Check that memory, file descriptors and disk usage stay level under steady churn.
 
-    benchmarks/soak.py [--minutes 30] [--period 2] [--replicas 1]
+    benchmarks/soak.py [--minutes 120] [--period 6] [--replicas 1]
 
-Every round creates a namespace with a Deployment, a Service and ConfigMaps, and a CRD of a new
-group with one large object. It waits for the pod, updates the ConfigMaps, and deletes everything.
-Caches fill at first, and compaction makes a sawtooth, so the verdict compares the highest value of
-the last third of the run with that of the middle third. The exit status is 1 if something grows.
+Every round creates a ConfigMap, a Deployment, a mesh Service, an Ingress and a NetworkPolicy
+through a webhook, and deletes those of the round before. Every tenth also uses a new namespace and
+CRD. Meanwhile a CronJob runs, requests pass the ingress and the mesh, and `podling ui` is open.
+
+Events pile up for their first hour, and compaction makes a sawtooth, so the verdict compares the
+peak of the last quarter of the run with that of the quarter before. The exit status is 1 if
+something grows.
 """
 
 import argparse
@@ -15,79 +18,33 @@ import contextlib
 import os
 import sys
 import time
-from collections.abc import Callable
 
+import aiohttp
 import uvloop
-from measuring import fresh_cluster, memory, patient_client
+from measuring import fresh_cluster, memory, patient_client, served_page
+from soak_workload import Workload, install
 
-from podling.kube import kinds
-from podling.kube.client.client import Client
-from podling.kube.kinds import Kind
-from podling.kube.objects import errors
-from podling.kube.objects.meta import Object
 from podling.testing.cluster import TestCluster
 
-LEVEL = 1.10
-"""The highest ratio of the last third to the middle third that counts as level."""
+LEVEL = 1.05
+"""The highest ratio of the last quarter's peak to the one before that counts as level."""
+SPARE_DESCRIPTORS = 10
+"""Connections come and go, so a process may have this many more descriptors at its peak."""
 SAMPLE_SECONDS = 10.0
-PATIENCE = 300.0
+VIEWS = ("raft", "nodes", "workloads", "timeline", "traffic")
 
 Sample = dict[str, float]
 
 
-async def until(client: Client, kind: Kind, name: str, where: str, holds: Callable) -> None:
-    async with asyncio.timeout(PATIENCE):
-        while not holds((await client.get(kind, name, where)).get("status", {})):
-            await asyncio.sleep(0.1)
-
-
-async def workload(client: Client, namespace: str) -> None:
-    labels, metadata = {"app": "a"}, {"name": "a"}
-    container = {"name": "a", "image": "busybox", "command": ["sleep", "1000"]}
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
-    specs: dict[Kind, Object] = {
-        kinds.DEPLOYMENT: {"selector": {"matchLabels": labels}, "template": template},
-        kinds.SERVICE: {"selector": labels, "ports": [{"port": 8080}]},
-    }
-    for kind, spec in specs.items():
-        await client.create(kind, {"metadata": metadata, "spec": spec}, namespace)
-    await client.create(kinds.CONFIG_MAP, {"metadata": metadata}, namespace)
-    for number in range(20):
-        await client.patch(kinds.CONFIG_MAP, "a", {"data": {"a": str(number) * 1000}}, namespace)
-    await until(client, kinds.DEPLOYMENT, "a", namespace, lambda s: s.get("readyReplicas"))
-
-
-async def custom_resource(client: Client, namespace: str) -> None:
-    kind = Kind(f"{namespace}.example.com", "v1", "Thing", "things", True)
-    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
-    names = {"kind": kind.kind, "plural": kind.plural}
-    spec = {"group": kind.group, "scope": "Namespaced", "names": names, "versions": [version]}
-    definitions = kinds.CUSTOM_RESOURCE_DEFINITION
-    await client.create(definitions, {"metadata": {"name": kind.resource}, "spec": spec})
-    await until(client, definitions, kind.resource, "", lambda s: s.get("conditions"))
-    async with asyncio.timeout(PATIENCE):
-        while True:
-            with contextlib.suppress(errors.NotFound):  # Its kind is not served just yet.
-                thing = {"metadata": {"name": "a"}, "text": "x" * 60_000}
-                await client.create(kind, thing, namespace)
-                break
-            await asyncio.sleep(0.1)
-    await client.list(kind, namespace)
-    await client.delete(definitions, kind.resource)
-
-
-def sample(cluster: TestCluster) -> Sample:
-    launcher, taken = cluster.launcher, {}
-    for name in launcher.load().process_names:
-        pid = launcher.pid(name)
-        if pid is None:
-            sys.exit(f"{name} has ended")
+def sample(cluster: TestCluster, pids: dict[str, int]) -> Sample:
+    """Measure every process and directory. Raises OSError if a process has ended."""
+    taken: Sample = {}
+    for name, pid in pids.items():
         taken[f"MB of {name}"] = memory(pid)[1]
         taken[f"descriptors of {name}"] = len(os.listdir(f"/proc/{pid}/fd"))
     for part in ("data", "logs"):
         size = 0
-        for directory, _, files in os.walk(launcher.layout.root / part):
+        for directory, _, files in os.walk(cluster.launcher.layout.root / part):
             for file in files:
                 with contextlib.suppress(OSError):
                     size += os.lstat(f"{directory}/{file}").st_blocks * 512
@@ -95,48 +52,63 @@ def sample(cluster: TestCluster) -> Sample:
     return taken
 
 
-async def soak(cluster: TestCluster, seconds: float, period: float) -> list[tuple[float, Sample]]:
-    samples, began, rounds = [(0.0, sample(cluster))], time.monotonic(), 0
-    async with patient_client(cluster) as client:
-        while (now := time.monotonic() - began) < seconds:
-            rounds += 1
-            namespace = f"round-{rounds}"
-            await client.create(kinds.NAMESPACE, {"metadata": {"name": namespace}})
-            await asyncio.gather(workload(client, namespace), custom_resource(client, namespace))
-            await client.delete(kinds.NAMESPACE, namespace)
-            await asyncio.sleep(max(0.0, began + now + period - time.monotonic()))
-            if now - samples[-1][0] >= SAMPLE_SECONDS:
-                samples.append((now, sample(cluster)))
-    print(f"{rounds} rounds in {seconds / 60:g} minutes; the highest value of each third:")
-    return samples
+async def soak(cluster: TestCluster, seconds: float, period: float) -> list[Sample]:
+    """Run the workload, and return the peaks of each quarter of the run."""
+    launcher = cluster.launcher
+    pids = {name: pid for name in launcher.load().process_names if (pid := launcher.pid(name))}
+    peaks: list[Sample] = [{}, {}, {}, {}]
+    async with (
+        patient_client(cluster) as client,
+        served_page(cluster) as (link, pids["ui"]),
+        aiohttp.ClientSession() as http,
+        asyncio.TaskGroup() as group,
+    ):
+        workload = Workload(cluster, client, http)
+        pages = [workload.watch_page(link, view) for view in VIEWS]
+        jobs = [workload.churn(period), workload.call_ingress(), *pages]
+        tasks = [group.create_task(job) for job in jobs]
+        began = time.monotonic()
+        while (elapsed := time.monotonic() - began) < seconds:
+            peak = peaks[int(4 * elapsed / seconds)]
+            for name, value in sample(cluster, pids).items():
+                peak[name] = max(value, peak.get(name, 0))
+            await asyncio.sleep(SAMPLE_SECONDS)
+        for task in tasks:
+            task.cancel()
+    for what, count in sorted(workload.outcomes.items()):
+        print(f"{count:8} {what}")
+    return peaks
 
 
-def judge(samples: list[tuple[float, Sample]], seconds: float) -> bool:
-    """Print a table of the samples and return whether every value stayed level."""
+def judge(peaks: list[Sample]) -> bool:
+    """Print a table of the peaks and return whether every value stayed level."""
+    print("The peak of each quarter, and the ratio of the last two:")
     level = True
-    for name in samples[0][1]:
-        first, middle, last = (
-            max(taken[name] for when, taken in samples if int(3 * when / seconds) == third)
-            for third in range(3)
-        )
-        # Logs grow until they are rotated, and a few descriptors or megabytes come and go.
-        allowed = max(middle * LEVEL, middle + 5)
-        verdict = "rotated" if "logs/" in name else "level" if last <= allowed else "GROWS"
-        level &= verdict != "GROWS"
-        print(f"{name:<32} {first:8.1f} {middle:8.1f} {last:8.1f}   {verdict}")
+    for name in peaks[0]:
+        *_, before, last = values = [peak[name] for peak in peaks]
+        allowed = before + SPARE_DESCRIPTORS if name.startswith("descriptors") else before * LEVEL
+        if "logs/" in name:
+            verdict = "rotated"
+        elif last <= allowed:
+            verdict = "level"
+        else:
+            verdict = "GROWS"
+            level = False
+        row = " ".join(f"{value:8.1f}" for value in values)
+        print(f"{name:<32} {row} {last / before:6.2f}   {verdict}")
     return level
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--minutes", type=float, default=30, help="at least 2")
-    parser.add_argument("--period", type=float, default=2, help="least seconds for a round")
+    parser.add_argument("--minutes", type=float, default=120, help="at least 2")
+    parser.add_argument("--period", type=float, default=6, help="least seconds for a round")
     parser.add_argument("--replicas", type=int, default=1)
     options = parser.parse_args()
-    seconds = 60 * max(2, options.minutes)
-    with fresh_cluster(options.replicas, 1) as cluster:
-        samples = uvloop.run(soak(cluster, seconds, options.period))
-    sys.exit(0 if judge(samples, seconds) else 1)
+    with fresh_cluster(options.replicas, 2, timings="machines") as cluster:
+        install(cluster)
+        peaks = uvloop.run(soak(cluster, 60 * max(2, options.minutes), options.period))
+    sys.exit(0 if judge(peaks) else 1)
 
 
 if __name__ == "__main__":

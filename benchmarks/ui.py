@@ -14,13 +14,10 @@ import asyncio
 import contextlib
 import itertools
 import shutil
-import sys
 import time
-from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from pathlib import Path
 
-from measuring import Goal, cpu_seconds, fresh_cluster, memory, patient_client, report
+from measuring import Goal, cpu_seconds, fresh_cluster, memory, patient_client, report, served_page
 from playwright.async_api import Browser, Page, Playwright, async_playwright
 
 from podling.aiokit.tasks import TaskSet
@@ -161,23 +158,6 @@ class Load:
             self.done += 1
 
 
-@contextlib.asynccontextmanager
-async def served(cluster: TestCluster) -> AsyncIterator[tuple[str, int]]:
-    """Yield the link and the process ID of a new `podling ui`."""
-    program, root = Path(sys.executable).with_name("podling"), cluster.launcher.layout.root
-    process = await asyncio.create_subprocess_exec(
-        *(program, "ui", "--no-browser", "--dir", root),
-        stdout=asyncio.subprocess.PIPE,
-        start_new_session=True,  # As in a terminal of its own: Linux shares the CPU by sessions.
-    )
-    try:
-        assert process.stdout is not None
-        yield (await process.stdout.readline()).decode().split()[-1], process.pid
-    finally:
-        process.terminate()
-        await process.wait()
-
-
 async def memories(browser: Browser, page: Page, server: int) -> tuple[float, ...]:
     """Return megabytes of the server, the page's process and its heap, and its DOM nodes."""
     own, whole = await page.context.new_cdp_session(page), await browser.new_browser_cdp_session()
@@ -259,7 +239,7 @@ async def run(cluster: TestCluster, options: argparse.Namespace) -> None:
         async with TaskSet("load") as tasks:
             tasks.spawn(load.change_steadily(), name="changes")
             for name in options.views:
-                async with served(cluster) as server, await launched(playwright) as browser:
+                async with served_page(cluster) as server, await launched(playwright) as browser:
                     await measure(name, browser, server, load, options)
 
 

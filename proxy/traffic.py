@@ -11,6 +11,8 @@ FROM, TO = "from", "to"
 LINGER_SECONDS: Final = 10.0
 """Seconds after the last reading at which counting ends."""
 EDGES_MAX: Final = 5000
+RESTART_SECONDS: Final = 300.0
+"""Counting starts over this often, which forgets the Services and pods that are gone."""
 
 
 class Edge(NamedTuple):
@@ -57,6 +59,6 @@ class TrafficCounts:
             "edges": [[*edge, *counts] for edge, counts in self._counts.items()],
             "ejected": sorted({each for source in self.ejections for each in source()}),
         }
-        if len(self._counts) >= EDGES_MAX:
+        if len(self._counts) >= EDGES_MAX or now - self._began >= RESTART_SECONDS:
             self._counts, self._began = {}, now
         return reading

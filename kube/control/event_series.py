@@ -25,6 +25,8 @@ MAX_DISTINCT, WINDOW = 9, 600.0
 seconds.
 """
 COMBINED: Final = "(combined from similar events): "
+FORGET_AFTER: Final = 3600.0
+"""Quiet seconds after which a series is forgotten. Its Event has expired by then."""
 BURST, REFILL = 25, 300.0
 """Rate limit for similar events: BURST writes in a row, then one every REFILL seconds."""
 
@@ -123,6 +125,8 @@ class SeriesMemory:
         return series
 
     def _group(self, happening: Happening, now: float) -> _Similar:
+        while self._similar and now - next(iter(self._similar.values())).last > FORGET_AFTER:
+            self._similar.popitem(last=False)
         key = self._key(happening)
         similar = self._similar.setdefault(key, _Similar(now))
         self._similar.move_to_end(key)

@@ -17,6 +17,7 @@ import orjson
 from msgspec import Struct
 from msgspec.structs import replace
 
+from podling.kube.encoding import kept_json
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -142,7 +143,7 @@ class ObjectCache:
         if kept is not None and revision and kept.resource_version == revision:
             return kept
         return Entry(
-            orjson.dumps(obj) if encoded is None else encoded,
+            kept_json.dumps(obj) if encoded is None else encoded,
             revision,
             meta.labels(obj),
             {name: _values(name, function, obj) for name, function in self._functions.items()},

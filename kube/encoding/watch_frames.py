@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 
 import orjson
 
+from podling.kube.encoding import kept_json
 from podling.kube.objects.meta import Object
 
 ADDED: Final = "ADDED"
@@ -99,7 +100,7 @@ def _decode_usual(line: bytes) -> WatchEvent | None:
 def _decode_any(line: bytes) -> WatchEvent:
     try:
         frame = orjson.loads(line)
-        return _checked(frame["type"], frame["object"], orjson.dumps(frame["object"]))
+        return _checked(frame["type"], frame["object"], kept_json.dumps(frame["object"]))
     except (ValueError, KeyError, TypeError) as error:
         raise FrameError(f"not a watch event: {line[:200]!r}: {error}") from error
 

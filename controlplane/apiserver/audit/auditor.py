@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.request.messages import (
     Tunnel,
 )
 from podling.controlplane.apiserver.request.routes import Route
+from podling.kube.encoding import kept_json
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
@@ -190,7 +191,7 @@ class Record:
         event = self._event
         event["stage"], event["stageTimestamp"] = stage, self._auditor.now()
         try:
-            line = orjson.dumps(event, option=orjson.OPT_APPEND_NEWLINE)
+            line = kept_json.dumps(event, option=orjson.OPT_APPEND_NEWLINE)
         except TypeError:
             line = _lossy(event)
         is_recorded = True

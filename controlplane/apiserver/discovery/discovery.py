@@ -13,13 +13,12 @@ import hashlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-import orjson
-
 from podling.controlplane.apiserver.discovery.remote import RemoteVersions
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.negotiation import Shape
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Names, Resource, Subresource
+from podling.kube.encoding import kept_json
 from podling.kube.kinds import BUILT_IN, Kind
 from podling.kube.objects import versions
 from podling.kube.objects.meta import Object
@@ -83,7 +82,7 @@ class Discovery:
     def _document(self, path: str, content_type: str, make: Callable[[], Object]) -> Document:
         key = path, content_type
         if key not in self._documents:
-            body = orjson.dumps(make())
+            body = kept_json.dumps(make())
             etag = hashlib.sha256(body).hexdigest()
             self._documents[key] = Document(content_type, body, f'"{etag}"')
         return self._documents[key]

@@ -27,6 +27,7 @@ from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.record import Resource, Subresource
 from podling.kube import schema
 from podling.kube.custom.embedded import OBJECT_META
+from podling.kube.encoding import kept_json
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 
@@ -191,7 +192,7 @@ class Edition:
     def _cached(self, key: str, make: Callable[[], Object], media_type: str = JSON) -> Document:
         if key not in self.documents:
             made = make()
-            body = orjson.dumps(made) if media_type == JSON else gnostic.encode(made)
+            body = kept_json.dumps(made) if media_type == JSON else gnostic.encode(made)
             self.documents[key] = _document(media_type, body)
         return self.documents[key]
 

@@ -3,8 +3,6 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-import orjson
-
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import Turn
 from podling.controlplane.apiserver.registry.call import Call
@@ -13,6 +11,7 @@ from podling.controlplane.apiserver.request.options import DeleteOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.encoded import Encoded
 from podling.controlplane.apiserver.storage.interface import StorageError
+from podling.kube.encoding import kept_json
 from podling.kube.objects import errors, meta
 from podling.kube.objects.errors import ApiError
 
@@ -90,4 +89,4 @@ class _Work:
             if self.only_unchanged:
                 return
             raise
-        self.done[entry.key] = orjson.dumps(deleted.obj)
+        self.done[entry.key] = kept_json.dumps(deleted.obj)

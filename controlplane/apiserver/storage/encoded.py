@@ -19,6 +19,7 @@ from msgspec import Struct
 
 from podling.controlplane.apiserver.storage.interface import KeyValue
 from podling.kube import protobuf
+from podling.kube.encoding import kept_json
 from podling.kube.kinds import Kind
 from podling.kube.objects.field_selectors import SelectableFields
 from podling.kube.objects.meta import Object
@@ -86,7 +87,7 @@ def dump(obj: Object) -> bytes:
     metadata.pop("resourceVersion", None)
     metadata.pop("selfLink", None)
     head = {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": metadata}
-    return orjson.dumps({**head, **obj, **head})  # The first `head` gives the order.
+    return kept_json.dumps({**head, **obj, **head})  # The first `head` gives the order.
 
 
 def load(kind: Kind, kv: KeyValue, restore: Restore | None = None) -> Object:

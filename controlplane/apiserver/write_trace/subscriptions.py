@@ -8,6 +8,7 @@ import msgspec
 import orjson
 
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
+from podling.kube.encoding import kept_json
 from podling.kube.objects import errors
 
 SUBSCRIBERS_MAX: Final = 16
@@ -64,7 +65,7 @@ class Subscriptions:
 
 
 def line(**fields: object) -> bytes:
-    return orjson.dumps(fields, option=orjson.OPT_APPEND_NEWLINE)
+    return kept_json.dumps(fields, option=orjson.OPT_APPEND_NEWLINE)
 
 
 async def write(sink: Sink, data: bytes) -> None:

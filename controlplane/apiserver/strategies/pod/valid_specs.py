@@ -2,9 +2,8 @@
 
 import re
 
-import orjson
-
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_spec
+from podling.kube.encoding import kept_json
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -38,7 +37,7 @@ def _key(spec: Object) -> bytes:
     Every mention of it becomes a byte that JSON cannot contain.
     """
     try:
-        text = orjson.dumps(spec)
+        text = kept_json.dumps(spec)
     except TypeError:  # It has an integer beyond 64 bits.
         return b""
     if len(text) > SPEC_BYTES_MAX:

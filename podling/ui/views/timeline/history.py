@@ -11,6 +11,7 @@ import orjson
 
 from podling.controlplane.apiserver.activity import changes
 from podling.controlplane.apiserver.activity.changes import Path
+from podling.kube.encoding import kept_json
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
 from podling.ui.redaction import redacted
@@ -172,8 +173,7 @@ class History:
             "cause": "" if not cause or inference.is_person(manager) else str(cause),
             "inferred": True,
         }
-        # The copy is of the exact size, whereas orjson's result may hold a larger buffer.
-        states = bytes(memoryview(orjson.dumps([old, new])))
+        states = kept_json.dumps([old, new])
         owner, prefix = inference.owner_of(obj), metadata.get("generateName", "")
         return Write(row, states, metadata.get("uid", ""), owner, is_intent, self._time, prefix)
 
