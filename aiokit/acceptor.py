@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from podling.aiokit.anonymous_peers import AnonymousPeers
-from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.aiokit.tasks import OnDeath, TaskSet, contain
 
 log = logging.getLogger(__name__)
 
@@ -61,7 +61,7 @@ class Acceptor:
         self._anonymous = anonymous
         self._timeouts = timeouts or PeerTimeouts()
         self._accepting = TaskSet("connections", on_death)
-        self._connecting = TaskSet("connections")
+        self._connecting = TaskSet("connections", contain)
 
     def start(self) -> None:
         self._accepting.spawn(self._accept(), name="accept")

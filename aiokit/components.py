@@ -13,6 +13,8 @@ from typing import Any, Protocol
 
 import uvloop
 
+from podling.aiokit import tasks
+
 log = logging.getLogger(__name__)
 
 STOP_DEADLINE = 10.0
@@ -88,6 +90,7 @@ async def run(
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.request)
+    tasks.report_deaths_to(stop.fail)
     started: list[Component] = []
     try:
         for component in components:

@@ -13,7 +13,7 @@ from typing import Any, NoReturn, Self, cast
 import grpc
 import grpc.aio
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 
 log = logging.getLogger(__name__)
 
@@ -26,7 +26,7 @@ def channel_to(servicer: object) -> grpc.aio.Channel:
 class _Channel:
     def __init__(self, servicer: object) -> None:
         self.servicer = servicer
-        self.streams = TaskSet("inprocess-channel")
+        self.streams = TaskSet("inprocess-channel", contain)
 
     def unary_unary(self, path: str, **_codecs: Any) -> "_UnaryMethod":
         return _UnaryMethod(self, path)

@@ -42,7 +42,7 @@ class PodGrant:
         self._tasks = TaskSet(self.name)
 
     async def start(self) -> None:
-        self._tasks.spawn(self._keep(), name="keep")
+        self._tasks.keep(self._keep, name="keep")
 
     async def stop(self) -> None:
         await self._tasks.close()

@@ -19,7 +19,7 @@ from yarl import URL
 from podling.aiokit.deadlines import Deadlines
 from podling.aiokit.kept_connections import ConnectError, ExchangeError, KeptConnections, Peer
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.tls import verifying_context
 from podling.kube.objects.meta import Object
 
@@ -70,7 +70,7 @@ class WebhookClient:
         """`detours` is for a machine that has no service proxy."""
         self._detours = detours
         self._cluster_ip = cluster_ip
-        self._tasks = TaskSet(self.name)
+        self._tasks = TaskSet(self.name, contain)
         self._deadlines = Deadlines()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._connections = KeptConnections()

@@ -5,6 +5,7 @@ run.
 import asyncio
 import logging
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.controllers.context import ControllerContext
@@ -89,8 +90,8 @@ class ServedKinds:
     async def start(self) -> None:
         definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
         await self._definitions.add(definitions, self._changed.put_nowait)
-        self._tasks.spawn(self._follow(definitions), name="definitions")
-        self._tasks.spawn(self._poll(), name="discovery")
+        self._tasks.keep(partial(self._follow, definitions), name="definitions")
+        self._tasks.keep(self._poll, name="discovery")
 
     async def stop(self) -> None:
         self._definitions.end()

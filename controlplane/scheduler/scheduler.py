@@ -22,7 +22,7 @@ from podling.aiokit.activity import PATIENCE
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.aiokit.cluster_clock import ClusterTimer, Wait
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.controlplane.scheduler import pod_conditions
 from podling.controlplane.scheduler.batch import Batch
 from podling.controlplane.scheduler.binder import Binder, PreBind
@@ -107,7 +107,7 @@ class Scheduler:
         self._timer = ClusterTimer(self._clock, self.name, Wait.REPEATING, self._news.set)
         self._slots = asyncio.Semaphore(config.bindings_in_flight)
         self._unsubscribe: list[Callable[[], None]] = []
-        self._tasks = TaskSet(self.name)
+        self._tasks = TaskSet(self.name, contain)
 
     @property
     def name(self) -> str:
@@ -121,7 +121,7 @@ class Scheduler:
             *self._binder.subscribe(),
         ]
         await self._conditions.start()
-        self._tasks.spawn(self._run(), name="loop")
+        self._tasks.keep(self._run, name="loop")
 
     async def stop(self) -> None:
         for unsubscribe in self._unsubscribe:
@@ -266,7 +266,11 @@ class Scheduler:
         self._clock.activity.roles[self.name] = True
         for number in itertools.count(1):
             await self._slots.acquire()
-            pod = self._waiting[await self._next()]
+            try:
+                pod = self._waiting[await self._next()]
+            except Exception:
+                self._slots.release()  # The loop restarts, and must not run out of slots.
+                raise
             try:
                 with self._clock.activity.doing(f"scheduler {pod.key}"):
                     if recording.listeners:

@@ -36,7 +36,7 @@ from aiohttp.client_proto import ResponseHandler
 from yarl import URL
 
 from podling.aiokit.links import HERE, INTACT, Links
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError
 
 log = logging.getLogger(__name__)
@@ -272,7 +272,7 @@ class HttpTransport:
         self._comparing = False
         self._closed = False
         self._prober: asyncio.Task[None] | None = None
-        self._tasks = TaskSet("http-transport")
+        self._tasks = TaskSet("http-transport", contain)
 
     @property
     def endpoint(self) -> str:
@@ -286,7 +286,7 @@ class HttpTransport:
     async def stream(self, request: HttpRequest, *, timeout: float) -> _Stream:
         stream = await self._deliver(request, timeout, _open_stream)
         if self._prober is None or self._prober.done():
-            self._prober = self._tasks.spawn(self._probe(), name="probe")
+            self._prober = self._tasks.keep(self._probe, name="probe")
         return stream
 
     async def close(self) -> None:

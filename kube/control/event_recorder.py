@@ -118,7 +118,7 @@ class EventRecorder:
         self._news.set()
 
     async def start(self) -> None:
-        self._tasks.spawn(self._write_all(), name="write")
+        self._tasks.keep(self._write_all, name="write")
 
     async def stop(self) -> None:
         """Flush the queued Events, for at most FLUSH_DEADLINE seconds, and stop."""

@@ -112,7 +112,7 @@ class Reconciler:
 
     async def start(self) -> None:
         for number in range(self._workers):
-            self._tasks.spawn(self._work(), name=f"worker-{number}")
+            self._tasks.keep(self._work, name=f"worker-{number}")
 
     async def stop(self) -> None:
         await self._tasks.close()

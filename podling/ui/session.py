@@ -75,5 +75,7 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
         await informers.start()
         stack.push_async_callback(informers.stop)
         tasks = await stack.enter_async_context(TaskSet("ui"))
-        tasks.spawn(failover.stay_with_majority(any_one, each_alone.values()), name="failover")
+        tasks.keep(
+            partial(failover.stay_with_majority, any_one, each_alone.values()), name="failover"
+        )
         yield Session(config, any_one, each_alone, informers, tasks, rng, layout)

@@ -8,7 +8,7 @@ from random import Random
 from typing import NamedTuple, Protocol
 
 from podling.aiokit.clock import WallClock
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core.balancing import Address, Balancers
 from podling.proxy.http_core.limits import Limits, for_this_process
 from podling.proxy.http_core.messages import Peer, Request
@@ -71,7 +71,7 @@ class Forwarding:
     """Told of each attempt at an endpoint, and whether it has failed."""
     limits: Limits = field(default_factory=for_this_process)
     passwords: Passwords = field(default_factory=Passwords)
-    tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests"))
+    tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests", contain))
     loop: asyncio.AbstractEventLoop = field(default_factory=asyncio.get_running_loop)
     in_progress: int = 0
     _by_route: dict[str, int] = field(default_factory=dict)

@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple, Protocol
 
 from podling.aiokit.relay.tcp import keep_alive
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.balancing import Address
 from podling.proxy.http_core.http1_client import Http1Client
@@ -51,7 +51,7 @@ class Pools:
         self._listed: dict[Destination, list[Connection]] = {}
         self._open: set[Connection] = set()
         self._shared_dials: dict[Destination, asyncio.Task[Connection | OSError]] = {}
-        self._tasks = TaskSet("http-pools")
+        self._tasks = TaskSet("http-pools", contain)
 
     def __len__(self) -> int:
         return len(self._open)

@@ -7,7 +7,7 @@ import socket
 import ssl
 import weakref
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.client_connection import ClientConnection, Codec, Service
 from podling.proxy.http_core.exchange import Exchange
@@ -35,7 +35,7 @@ class Servers:
     def __init__(self, forwarding: Forwarding) -> None:
         self.forwarding = forwarding
         self.connections: dict[ClientConnection, None] = {}
-        self._tasks = TaskSet("http-servers")
+        self._tasks = TaskSet("http-servers", contain)
         self._sweeping: asyncio.Task[None] | None = None
 
     def serve(self, listener: socket.socket, site: Site) -> "Port":
@@ -55,7 +55,7 @@ class Servers:
         connection.handshake = self._tasks.spawn(handshake, name="handshake")
         connection.handshake.add_done_callback(lambda _: self._set_up_ended(connection, accepted))
         if self._sweeping is None:
-            self._sweeping = self._tasks.spawn(self._sweep(), name="sweep")
+            self._sweeping = self._tasks.keep(self._sweep, name="sweep")
 
     async def close(self) -> None:
         """End all connections and requests. Close the ports before calling this."""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from podling.aiokit.relay.tcp import reset_on_close
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 
 CONNECTIONS_MAX = 10_000
 
@@ -17,7 +17,7 @@ class Connections:
     def __init__(self, owner: str) -> None:
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         self._most = min(CONNECTIONS_MAX, descriptors // 16)
-        self._tasks = TaskSet(owner)
+        self._tasks = TaskSet(owner, contain)
 
     def serve(self, accepted: socket.socket, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         """Run `work`, and then reset the connection unless `work` has detached or closed it."""

@@ -15,7 +15,7 @@ from prometheus_client.registry import Collector
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import is_cluster_loopback
 from podling.aiokit.relay.destinations import Outbound
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core.call import Call
 from podling.proxy.http_core.forwarding import Finished, Forwarding
 from podling.proxy.http_core.messages import Header, Headers, Peer, Request
@@ -79,7 +79,7 @@ class Tracer(Collector):
         """The collector, context and parent of each sampled request in progress, by its `id`."""
         self._queues: dict[ServicePort, list[Span]] = {}
         self._counts = {"sent": 0, "dropped": 0}
-        self._tasks = TaskSet("mesh-traces")
+        self._tasks = TaskSet("mesh-traces", contain)
 
     def begin(self, request: Request, tracing: Tracing) -> None:
         """Make the request's `traceparent` name its span. A caller's choice of sampling holds."""

@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import NoReturn
 
+from podling.aiokit.tasks import restarting
+
 REST = 4.0
 """The pause after a run, as a multiple of its duration, which bounds its share of the CPU."""
 REST_MAX = 1.0
@@ -21,6 +23,11 @@ class Settling:
         self._changed.set()
 
     async def run(self) -> NoReturn:
+        """A computation that fails is logged and repeated, whether its inputs change or not."""
+        while True:
+            await restarting(self._run)
+
+    async def _run(self) -> NoReturn:
         loop = asyncio.get_running_loop()
         while True:
             self._changed.clear()

@@ -5,7 +5,8 @@ import logging
 
 import pytest
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit import components
+from podling.aiokit.tasks import TaskSet, contain
 
 
 async def forever() -> None:
@@ -79,3 +80,63 @@ async def test_an_unexpected_cancellation_is_a_failure() -> None:
 
     await asyncio.wait([tasks.spawn(work(), name="work")])
     assert deaths == ["owner/work"]
+
+
+async def test_a_kept_task_is_restarted_until_it_returns(caplog) -> None:
+    failures = [ValueError("first"), asyncio.CancelledError()]
+
+    async def work() -> None:
+        if failures:
+            raise failures.pop(0)
+
+    deaths = []
+    await TaskSet("owner", lambda name, _: deaths.append(name)).keep(work, name="work")
+    assert (failures, deaths) == ([], [])
+    assert "owner/work failed, and restarts in 0.1 s" in caplog.text
+    assert "owner/work failed, and restarts in 0.2 s" in caplog.text
+
+
+async def test_a_kept_task_that_fails_while_it_is_closed_is_not_restarted() -> None:
+    starts = []
+
+    async def work() -> None:
+        starts.append(1)
+        try:
+            await forever()
+        finally:
+            raise ValueError("in its cleanup")
+
+    async with TaskSet("owner") as tasks:
+        tasks.keep(work, name="work")
+        await asyncio.sleep(0)
+    assert starts == [1]
+
+
+class Failing:
+    """A component whose background task fails at once."""
+
+    name = "failing"
+
+    def __init__(self, on_death=None) -> None:
+        self._tasks = TaskSet(self.name, on_death)
+
+    async def start(self) -> None:
+        await asyncio.wait([self._tasks.spawn(self._fail(), name="work")])
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    async def _fail(self) -> None:
+        raise ValueError("on purpose")
+
+
+async def test_a_death_that_nobody_claims_stops_the_process() -> None:
+    stop = components.Shutdown()
+    assert await components.run([Failing()], stop) == 1
+    assert str(stop.failure) == "on purpose"
+
+
+async def test_a_contained_death_does_not() -> None:
+    stop = components.Shutdown()
+    stop.request()
+    assert await components.run([Failing(contain)], stop) == 0

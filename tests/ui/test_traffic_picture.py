@@ -67,6 +67,14 @@ def test_a_full_table_begins_again_after_it_is_read():
     assert read(counts, 3) == Reading(2, 3, [], [])
 
 
+def test_an_edge_that_is_no_longer_used_is_forgotten_while_the_page_stays_open():
+    counts = TrafficCounts()
+    read(counts, 1)
+    counts.add(FRONT, 1, 0, 1)
+    readings = [read(counts, now) for now in range(5, 600, 5)]
+    assert (readings[0].edges, readings[-1].edges) == ([(*FRONT, 1, 0)], [])
+
+
 def test_a_connection_fails_only_when_its_last_endpoint_does():
     counts, endpoint = TrafficCounts(), ("10.1.0.1", 80)
     balancer = Balancer(Route(WEB, "http", (), ()), Affinities(memoryview(b"")), traffic=counts)

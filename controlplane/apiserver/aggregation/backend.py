@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, restarting
 from podling.controlplane.apiserver.aggregation.availability import (
     AVAILABLE,
     PASSED,
@@ -90,8 +90,8 @@ class Backend:
     async def run(self) -> None:
         try:
             async with TaskSet("aggregated-server") as tasks:
-                tasks.spawn(self._follow_openapi(), name="openapi")
-                await self._keep_checking()
+                tasks.keep(self._follow_openapi, name="openapi")
+                await restarting(self._keep_checking)
         finally:
             await self._client.close()
 

@@ -58,7 +58,7 @@ class Webhook:
         return True
 
     def start(self) -> None:
-        self._tasks.spawn(self._run(), name="send")
+        self._tasks.keep(self._run, name="send")
 
     async def stop(self) -> None:
         """Try briefly to deliver what is left."""

@@ -164,7 +164,7 @@ class FaultService:
 
     async def _run(self) -> None:
         async with TaskSet("faults") as tasks:
-            tasks.spawn(self._keep_up(), name="keep-up")
+            tasks.keep(self._keep_up, name="keep-up")
             while True:
                 active = self._ledger.active()
                 self._views.sample(max((each.rule.seconds or 0 for each in active), default=0))

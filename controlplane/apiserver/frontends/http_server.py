@@ -23,7 +23,7 @@ from multidict import CIMultiDict
 from podling.aiokit import http_upgrade
 from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
 from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
-from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.aiokit.tasks import OnDeath, TaskSet, contain
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends import web_socket_body
@@ -151,7 +151,7 @@ class HttpServer:
         self._runner: web.ServerRunner | None = None
         self._acceptors: list[Acceptor] = []
         self._anonymous = AnonymousPeers(config.anonymous)
-        self._tunnels = TaskSet("tunnels")
+        self._tunnels = TaskSet("tunnels", contain)
         self._coalescer = WriteCoalescer()
         self.port = 0
         """The port that is bound on the server's own address, once started."""

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
 from podling.aiokit.deadlines import Deadlines
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Stream
 from podling.controlplane.apiserver.users import User
@@ -23,7 +23,7 @@ class InProcessTransport:
         """`handle` is the API server's REST function; `user` is the caller of every request."""
         self._handle = handle
         self._user = user
-        self._tasks = TaskSet("inprocess-transport")
+        self._tasks = TaskSet("inprocess-transport", contain)
         self._deadlines = Deadlines()
         self._closed = False
 

@@ -15,7 +15,7 @@ import grpc
 import grpc.aio
 
 from podling.aiokit import addresses
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.raft.messages import InstallSnapshot, Message
 from podling.controlplane.raftpb import peer_pb2_grpc
@@ -100,7 +100,7 @@ class GrpcTransport:
         self.receiver: Receiver | None = None
         self.query_handler: QueryHandler | None = None
         """Answers the queries of peers; set by the transport's owner."""
-        self._tasks = TaskSet(f"{self._me.name}/peers")
+        self._tasks = TaskSet(f"{self._me.name}/peers", contain)
         self._links: dict[int, _Link] = {}
         self._incoming: dict[int, list[Incoming]] = {}
         """Streams open from each peer, the newest last."""
@@ -225,7 +225,7 @@ class GrpcTransport:
                 self._rng,
                 self._config.failures_before_warning,
             )
-            task = self._tasks.spawn(link.run(), name=f"to-{member.name or f'{peer:x}'}")
+            task = self._tasks.keep(link.run, name=f"to-{member.name or f'{peer:x}'}")
             self._links[peer] = _Link(link, task)
 
     def _end_refused(self) -> None:

@@ -2,9 +2,10 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from functools import partial
 from pathlib import Path
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers.references import PublishedVolume, VolumeError
@@ -26,7 +27,7 @@ class _PodState:
     def __init__(self, uid: str) -> None:
         self.published: dict[str, Publication] = {}
         self.measuring: dict[str, asyncio.Task[None]] = {}
-        self.tasks = TaskSet(f"csi/{uid}")
+        self.tasks = TaskSet(f"csi/{uid}", contain)
 
 
 class NodeCsi:
@@ -79,7 +80,7 @@ class NodeCsi:
         """Begin to unmount a pod's volumes. `warn` gets the message of each failed attempt."""
         if uid not in self._releasing and (uid in self._pods or uid in self._volumes.uids()):
             self._releasing.add(uid)
-            self._tasks.spawn(self._release(uid, warn), name=f"release-{uid}")
+            self._tasks.keep(partial(self._release, uid, warn), name=f"release-{uid}")
 
     async def stats(self, uids: Iterable[str]) -> dict[str, dict[str, Object]]:
         """Return VolumeStats fields by pod UID and volume name; a slow driver's are older."""
@@ -112,9 +113,13 @@ class NodeCsi:
                 return error
             state.published[spec.target_path] = new
             if new.is_expandable:
-                state.tasks.spawn(_repeat(new.expand, context.timings.expansion), name="expand")
+                state.tasks.keep(
+                    partial(_repeat, new.expand, context.timings.expansion), name="expand"
+                )
             if new.is_republished:
-                state.tasks.spawn(_repeat(new.republish, context.timings.republish), name="again")
+                state.tasks.keep(
+                    partial(_repeat, new.republish, context.timings.republish), name="again"
+                )
         return state.published[spec.target_path].result
 
     async def _release(self, uid: str, warn: Callable[[str], None]) -> None:

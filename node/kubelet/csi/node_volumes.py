@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from podling.aiokit.backoff import Backoff
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.kubelet.csi.calls import CsiError
 from podling.node.kubelet.csi.context import RECORDS, CsiContext
 from podling.node.kubelet.csi.node_report import UseReport
@@ -26,7 +26,7 @@ class NodeVolumes:
         self._context = context
         self._drivers = drivers
         self._records = Records(context.root / RECORDS)
-        self._tasks = TaskSet("csi-volumes")
+        self._tasks = TaskSet("csi-volumes", contain)
         self._volumes = {each.unique_name: self._new(each) for each in self._records.read()}
         self.report = UseReport(context, self._in_use)
 

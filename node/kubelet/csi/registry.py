@@ -5,6 +5,7 @@ import contextlib
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from podling.aiokit.backoff import Backoff
@@ -66,7 +67,9 @@ class DriverRegistry:
                 log.info("CSI driver %s has removed its socket %s", driver.name, socket[0].name)
         for socket in sockets.items() - self._followed.keys():
             self._registering[socket] = ""
-            self._followed[socket] = self._tasks.spawn(self._serve(socket), name=socket[0].name)
+            self._followed[socket] = self._tasks.keep(
+                partial(self._serve, socket), name=socket[0].name
+            )
         self._reporting.enqueue("")
 
     def get(self, name: str) -> DriverInfo:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
@@ -105,7 +105,7 @@ class PodWorker:
         self._rejection: Rejection | None = None
         self._backing_off: set[tuple[str, int]] = set()
         self._wake = asyncio.Event()
-        self._tasks = TaskSet(f"pod/{self.key}")
+        self._tasks = TaskSet(f"pod/{self.key}", contain)
         self._probes = PodProbes(
             self._tools.prober,
             self._tools.events.refresh,
@@ -123,7 +123,7 @@ class PodWorker:
         return self._pod
 
     def start(self) -> None:
-        self._tasks.spawn(self._run(), name="worker")
+        self._tasks.keep(self._run, name="worker")
         self.poke()
 
     async def stop(self) -> None:

@@ -158,7 +158,9 @@ class _ContainerProbes:
 
     def settle(self, refresh: Callable[[], Awaitable[None]], after: float) -> asyncio.Task[None]:
         """Stay unready until the runtime's status is read, `after` seconds from now."""
-        self._settling = self.tasks.spawn(self._refresh_status(refresh, after), name="settle")
+        self._settling = self.tasks.keep(
+            partial(self._refresh_status, refresh, after), name="settle"
+        )
         self._settling.add_done_callback(lambda _: self._changed())
         return self._settling
 
@@ -192,8 +194,8 @@ class _ContainerProbes:
                 self._start_probe_loop(kind)
 
     def _start_probe_loop(self, kind: ProbeKind) -> None:
-        self._running[kind] = self.tasks.spawn(
-            self._probe_loop(self._states[kind]), name=kind.value
+        self._running[kind] = self.tasks.keep(
+            partial(self._probe_loop, self._states[kind]), name=kind.value
         )
 
     async def _probe_loop(self, state: ProbeState) -> None:

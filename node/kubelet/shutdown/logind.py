@@ -47,7 +47,7 @@ class ShutdownInhibitor:
         self._tasks = TaskSet(self.name)
 
     async def start(self) -> None:
-        self._tasks.spawn(self._run(), name="follow")
+        self._tasks.keep(self._run, name="follow")
 
     async def stop(self) -> None:
         await self._tasks.close()

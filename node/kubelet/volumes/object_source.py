@@ -115,7 +115,7 @@ class ObjectSource:
         source = Source(KINDS[kind], namespace, field_selector=selector)
         followed = _Followed(key)
         reflector = Reflector(self._client, source, followed, self._rng, self._turns)
-        followed.task = self._tasks.spawn(reflector.run(), name=str(source))
+        followed.task = self._tasks.keep(reflector.run, name=str(source))
         return followed
 
 

@@ -85,7 +85,7 @@ class Links:
         self._own, self._on_problem = own, on_problem
         self._switchboard.start(own)
         self._slices.subscribe(lambda _: self._endpoints.cache_clear())
-        self._tasks.spawn(self._scan(), name="scan")
+        self._tasks.keep(self._scan, name="scan")
 
     async def stop(self) -> None:
         await self._tasks.close()

@@ -10,11 +10,12 @@ import socket
 import ssl
 import struct
 from collections.abc import Callable, Set
+from functools import partial
 from pathlib import Path
 from typing import Generic, NamedTuple, TypeVar, cast
 
 from podling.aiokit import addresses
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.peers import frames
 from podling.node.network.peers.frames import Type
@@ -139,13 +140,13 @@ class Switchboard(Generic[L]):
         """The peers, by address."""
         self.links: dict[Peer, L] = {}
         """The links that are up."""
-        self._tasks = TaskSet("links")
+        self._tasks = TaskSet("links", contain)
         self._listener: socket.socket | None = None
 
     def start(self, own: Peer) -> None:
         self._own = own
         self._listener = addresses.listen(str(own.address), PEER_NETWORK_PORT, "TCP")
-        self._tasks.spawn(self._accept(self._listener), name="accept")
+        self._tasks.keep(partial(self._accept, self._listener), name="accept")
 
     async def stop(self) -> None:
         await self._tasks.close()

@@ -96,7 +96,7 @@ class Tunnels:
             asyncio.get_running_loop().add_reader(self._device, self._read)
         self._index = router.inside.set_up(DEVICE)
         self._switchboard.start(own)
-        self._tasks.spawn(self._keep_routes(), name="routes")
+        self._tasks.keep(self._keep_routes, name="routes")
 
     async def stop(self) -> None:
         await self._tasks.close()

@@ -13,7 +13,7 @@ import grpc.aio
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
 from podling.node.images.registry_settings import RegistrySettings
@@ -94,7 +94,7 @@ class RuntimeServer:
         )
         self._shim = ShimClient(config.shim_socket, rng, self._snapshot, self._table.set_process)
         self._streaming = StreamingServer(ids)
-        self._tasks = TaskSet("runtime")
+        self._tasks = TaskSet("runtime", contain)
         self.servicer = rpc.Servicer(self._events, self._tasks)
         """The servicer for a client in this process; its methods exist after `start`."""
         self._remover: ThreadPoolExecutor | None = None

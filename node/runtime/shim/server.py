@@ -6,10 +6,11 @@ import logging
 import os
 import socket
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.runtime.shim import protocol
 from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, ShimError
 from podling.node.runtime.shim.shim import Shim
@@ -36,7 +37,7 @@ class ShimServer:
     def __init__(self, path: Path, capabilities: Mapping[str, str]) -> None:
         self._path = path
         self._capabilities = dict(capabilities)
-        self._tasks = TaskSet("shim")
+        self._tasks = TaskSet("shim", contain)
         self._connections: set[_Connection] = set()
         self._listener: socket.socket | None = None
 
@@ -54,7 +55,7 @@ class ShimServer:
             listener.listen()
         finally:
             os.umask(before)
-        self._tasks.spawn(self._accept(listener), name="accept")
+        self._tasks.keep(partial(self._accept, listener), name="accept")
 
     async def stop(self) -> None:
         await self._tasks.close()

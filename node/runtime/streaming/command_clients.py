@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from aiohttp import WSMsgType, web
 
 from podling.aiokit.http_upgrade import Connection
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.runtime.streaming.process_streams import Wanted
 from podling.node.runtime.streaming.spdy_connection import SpdyConnection, SpdyStream
 
@@ -103,7 +103,7 @@ class SpdyClient:
                 self._awaited.add(channel)
         self._streams: dict[int, SpdyStream] = {}
         self._complete = asyncio.Event()
-        self._reading = TaskSet("spdy")
+        self._reading = TaskSet("spdy", contain)
         self._ended = self._reading.spawn(self._connection.run(), name="connection")
 
     async def opened(self) -> None:

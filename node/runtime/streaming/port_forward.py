@@ -14,7 +14,7 @@ from aiohttp import WSMsgType, web
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Connection
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.spdy_connection import SpdyConnection, SpdyStream
 
@@ -32,7 +32,7 @@ class SpdyForwarding:
         self._pod = pod
         self._errors: dict[str, SpdyStream] = {}
         """The error streams whose data stream has not arrived yet, by request ID."""
-        self._tasks = TaskSet("port-forward")
+        self._tasks = TaskSet("port-forward", contain)
 
     async def serve(self, connection: Connection) -> None:
         try:

@@ -10,7 +10,7 @@ import socket
 from collections.abc import Iterable
 
 from podling.admin.agent.replica_monitor import ReplicaMonitor
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 
 DIAL_SECONDS = 2.0
 CHUNK_BYTES = 256 * 1024
@@ -27,7 +27,7 @@ class Forwarder:
         self.name = f"forwarder/{self._port}"
         self._own_address = own_address
         self._monitor = monitor
-        self._tasks = TaskSet(self.name)
+        self._tasks = TaskSet(self.name, contain)
         self._server: asyncio.Server | None = None
         self._relays: dict[asyncio.StreamWriter, str] = {}
         """The address of the replica that each client connection is relayed to."""

@@ -107,7 +107,7 @@ class ScheduledBackups:
         self._tasks = TaskSet(self.name)
 
     async def start(self) -> None:
-        self._tasks.spawn(self._run(), name="run")
+        self._tasks.keep(self._run, name="run")
 
     async def stop(self) -> None:
         await self._tasks.close()

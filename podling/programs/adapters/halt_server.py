@@ -13,7 +13,7 @@ import logging
 import math
 from pathlib import Path
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.launcher.pod_stopping import VERSION
 from podling.node.kubelet.planning.pod_view import Halt
 from podling.node.kubelet.pods.node_halt import NodeHalt
@@ -31,7 +31,7 @@ class HaltServer:
     def __init__(self, path: Path, node: NodeHalt) -> None:
         self._path = path
         self._node = node
-        self._tasks = TaskSet(self.name)
+        self._tasks = TaskSet(self.name, contain)
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:

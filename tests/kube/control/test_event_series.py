@@ -31,6 +31,11 @@ def test_a_newer_revision_of_the_object_is_the_same_object() -> None:
     assert count(memory, "a", pod=other) == 1
 
 
+def test_a_series_is_forgotten_once_its_event_has_expired() -> None:
+    memory = SeriesMemory(10)
+    assert [count(memory, "a", now) for now in (1, 3500, 7000, 11000)] == [1, 2, 3, 1]
+
+
 def test_what_was_longest_unused_is_forgotten() -> None:
     memory = SeriesMemory(2)
     pods = [{**POD, "metadata": {"name": name}} for name in "abacab"]

@@ -11,7 +11,7 @@ from functools import partial
 
 from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Connection, UpgradeError
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.rest.handlers import logs, streams
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
@@ -49,7 +49,7 @@ class PodTunnels:
         self._pods, self._node_resource = catalogue.of(POD), catalogue.of(NODE)
         self._listeners: dict[tuple[str, str, int], asyncio.Server] = {}
         self._opening = asyncio.Lock()
-        self._tasks = TaskSet("pod-tunnels")
+        self._tasks = TaskSet("pod-tunnels", contain)
 
     async def close(self) -> None:
         for listener in self._listeners.values():

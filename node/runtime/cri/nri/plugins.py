@@ -17,7 +17,7 @@ from typing import Final
 from google.protobuf.message import DecodeError, Message
 
 import podling
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.nri import messages, ttrpc
@@ -78,7 +78,7 @@ class Plugins:
         self._turn = asyncio.Lock()
         self._exits: list[_Event] = []
         """The pending container exit events, which are delivered before any later event."""
-        self._tasks = TaskSet("nri")
+        self._tasks = TaskSet("nri", contain)
         self._server: asyncio.Server | None = None
 
     async def listen(self, path: Path) -> None:

@@ -12,7 +12,7 @@ from typing import Any, cast
 
 import msgspec
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.controlplane.apiserver.storage.interface import (
     KeyValue,
     Storage,
@@ -78,7 +78,7 @@ class Connection(asyncio.Protocol):
         self._service = service
         self._connections = connections
         self._frames = messages.FrameReader()
-        self._calls = TaskSet("storage-socket")
+        self._calls = TaskSet("storage-socket", contain)
         self._watch: Watch | None = None
         self._writer: FrameWriter
         self._transport: asyncio.WriteTransport

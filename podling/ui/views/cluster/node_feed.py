@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator
+from functools import partial
 from typing import Final
 
 import orjson
@@ -44,7 +45,7 @@ class NodeFeed:
         cards: dict[str, Json] = {}
         usage: dict[str, Json] = {}
         async with TaskSet("nodes") as tasks:
-            tasks.spawn(self._measure(cards, usage), name="usage")
+            tasks.keep(partial(self._measure, cards, usage), name="usage")
             failure = tasks.spawn(probing.first_failure(self._client, NODE), name="probe")
             while not failure.done():
                 changed, message = board.changed(version), {}

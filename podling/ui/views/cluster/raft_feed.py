@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, Iterator
+from functools import partial
 from http import HTTPStatus
 from typing import Final
 
@@ -69,7 +70,7 @@ class RaftFeed:
         if not self._pages:
             self._consensus.begin(system_wall_clock())
             self._tracing = [
-                self._session.tasks.spawn(self._trace(name, client), name=f"raft of {name}")
+                self._session.tasks.keep(partial(self._trace, name, client), name=f"raft of {name}")
                 for name, client in self._session.replicas.items()
             ]
         self._pages += 1

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
+from functools import partial
 from typing import Final
 
 from podling.aiokit.tasks import TaskSet
@@ -27,7 +28,9 @@ class TimelineFeed:
         self._reading: asyncio.Task[None] | None = None
         # Writes can be read later, but their writers and causes are recorded only from now on.
         for name, client in session.replicas.items():
-            session.tasks.spawn(self._whole.follow_writers(client), name=f"writers of {name}")
+            session.tasks.keep(
+                partial(self._whole.follow_writers, client), name=f"writers of {name}"
+            )
 
     async def rows(self, _: Parameters) -> AsyncGenerator[object, None]:
         self._reading = self._reading or self._session.tasks.spawn(self._read(), name="timeline")
@@ -57,7 +60,7 @@ class TimelineFeed:
             tasks.spawn(preview.follow_writes(), name="writes")
             while not preview.is_current:
                 await preview.news.wait()
-            self._session.tasks.spawn(self._whole.follow_writes(), name="writes")
+            self._session.tasks.keep(self._whole.follow_writes, name="writes")
             while (
                 not self._whole.is_current or self._whole.revision < preview.revision - BEHIND_MAX
             ):

@@ -56,7 +56,7 @@ class Watcher:
         for kind in WORKLOADS:
             self._follow(session.informers.informer(kind, namespace=namespace))
         self._warnings.subscribe(self._warned, existing=False)
-        session.tasks.spawn(self._follow_custom_kinds(), name="custom owners")
+        session.tasks.keep(self._follow_custom_kinds, name="custom owners")
 
     @property
     def has_pods(self) -> bool:

@@ -1,4 +1,5 @@
 import asyncio
+import tracemalloc
 from dataclasses import replace
 from random import Random
 
@@ -161,3 +162,13 @@ async def test_a_subscriber_that_does_not_read_is_dropped(cluster, monkeypatch):
         await cluster.admin.create(MAPS, config_map(name, {"k": "x" * 600_000}))
     await following.ended()
     assert sink.aborted
+
+
+def test_a_kept_line_takes_little_more_memory_than_its_text():
+    tracemalloc.start()
+    try:
+        lines = [subscriptions.line(type="writer", revision=number) for number in range(1000)]
+        used, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert used < 4 * sum(map(len, lines))
