@@ -110,16 +110,19 @@ async def hit_leader(
 ) -> list[float]:
     """Kill or pause the leader and return each writer's outage in seconds. Restores the replica."""
     leader = await settle(cluster)
-    pid = cluster.launcher.pid(leader)
-    assert pid is not None
+    # A replica is two processes, and it is the store that leads.
+    pids = [cluster.launcher.pid(name) for name in (f"{leader}-store", leader)]
     await asyncio.sleep(0.5 + rng.random())  # anywhere between two heartbeats
     hit = time.monotonic()
-    os.kill(pid, number)
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):  # The API server ends with its store.
+            os.kill(pid, number)
     try:
         return await asyncio.gather(*(writer.resumed(hit) for writer in writers))
     finally:
         if number is signal.SIGSTOP:
-            os.kill(pid, signal.SIGCONT)
+            for pid in pids:
+                os.kill(pid, signal.SIGCONT)
         else:
             cluster.up()
 

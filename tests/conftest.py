@@ -5,7 +5,7 @@ import gc
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import properties, quick
+from tests import leaks, properties, quick
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -17,6 +17,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(50_000, 20, 50)  # as in Podling's own processes
+    config.pluginmanager.register(leaks)
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
     # How long an example takes depends on what else the machine does. The examples are the same in
@@ -40,9 +41,3 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
     items[:] = filter(is_chosen, items)
-
-
-def pytest_collection_finish() -> None:
-    # Every full garbage collection would otherwise walk all test modules and their parameters.
-    gc.collect()
-    gc.freeze()

@@ -74,6 +74,7 @@ from podling.controlplane.apiserver.server_leases.own_lease import OwnLease
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.compactor import Compactor
 from podling.controlplane.apiserver.storage.event_leases import EventLeases
+from podling.controlplane.apiserver.storage.fencing import FencedStorage
 from podling.controlplane.apiserver.storage.interface import KeyValue, Storage
 from podling.controlplane.apiserver.strategies import StrategyConfig
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
@@ -121,6 +122,8 @@ class ApiCore:
         self._keys = config.encryption and Keyring(
             config.encryption, self.catalogue, dependencies.entropy
         )
+        if config.elects_leaders:
+            storage = FencedStorage(storage)
         self.storage = storage = EncryptedStorage(storage, self._keys) if self._keys else storage
         self._audit = AuditLog(config.audit, self.clock.real, dependencies.metrics)
         self.cache = WatchCache(

@@ -71,7 +71,6 @@ NOT_HIDDEN = (
     "because the node may not make mount namespaces"
 )
 NO_CGROUPS = "this node cannot enforce all CPU, memory and process limits"
-NO_POD_CIDR = "no pod CIDR has been assigned to this node yet (spec.podCIDR)"
 SHUTTING_DOWN = Readiness(False, "KubeletNotReady", "node is shutting down")
 WATCHES = 4
 """The connections for watching objects that pods mount; further objects take turns on them."""
@@ -106,8 +105,7 @@ class Kubelet:
         self._rng = rng
         self._tasks = TaskSet("kubelet", on_death)
         self._machine = machine.read(config.root_directory)
-        # What a new Node lacks longest; said when it is registered, so that it is written once.
-        self._readiness = Readiness(False, "KubeletNotReady", NO_POD_CIDR)
+        self._readiness = node_object.STARTING
         capacity = node_object.capacity(self._machine, config.max_pods, config.capacity)
         self._facts = parts.facts(host_ips=config.addresses, allocatable=capacity)
         self._runtime_version = ""

@@ -82,7 +82,10 @@ class Startup:
                 waiting_for = f"the cluster to serve ({error})"
                 return False
             self._register_again([n for n, why in unready.items() if not why])
-            waiting_for = ", ".join(f"{n} to be Ready ({why})" for n, why in unready.items())
+            waiting_for = ", ".join(
+                f"{name} to be Ready ({why or self._why_missing(name)})"
+                for name, why in unready.items()
+            )
             return not unready
 
         self._start_missing()
@@ -96,6 +99,9 @@ class Startup:
         except WaitTimeout as error:
             self._check_alive()  # One may have ended during the last probe.
             raise ClusterError(str(error)) from None
+
+    def _why_missing(self, node: str) -> str:
+        return process_logs.refused_registration(self._layout, node) or "it has not registered"
 
     def _register_again(self, deleted: Sequence[str]) -> None:
         """Restart the agents of deleted Nodes so that they register again. Their pods keep

@@ -1,8 +1,9 @@
 """The scheduler and the controllers that run in the process of an API server."""
 
 import asyncio
+import logging
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from random import Random
 from typing import Any
@@ -14,6 +15,9 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.cluster.timings import Timings
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
+from podling.controlplane.apiserver.storage.fencing import Fence
+from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
@@ -29,6 +33,11 @@ from podling.kube.control.leader_election import LeaderElectionConfig, LeaderEle
 from podling.kube.control.standby_informers import StandbyInformers
 from podling.proxy.routes.context import USER, RoutesContext
 
+log = logging.getLogger(__name__)
+
+NAMESPACE = "kube-system"
+SCHEDULER_LEASE = "kube-scheduler"
+CONTROLLERS_LEASE = "kube-controller-manager"
 SCHEDULER = User("system:kube-scheduler", (AUTHENTICATED,))
 CONTROLLERS = User("system:kube-controller-manager", (AUTHENTICATED,))
 TRAFFIC = User(USER, (AUTHENTICATED,))
@@ -78,20 +87,26 @@ class Managers:
         self._clock = clock
         self._rng = rng
         self._fail = fail
-        self._scheduler_client = self.client(SCHEDULER)
-        self._controller_client = self.client(CONTROLLERS)
+        self._fences = {
+            lease: Fence(core.storage, NAMESPACE, lease, config.election.identity)
+            for lease in (SCHEDULER_LEASE, CONTROLLERS_LEASE)
+            if config.election
+        }
+        self._scheduler_client = self.client(SCHEDULER, SCHEDULER_LEASE)
+        self._controller_client = self.client(CONTROLLERS, CONTROLLERS_LEASE)
         self._informers = InformerFactory(self._controller_client, rng, on_death=fail)
         self._standby = StandbyInformers(self._informers, STANDBY_SECONDS, fail)
         self._scheduler_events = self._recorder(SCHEDULER, "default-scheduler")
         self._controller_events = events = self._recorder(CONTROLLERS, "kube-controller-manager")
         routes = RoutesContext(self.client(TRAFFIC), self._informers, events, clock, rng)
         self._always = config.always(routes)
+        leading = replace(routes, client=self.client(TRAFFIC, CONTROLLERS_LEASE))
         self._controllers = ControllerManager(
             config.controllers,
             ControllerContext(self._controller_client, self._informers, events, clock, rng),
             config.provider,
             config.folders,
-            partial(config.while_leading, routes),
+            partial(config.while_leading, leading),
         )
 
     def components(self) -> list[Component]:
@@ -100,9 +115,8 @@ class Managers:
         if self._config.scheduler is not None:
             cluster_clock.of(self._clock).activity.roles["scheduler"] = False
             schedule = partial(self._schedule, self._config.scheduler)
-            leaders.append(self._leader("kube-scheduler", self._scheduler_client, schedule))
-        lead = self._controllers.lead
-        leaders.append(self._leader("kube-controller-manager", self._controller_client, lead))
+            leaders.append(self._leader(SCHEDULER_LEASE, SCHEDULER, schedule))
+        leaders.append(self._leader(CONTROLLERS_LEASE, CONTROLLERS, self._controllers.lead))
         return [
             self._controllers,
             self._standby,
@@ -112,17 +126,28 @@ class Managers:
             *leaders,
         ]
 
-    def client(self, user: User) -> Client:
-        """Return a client that calls the API server of this process as `user`."""
-        transport = InProcessTransport(self._core.handler.handle, user)
+    def client(self, user: User, lease: str = "") -> Client:
+        """Return a client that calls the API server of this process as `user`.
+
+        With `lease`, the store refuses its writes once another replica leads in its place.
+        """
+        handle = self._core.handler.handle
+        fence = self._fences.get(lease)
+        transport = InProcessTransport(partial(_fenced, fence, handle) if fence else handle, user)
         return Client(transport, user_agent=user.name.removeprefix("system:"))
 
     def _recorder(self, user: User, component: str) -> EventRecorder:
         batches = partial(self._core.event_batches().create, user)
         return EventRecorder(self.client(user), component, self._clock, create_all=batches)
 
-    def _leader(self, lease: str, client: Client, lead: Callable[[], Awaitable[None]]) -> Component:
+    def _leader(self, lease: str, user: User, lead: Callable[[], Awaitable[None]]) -> Component:
         async def begin() -> None:
+            if fence := self._fences.get(lease):
+                try:
+                    await fence.take()
+                except StorageError as error:
+                    log.warning("cannot begin to lead as %s: %s", lease, error)
+                    return
             await self._standby.lead()
             await lead()
 
@@ -131,14 +156,14 @@ class Managers:
             return _Unopposed(lease, begin, self._fail)
         config = LeaderElectionConfig(
             lease_name=lease,
-            namespace="kube-system",
+            namespace=NAMESPACE,
             identity=election.identity,
             lease_duration=election.timings.lease_duration,
             renew_deadline=election.timings.renew_deadline,
             retry_period=election.timings.retry_period,
         )
         return LeaderElector(
-            client,
+            self.client(user),
             config,
             begin,
             wall_clock=self._clock,
@@ -160,6 +185,13 @@ class Managers:
             await asyncio.get_running_loop().create_future()
         finally:
             await scheduler.stop()
+
+
+async def _fenced(
+    fence: Fence, handle: Callable[[ApiRequest], Awaitable[ApiResponse]], request: ApiRequest
+) -> ApiResponse:
+    with fence.applied():
+        return await handle(request)
 
 
 class _Unopposed:

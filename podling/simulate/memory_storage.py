@@ -17,6 +17,7 @@ from podling.controlplane.apiserver.storage.interface import (
     Event,
     FutureRevision,
     GetResult,
+    Guard,
     KeyValue,
     ListResult,
     Put,
@@ -85,15 +86,18 @@ class MemoryStorage:
         expected_revision: int,
         lease: int = 0,
         patient: bool = False,
+        guard: Guard | None = None,
     ) -> WriteResult:
-        if await self.put_all([Put(key, value, expected_revision, lease)]):
+        if await self.put_all([Put(key, value, expected_revision, lease)], guard):
             return WriteResult(True, self._revision, None)
         return WriteResult(False, self._revision, self._latest(key))
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
+    async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
         fault = self._fail_write()
         for lease in {put.lease for put in puts if put.lease} - self._leases.keys():
             raise StorageError(f"lease {lease} does not exist")
+        if not self._holds(guard):
+            return 0
         found = [self._latest(put.key) for put in puts]
         for put, current in zip(puts, found, strict=True):
             if (current.mod_revision if current else 0) != put.expected_revision:
@@ -108,10 +112,12 @@ class MemoryStorage:
             raise fault
         return self._revision
 
-    async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
+    async def delete(
+        self, key: bytes, *, expected_revision: int, guard: Guard | None = None
+    ) -> WriteResult:
         fault = self._fail_write()
         current = self._latest(key)
-        if current is None or current.mod_revision != expected_revision:
+        if current is None or current.mod_revision != expected_revision or not self._holds(guard):
             return WriteResult(False, self._revision, current)
         self._remove(current)
         if fault is not None:
@@ -160,6 +166,12 @@ class MemoryStorage:
     @property
     def revision(self) -> int:
         return self._revision
+
+    def _holds(self, guard: Guard | None) -> bool:
+        if guard is None:
+            return True
+        found = self._latest(guard.key)
+        return (found.mod_revision if found else 0) == guard.revision
 
     def _latest(self, key: bytes) -> KeyValue | None:
         return self._at(key, self._revision)

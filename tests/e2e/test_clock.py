@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from podling.kube.objects.errors import ApiError
+from podling.programs.clock.history import KEPT_REVISIONS
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 from podling.testing.handle import ClusterHandle
@@ -251,6 +252,22 @@ def signed_certificate(cluster: ClusterHandle) -> x509.Certificate:
     cluster.clock.wait_until_idle()
     pem = base64.b64decode(status(cluster, f"{REQUESTS}/alice")["certificate"])
     return x509.load_pem_x509_certificate(pem)
+
+
+@pytest.mark.slow
+def test_a_long_advance_keeps_a_bounded_history(podling_api: ClusterHandle) -> None:
+    def revision() -> int:
+        return int(podling_api.api.request("GET", "/api/v1/nodes")["metadata"]["resourceVersion"])
+
+    def oldest_kept() -> int:
+        lines = podling_api.kubectl("get", "--raw", "/podling/v1/writes").splitlines()
+        return json.loads(lines[0])["after"]
+
+    podling_api.kubectl("create", "cronjob", "tick", "--image=busybox", "--schedule=* * * * *")
+    while revision() < 3 * KEPT_REVISIONS:
+        podling_api.clock.advance("2h", timeout=200)
+    assert KEPT_REVISIONS <= revision() - oldest_kept() < 3 * KEPT_REVISIONS
+    assert oldest_kept() > KEPT_REVISIONS
 
 
 def test_an_advance_that_takes_too_long_stops_where_it_is(podling_api: ClusterHandle) -> None:

@@ -16,12 +16,14 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from podling.cluster.waiting import wait_for
 from tests.node.images import made_images
 from tests.releases import surface
 
 HERE = Path(__file__).parent
 NETWORK = "127.255"
 """No new cluster takes this network, so the recorded one collides with no other test's."""
+PASSPHRASE = "fixture"
 KINDS = "configmaps,secrets,services,deployments,replicasets,pods"
 
 
@@ -42,11 +44,14 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     podling = Release(venv, root)
     _make(podling, root)
     try:
-        _fill(podling, lines, scratch)
+        _fill(podling, scratch)
+        _use_other_formats(podling, target, scratch)
         status = json.loads(podling("status", "-o", "json"))
         listed = json.loads(podling("kubectl", "get", KINDS, "-n", "kept", "-o", "json"))["items"]
-        if "command podling backup\n" in lines:
-            podling("backup", target.absolute() / "backup.tar.gz")
+        podling("backup", target.absolute() / "backup.tar.gz")
+        (scratch / "passphrase").write_text(PASSPHRASE)
+        encrypted = target.absolute() / "backup.tar.gz.enc"
+        podling("backup", "--passphrase-file", scratch / "passphrase", encrypted)
     finally:
         podling("down")
     keys = "".join(f"{line}\n" for line in surface.json_keys(status, "status"))
@@ -72,13 +77,11 @@ def _make(podling: Release, root: Path) -> None:
     podling("up")
 
 
-def _fill(podling: Release, offered: str, scratch: Path) -> None:
-    verb = "map" if "command podling image map\n" in offered else "add"
-    podling("image", verb, "keeper:1", "--", "sleep", "100000")
-    if "command podling image load\n" in offered:
-        image = made_images.image([made_images.layer({"note": b"kept"})])
-        made_images.write_layout(scratch / "layout", {"example.com/loaded:1": image})
-        podling("image", "load", scratch / "layout")
+def _fill(podling: Release, scratch: Path) -> None:
+    podling("image", "map", "keeper:1", "--", "sleep", "100000")
+    image = made_images.image([made_images.layer({"note": b"kept"})])
+    made_images.write_layout(scratch / "layout", {"example.com/loaded:1": image})
+    podling("image", "load", scratch / "layout")
     podling("kubectl", "create", "namespace", "kept")
     kubectl = ("kubectl", "--namespace=kept")
     podling(*kubectl, "wait", "--for=create", "serviceaccount/default")
@@ -88,9 +91,24 @@ def _fill(podling: Release, offered: str, scratch: Path) -> None:
     podling(*kubectl, "wait", "--for=condition=Ready", "pod/scratch")
 
 
+def _use_other_formats(podling: Release, target: Path, scratch: Path) -> None:
+    """Write each format that a cluster has only once its feature is used."""
+    for name in ("config.yaml", "image-policy.yaml"):
+        shutil.copy(HERE / name, target / name)
+    podling("up", "--config", target.absolute() / "config.yaml")
+    podling("image", "map", "manager:1", "--user=65532", "--path=/manager", "--", "true")
+    podling("kubectl", "apply", "--namespace=kept", "-f", HERE / "network-policy.yaml")
+    wait_for(lambda: any(scratch.glob("cluster/data/*/shim/packet-rules-*")), 60, lambda: "rules")
+    podling("snapshot", "save", "kept")
+    podling("chaos", "api", "add", "fail", "--code=503", "--user=unlucky")
+    podling("clock", "advance", "1h")
+
+
 def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
     # An overlay's work directory is the kernel's, and not even its owner can read it.
     if member.name.startswith("./logs/") or member.name.endswith(".work") or member.isdev():
+        return None
+    if re.search(r"/changes-\w+/.", member.name):  # Mount points for this machine's directories.
         return None
     member.uid = member.gid = 0
     member.uname = member.gname = ""

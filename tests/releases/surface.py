@@ -8,10 +8,13 @@ import ast
 import importlib
 import inspect
 import pkgutil
+import re
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import click
+from click.testing import CliRunner
 
 import podling.kube
 from podling.cli.main import main
@@ -28,28 +31,36 @@ PARTLY_PUBLIC = {
 }
 NAMED = {
     "podling.aiokit.clock": ("system_wall_clock",),
-    "podling.aiokit.ids": ("system_dice", "system_rng"),
-    "podling.launcher.chaos.processes": ("Chaos", "ChaosError"),
+    "podling.aiokit.ids": ("system_rng",),
+    "podling.launcher.chaos": ("Chaos", "ChaosError", "Fault"),
+    "podling.cluster.api_faults": ("FaultRule", "Faults"),
+    "podling.cluster.client_activity": ("NotQuiet", "Rbac", "Suggestion"),
     "podling.cluster.cluster_spec": ("ClusterSpec",),
     "podling.cluster.errors": ("LauncherError",),
     "podling.cluster.images": ("ImageTable",),
     "podling.cluster.layout": ("Layout",),
-    "podling.launcher.local_cluster": ("ClusterError", "LocalCluster", "Wanted"),
+    "podling.launcher.local_cluster": ("ClusterError", "LocalCluster"),
     "podling.launcher.status": ("ClusterStatus", "NodeState", "ReplicaState", "observe"),
-}
+    "podling.testing.clock": ("Clock",),
+    "podling.testing.cluster": (
+        "ClusterFork", "ClusterNamespace", "KubectlError", "ManifestError", "UnknownKind",
+        "WaitError",
+    ),
+    "podling.testing.pods": ("PodRule", "Pods"),
+}  # fmt: skip
 """What the fixtures hand out, and what it takes to make the same without them."""
 
 
 def lines() -> Iterator[str]:
     yield from commands(main, "podling")
     yield from grpc()
+    yield from envtest()
     plugin = importlib.import_module("podling.pytest_plugin")
     yield from (f"fixture {name}" for name in vars(plugin) if name.startswith("podling_"))
     for name in (*_kube_modules(), "podling.testing.cluster", "podling.testing.clusters"):
         yield from python(name, _defined(name))
     for name, wanted in NAMED.items():
-        if importlib.util.find_spec(name):
-            yield from python(name, [each for each in _defined(name) if each in wanted])
+        yield from python(name, list(wanted))
 
 
 def commands(command: click.Command, path: str) -> Iterator[str]:
@@ -75,6 +86,16 @@ def grpc() -> Iterator[str]:
             yield f"grpc {field.full_name} number={field.number} type={field.type}"
 
 
+def envtest() -> Iterator[str]:
+    """The variables that `podling envtest` prints, and the programs that it writes."""
+    with tempfile.TemporaryDirectory() as cache:
+        arguments = ["envtest", "--gc", "--controllers"]
+        printed = CliRunner().invoke(main, arguments, env={"XDG_CACHE_HOME": cache}).output
+        yield from (f"envtest variable {name}" for name in re.findall(r"export (\w+)", printed))
+        programs = sorted(Path(cache).glob("podling/envtest/*/*"))
+        yield from (f"envtest program {path.name}" for path in programs)
+
+
 def json_keys(value: object, path: str) -> Iterator[str]:
     if isinstance(value, dict):
         for key, inner in value.items():
@@ -89,8 +110,9 @@ def python(module_name: str, names: list[str]) -> Iterator[str]:
     for name in names:
         value = getattr(module, name)
         yield f"python {module_name}:{name}{signature(value)}"
-        if inspect.isclass(value) and value.__module__ == module_name:
-            for member in vars(value):
+        if inspect.isclass(value):
+            own = [each for each in value.__mro__ if each.__module__.startswith("podling.")]
+            for member in dict.fromkeys(member for each in own for member in vars(each)):
                 if not member.startswith("_"):
                     yield f"python {module_name}:{name}.{member}{signature(getattr(value, member))}"
 

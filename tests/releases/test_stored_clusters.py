@@ -58,13 +58,38 @@ def test_a_cluster_directory_opens(podling, release):
     assert_whole(podling, release)
     classes = partial(podling, "kubectl", "get", "ingressclasses")
     eventually(lambda: "podling.io/ingress" in classes(), 60, classes)
-    assert "(default)" not in classes()
     offered = (RELEASES[release] / "surface.txt").read_text().splitlines()
+    assert ("(default)" in classes()) == ("flag podling up --ingress-ports" in offered)
     if "command podling image load" in offered:
         assert "example.com/loaded:1" in podling("image", "list")
     keys = {line for line in offered if line.startswith("json ")}
     assert keys
     assert not keys - set(surface.json_keys(podling.status(), "status"))
+    if (RELEASES[release] / "config.yaml").exists():
+        assert_other_formats_are_in_force(podling, release)
+
+
+def assert_other_formats_are_in_force(podling, release):
+    assert "encrypts Secrets with aesgcm" in podling("encryption", "status")
+    assert "/manager" in podling("image", "list")
+    assert "1h" in podling("clock", "show")
+    assert "unlucky" in podling("chaos", "api", "list")
+    assert "denied" in podling("network", "explain", "kept/scratch", "kept/keeper:8080", fails=True)
+    podling("kubectl", "run", "refused", "--image=example.org/other")
+    events = partial(podling, "kubectl", "get", "events")
+    eventually(lambda: "image policy" in events(), 60, events)
+    podling("kubectl", "delete", "configmap", "settings", "-n", "kept")
+    podling("snapshot", "restore", "kept")
+    assert objects(podling)["ConfigMap/settings"]["data"] == {"greeting": "grüß dich"}
+    podling("up", "--config", str(RELEASES[release] / "config.yaml"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", sorted(record.HERE.glob("*/backup.tar.gz.enc")))
+def test_a_backup_with_a_passphrase_is_restored(podling, path, tmp_path):
+    (tmp_path / "passphrase").write_text(record.PASSPHRASE)
+    podling("up", f"--restore={path}", f"--passphrase-file={tmp_path}/passphrase", "--nodes=0")
+    assert_whole(podling, path.parent.name)
 
 
 @pytest.mark.parametrize("release", BACKUPS)
@@ -136,8 +161,9 @@ def test_a_webhook_that_keeps_an_upgraded_cluster_from_starting_is_named(podling
     manifest = head | {"kind": "ValidatingWebhookConfiguration", "webhooks": [webhook]}
     (tmp_path / "webhook.json").write_text(json.dumps(manifest))
     podling("up", "--replicas=1", "--nodes=1")
-    podling("kubectl", "create", "-f", str(tmp_path / "webhook.json"))
     podling("chaos", "kill", "node-1")
+    podling("kubectl", "delete", "node", "node-1")  # An existing one comes back all the same.
+    podling("kubectl", "create", "-f", str(tmp_path / "webhook.json"))
     settings = Layout(podling.root).cluster_file
     settings.write_text(settings.read_text().replace("enforces_admission: true\n", ""))
 

@@ -36,8 +36,8 @@ def offered(release, *kinds):
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_commands_flags_fixtures_and_grpc_remain(release):
-    wanted = offered(release, "command", "flag", "fixture", "grpc")
+def test_commands_flags_fixtures_grpc_and_envtest_remain(release):
+    wanted = offered(release, "command", "flag", "fixture", "grpc", "envtest")
     assert len(wanted) > 100
     assert not set(wanted) - set(surface.lines())
 

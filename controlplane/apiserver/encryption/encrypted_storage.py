@@ -9,6 +9,7 @@ from podling.controlplane.apiserver.storage.interface import (
     ENCRYPTED,
     Event,
     GetResult,
+    Guard,
     KeyValue,
     ListResult,
     Put,
@@ -50,21 +51,25 @@ class EncryptedStorage:
         expected_revision: int,
         lease: int = 0,
         patient: bool = False,
+        guard: Guard | None = None,
     ) -> Coroutine[Any, Any, WriteResult]:
         # Not a coroutine itself, so that other writes pay for one call and no more.
         put = self._put if key.startswith(self._keys.covered) else self._storage.put
-        return put(key, value, expected_revision=expected_revision, lease=lease, patient=patient)
-
-    async def _put(
-        self, key: bytes, value: bytes, *, expected_revision: int, lease: int, patient: bool
-    ) -> WriteResult:
-        value = await self._keys.encrypt(key, value)
-        result = await self._storage.put(
-            key, value, expected_revision=expected_revision, lease=lease, patient=patient
+        return put(
+            key,
+            value,
+            expected_revision=expected_revision,
+            lease=lease,
+            patient=patient,
+            guard=guard,
         )
+
+    async def _put(self, key: bytes, value: bytes, **options: Any) -> WriteResult:
+        value = await self._keys.encrypt(key, value)
+        result = await self._storage.put(key, value, **options)
         return result if result.succeeded else await self._result(result)
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
+    async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
         keys = self._keys
         return await self._storage.put_all(
             [
@@ -72,11 +77,14 @@ class EncryptedStorage:
                 if put.key.startswith(keys.covered)
                 else put
                 for put in puts
-            ]
+            ],
+            guard,
         )
 
-    async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
-        result = await self._storage.delete(key, expected_revision=expected_revision)
+    async def delete(
+        self, key: bytes, *, expected_revision: int, guard: Guard | None = None
+    ) -> WriteResult:
+        result = await self._storage.delete(key, expected_revision=expected_revision, guard=guard)
         if result.succeeded:  # That cannot be an error any more.
             return result._replace(current=await _if_readable(self._keys, result.current))
         return await self._result(result)

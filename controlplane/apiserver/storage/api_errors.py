@@ -33,6 +33,8 @@ def to_api_error(error: storage.StorageError) -> ApiError:
                 "The provided resource version is too old: the history before "
                 f"{error.compact_revision} is gone."
             )
+        case storage.Deposed():
+            return errors.ServiceUnavailable(f"the write was refused: {error}")
         case storage.Undecryptable():
             return errors.InternalError(str(error))
         case storage.NoSpace():

@@ -27,6 +27,7 @@ from podling.controlplane.apiserver.storage.interface import (
     Compacted,
     Event,
     GetResult,
+    Guard,
     KeyValue,
     ListResult,
     Put,
@@ -96,35 +97,39 @@ class EtcdStorage:
         expected_revision: int,
         lease: int = 0,
         patient: bool = False,
+        guard: Guard | None = None,
     ) -> WriteResult:
         put = rpc_pb2.PutRequest(key=key, value=value, lease=lease)
-        return await self._write(key, expected_revision, rpc_pb2.RequestOp(request_put=put))
+        return await self._write(key, expected_revision, rpc_pb2.RequestOp(request_put=put), guard)
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
+    async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
         requests = [
             rpc_pb2.PutRequest(key=put.key, value=put.value, lease=put.lease) for put in puts
         ]
         response = await self._transact(
             rpc_pb2.TxnRequest(
-                compare=[_compare(put.key, put.expected_revision) for put in puts],
+                compare=[_compare(put.key, put.expected_revision) for put in puts]
+                + _guarded(guard),
                 success=[rpc_pb2.RequestOp(request_put=request) for request in requests],
             )
         )
         return response.header.revision if response.succeeded else 0
 
-    async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
+    async def delete(
+        self, key: bytes, *, expected_revision: int, guard: Guard | None = None
+    ) -> WriteResult:
         # To etcd a key that does not exist has revision 0, and deleting nothing succeeds.
         delete = rpc_pb2.DeleteRangeRequest(key=key, prev_kv=True)
         operation = rpc_pb2.RequestOp(request_delete_range=delete)
-        return await self._write(key, expected_revision, operation)
+        return await self._write(key, expected_revision, operation, guard)
 
     async def _write(
-        self, key: bytes, expected_revision: int, operation: rpc_pb2.RequestOp
+        self, key: bytes, expected_revision: int, operation: rpc_pb2.RequestOp, guard: Guard | None
     ) -> WriteResult:
-        compare = _compare(key, expected_revision)
+        compares = [_compare(key, expected_revision), *_guarded(guard)]
         read = rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(key=key, limit=1))
         response = await self._transact(
-            rpc_pb2.TxnRequest(compare=[compare], success=[operation], failure=[read])
+            rpc_pb2.TxnRequest(compare=compares, success=[operation], failure=[read])
         )
         answer = response.responses[0]
         if not response.succeeded:
@@ -320,6 +325,10 @@ class AllKeysWatch(EtcdWatch):
 
     def _covers(self, event: Event) -> bool:
         return self._start <= event.kv.key and (self._end == b"\0" or event.kv.key < self._end)
+
+
+def _guarded(guard: Guard | None) -> list[rpc_pb2.Compare]:
+    return [_compare(*guard)] if guard else []
 
 
 def _compare(key: bytes, mod_revision: int) -> rpc_pb2.Compare:

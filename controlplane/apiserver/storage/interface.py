@@ -61,9 +61,16 @@ class Put(NamedTuple):
     lease: int = 0
 
 
+class Guard(NamedTuple):
+    """A further condition of a write: another key has the mod_revision `revision`."""
+
+    key: bytes
+    revision: int
+
+
 class WriteResult(NamedTuple):
     succeeded: bool
-    """False if the key's mod_revision was not the expected one; then nothing changed."""
+    """False if a key's mod_revision was not the expected one; then nothing changed."""
     revision: int
     """The revision of the write or, if it failed, the store's current revision."""
     current: KeyValue | None
@@ -130,6 +137,10 @@ class NoSpace(StorageError):
     """The store is over its quota and rejects writes until space is freed."""
 
 
+class Deposed(StorageError):
+    """The writer was a leader, and no longer holds its Lease."""
+
+
 class Undecryptable(StorageError):
     """A key for encryption at rest is wrong or missing, or its KMS plugin does not respond."""
 
@@ -172,19 +183,22 @@ class Storage(Protocol):
         expected_revision: int,
         lease: int = 0,
         patient: bool = False,
+        guard: Guard | None = None,
     ) -> WriteResult:
         """Write if the key's mod_revision is `expected_revision` (0: it must not exist).
 
         A `patient` write may be delayed by a fraction of a second, to be batched with others.
         """
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
+    async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
         """Write at most `TRANSACTION_MAX` keys in one transaction, and return its revision.
 
         Returns 0 and changes nothing if a key was not at its expected revision.
         """
 
-    async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
+    async def delete(
+        self, key: bytes, *, expected_revision: int, guard: Guard | None = None
+    ) -> WriteResult:
         """Delete if the key's mod_revision is `expected_revision`."""
 
     async def watch(self, start: bytes, end: bytes, *, after_revision: int) -> Watch:

@@ -257,8 +257,12 @@ class WatchCache:
         while True:
             revision = self.revision
             await asyncio.sleep(self._config.window_seconds)
-            for cache in self._caches.values():
-                cache.expire(revision)
+            self.expire(revision)
+
+    def expire(self, revision: int) -> None:
+        """Drop the events up to `revision` from every window, except for the newest few."""
+        for cache in self._caches.values():
+            cache.expire(revision)
 
     async def _feed(self) -> None:
         while True:

@@ -1,6 +1,7 @@
 """The CronJob controller, which creates a Job at each scheduled time."""
 
 from collections.abc import Sequence
+from datetime import datetime
 
 from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.batch import cron_schedule, job_pods
@@ -152,6 +153,11 @@ class CronJobController(Controller):
         ends = [(job.get("status") or {}).get("completionTime") for job in jobs]
         if last := max(filter(None, (*ends, status.get("lastSuccessfulTime"))), default=None):
             status["lastSuccessfulTime"] = last
+        # If a controller died before it wrote the status and the clock then stepped back, the Job
+        # would otherwise be cleaned up before its time is due again, and be created a second time.
+        starts = [_scheduled_time(cron_job, job) for job in jobs]
+        if last := max(filter(None, (*starts, status.get("lastScheduleTime"))), default=None):
+            status["lastScheduleTime"] = last
         return status
 
     def _record_end(self, cron_job: Object, job: Object) -> None:
@@ -191,6 +197,17 @@ class CronJobController(Controller):
             return
         text = f"Deleted job {name}"
         self.context.recorder.event(cron_job, NORMAL, "SuccessfulDelete", text)
+
+
+def _scheduled_time(cron_job: Object, job: Object) -> str | None:
+    """Return the time for which the controller created a Job; None for a Job made by hand."""
+    try:
+        due = datetime.fromisoformat(meta.annotations(job).get(SCHEDULED_AT, ""))
+        if due.tzinfo is None or meta.name(job) != cron_schedule.job_name(cron_job, due):
+            return None
+        return timestamps.format_time(due.timestamp())
+    except (ValueError, OverflowError):
+        return None
 
 
 def _reference(job: Object) -> Object:

@@ -55,6 +55,9 @@ class Readiness:
 
 
 READY = Readiness(True, "KubeletReady", "kubelet is posting ready status")
+NO_POD_CIDR = "no pod CIDR has been assigned to this node yet (spec.podCIDR)"
+STARTING = Readiness(False, "KubeletNotReady", NO_POD_CIDR)
+"""The readiness before the kubelet has checked anything. It names what a new Node lacks longest."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,8 +16,8 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import Reconciler, RequeueAfter, Result
-from podling.kube.objects import meta
-from podling.kube.objects.errors import AlreadyExists, Conflict, NotFound
+from podling.kube.objects import conditions, meta
+from podling.kube.objects.errors import ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.registration import node_object
 from podling.node.kubelet.registration.node_object import NodeReport
@@ -58,6 +58,8 @@ class NodeStatus:
         self._reported_at = -math.inf
         self._uid = ""
         self._newest: Object | None = None
+        self._missing_marks: Object = {}
+        """The labels and annotations that an adopted Node still has to be given."""
         self._followed = False
         """Whether the informer has seen the Node, so that its absence now means that it was
         deleted.
@@ -107,9 +109,21 @@ class NodeStatus:
         if not self.registered.is_set():
             await self._register(report)
         self._follow(self._node.get(name))
-        if self._newest is not None:
+        if self._newest is not None and self._has_news(self._newest, report):
             await self._write(self._newest, report)
+        if self._newest is not None and self._missing_marks:
+            # This comes last, so that admission that refuses it holds nothing else up.
+            await self._client.patch(kinds.NODE, name, {"metadata": self._missing_marks})
+            self._missing_marks = {}
         return RequeueAfter(self._interval)
+
+    def _has_news(self, node: Object, report: NodeReport) -> bool:
+        """A kubelet that has just restarted leaves the status of its working node as it is.
+
+        Reporting Ready=False for a moment would make all of the node's pods unready.
+        """
+        was_working = bool(self.pod_cidrs) or conditions.status_of(node, "Ready") == conditions.TRUE
+        return report.readiness is not node_object.STARTING or not was_working
 
     def _follow(self, node: Object | None) -> None:
         """Adopt the informer's Node, unless the response to a write of ours was newer."""
@@ -121,29 +135,37 @@ class NodeStatus:
             self._newest = None
 
     async def _register(self, report: NodeReport) -> None:
-        now = self._clock()
+        """Adopt the existing Node, or create one. Admission sees only the creation."""
         marks = self._extra | {"labels": node_object.labels(report) | self._extra.get("labels", {})}
+        try:
+            node = await self._client.get(kinds.NODE, report.name)
+        except NotFound:
+            node = await self._create(report, marks)
+        else:
+            self._missing_marks = {
+                field: entries
+                for field, entries in marks.items()
+                if not entries.items() <= (meta.metadata(node).get(field) or {}).items()
+            }
+        self._observe_node(node)
+        self.registered.set()
+
+    async def _create(self, report: NodeReport, marks: Object) -> Object:
         wanted: Object = {
             "apiVersion": "v1",
             "kind": "Node",
             "metadata": {"name": report.name, **marks},
             "spec": self._spec,
-            "status": node_object.status(report, {}, now),
+            "status": node_object.status(report, {}, self._clock()),
         }
         try:
             node = await self._client.create(kinds.NODE, wanted)
-            self._reported_at = asyncio.get_running_loop().time()
-        except AlreadyExists:
-            node = await self._client.get(kinds.NODE, report.name)
-            missing = {
-                field: entries
-                for field, entries in marks.items()
-                if not entries.items() <= (meta.metadata(node).get(field) or {}).items()
-            }
-            if missing:
-                node = await self._client.patch(kinds.NODE, report.name, {"metadata": missing})
-        self._observe_node(node)
-        self.registered.set()
+        except ApiError as error:
+            # `podling up` and `podling status` look for these words in the log of the retries.
+            text = f"cannot register this node: {' '.join(error.message.split())}"
+            raise ApiError(text, code=error.code, reason=error.reason) from None
+        self._reported_at = asyncio.get_running_loop().time()
+        return node
 
     def _observe_node(self, node: Object) -> None:
         self._newest = node

@@ -1,6 +1,7 @@
 """Extracts the reason why a process exited from its log."""
 
 import os
+import re
 from pathlib import Path
 
 from podling.cluster.layout import Layout
@@ -8,6 +9,7 @@ from podling.cluster.layout import Layout
 TAIL_LINES = 15
 TAIL_BYTES = 64 * 1024
 GRAVE = ("ERROR", "CRITICAL")
+_REFUSED_REGISTRATION = re.compile(r"cannot register this node: (.*?)(; retrying in .*)?$")
 
 
 def end_of(layout: Layout, name: str) -> int:
@@ -27,6 +29,14 @@ def reason(layout: Layout, name: str, since: int = 0) -> str:
     lines = _last_lines(path, since)
     grave = [line for line in lines if line.split()[1:2] and line.split()[1] in GRAVE]
     return "\n".join([*(grave or lines)[-TAIL_LINES:], f"(the whole log: {path})"])
+
+
+def refused_registration(layout: Layout, node: str) -> str:
+    """Return why the API server last refused to create the node's Node, or "" if it did not."""
+    for line in reversed(_last_lines(layout.log(node), 0)):
+        if found := _REFUSED_REGISTRATION.search(line):
+            return f"its registration is refused: {found[1]}"
+    return ""
 
 
 def _last_lines(path: Path, since: int) -> list[str]:

@@ -10,6 +10,7 @@ from typing import cast
 from podling.controlplane.apiserver.storage import interface as storage
 from podling.controlplane.apiserver.storage.interface import (
     GetResult,
+    Guard,
     KeyValue,
     ListResult,
     Put,
@@ -47,19 +48,22 @@ class EmbeddedStorage:
         expected_revision: int,
         lease: int = 0,
         patient: bool = False,
+        guard: Guard | None = None,
     ) -> WriteResult:
         put = rq.PutRequest(key, value, lease)
-        return await self._write(key, expected_revision, put, patient=patient)
+        return await self._write(key, expected_revision, put, guard, patient=patient)
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
+    async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
         compares = tuple(_compare(put.key, put.expected_revision) for put in puts)
         requests = tuple(rq.PutRequest(put.key, put.value, put.lease) for put in puts)
-        response = await self._transact(rq.TxnRequest(compares, requests))
+        response = await self._transact(rq.TxnRequest(compares + _guarded(guard), requests))
         return response.revision if response.succeeded else 0
 
-    async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
+    async def delete(
+        self, key: bytes, *, expected_revision: int, guard: Guard | None = None
+    ) -> WriteResult:
         request = rq.DeleteRangeRequest(key, prev_kv=True)
-        return await self._write(key, expected_revision, request)
+        return await self._write(key, expected_revision, request, guard)
 
     async def watch(self, start: bytes, end: bytes, *, after_revision: int) -> storage.Watch:
         if after_revision + 1 < self._store.compact_revision:
@@ -103,12 +107,13 @@ class EmbeddedStorage:
         key: bytes,
         expected_revision: int,
         write: rq.PutRequest | rq.DeleteRangeRequest,
+        guard: Guard | None,
         *,
         patient: bool = False,
     ) -> WriteResult:
         unchanged = _compare(key, expected_revision)
         response = await self._transact(
-            rq.TxnRequest((unchanged,), (write,), (rq.RangeRequest(key),), patient)
+            rq.TxnRequest((unchanged, *_guarded(guard)), (write,), (rq.RangeRequest(key),), patient)
         )
         (done,) = response.responses
         current = None
@@ -167,6 +172,10 @@ class EmbeddedWatch:
 def _shared(kvs: Sequence[Record]) -> Sequence[KeyValue]:
     """Cast the store's records to the storage interface's identical `KeyValue` type."""
     return cast(Sequence[KeyValue], kvs)
+
+
+def _guarded(guard: Guard | None) -> tuple[rq.Compare, ...]:
+    return (_compare(*guard),) if guard else ()
 
 
 def _compare(key: bytes, mod_revision: int) -> rq.Compare:

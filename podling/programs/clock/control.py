@@ -14,6 +14,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, json_response
 from podling.controlplane.apiserver.rest import controls
 from podling.kube.objects import errors, timestamps
+from podling.programs.clock.history import HistoryLimit
 from podling.programs.clock.stepping import Others, Stepper
 
 DAY = 86400.0
@@ -55,6 +56,7 @@ class ClockControl:
         self._core = core
         self._clock = core.clock
         self._others = others or Others()
+        self._history = HistoryLimit(core)
         self._advancing = False
 
     async def handle(self, request: ApiRequest, path: str) -> ApiResponse:
@@ -93,7 +95,7 @@ class ClockControl:
                 raise errors.BadRequest(text)
             try:
                 async with asyncio.timeout(timeout):
-                    await stepper.advance(began + seconds)
+                    await stepper.advance(began + seconds, self._history.enforce)
                     await self._core.expire_events()
             except TimeoutError:
                 raise errors.Timeout(

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 
 from podling.aiokit.cluster_clock import ClusterClock
@@ -52,7 +52,7 @@ class Stepper:
         """What kept the cluster from being idle most recently."""
         self.steps = 0
 
-    async def advance(self, target: float) -> None:
+    async def advance(self, target: float, after_step: Callable[[], Awaitable[None]]) -> None:
         """Raise the offset to `target`, and return when the cluster has caught up."""
         stop = await self.settle()
         while self._clock.offset < target:
@@ -62,6 +62,7 @@ class Stepper:
             await self._others.move(offset)
             self.steps += 1
             stop = await self.settle()
+            await after_step()
 
     async def settle(self) -> float:
         """Wait until all processes are idle, and return the offset at which one next has work.

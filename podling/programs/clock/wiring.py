@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.cluster_clock import ClusterClock
 from podling.aiokit.components import Component
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.cluster import clock_file
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
@@ -87,7 +87,7 @@ class _Listener:
         self._path = layout.socket(socket_name(process))
         self._clock = clock
         self._catch_up = catch_up
-        self._tasks = TaskSet(self.name)
+        self._tasks = TaskSet(self.name, contain)
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:

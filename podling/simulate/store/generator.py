@@ -2,6 +2,9 @@
 
 Each seed has its own mix of faults: some kinds never happen and others happen all the time (swarm
 testing: Groce et al., 2012). Client requests are mixed in between the faults.
+
+Faults overlap so much that a store would commit little. So they come in waves: after each, the
+store recovers and takes a flood of writes, during which the next wave begins.
 """
 
 import random
@@ -26,14 +29,22 @@ ADDED_SHARE = 0.25
 """The probability that an event may target a member that was added later."""
 WATCHES = 3
 """The number of watches that run from the start, each on a different member."""
+WAVE = 25
+"""The number of events between two floods."""
+FLOOD_WRITERS, FLOOD_WRITES, FLOOD_SECONDS = 3, 50, 1.0
+RECOVERY_SECONDS = 2.0
+"""The time between the end of a wave's last fault and the flood, in which a leader is elected."""
 
 
-def generate(seed: int, steps: int) -> Schedule:
-    """Return the schedule of `seed`, with `steps` events. The same seed gives the same schedule."""
+def generate(seed: int, steps: int, *, floods: bool = True) -> Schedule:
+    """Return the schedule of `seed`, with `steps` events. The same seed gives the same schedule.
+
+    Without `floods` the faults never let up, and a run takes much less time.
+    """
     rng = random.Random(f"{seed}/schedule")
     settings = _settings(rng)
     maker = _Maker(rng, settings)
-    return Schedule(seed, settings, tuple(maker.events(steps)))
+    return Schedule(seed, settings, tuple(maker.events(steps, WAVE if floods else steps)))
 
 
 def _settings(rng: random.Random) -> Settings:
@@ -77,7 +88,7 @@ class _Maker:
         """The size of large values, in bytes."""
         self._fault_share = rng.choice([0.1, 0.2, 0.35]) if self._faults else 0.0
 
-    def events(self, count: int) -> list[Event]:
+    def events(self, count: int, wave: int) -> list[Event]:
         events = [
             Event(self._at, "watch", {"member": number, "key": "*", "back": 0})
             for number in self._numbers[:WATCHES]
@@ -85,7 +96,11 @@ class _Maker:
         if self._users:
             details = {"names": ",".join(USERS), "roles": ",".join(ROLES)}
             events.append(Event(self._at, "begin_users", {"member": self.member(), **details}))
+        wave_ends = wave
         while len(events) < count:
+            if len(events) >= wave_ends:
+                events += self._flood(after=max(event.at for event in events))
+                wave_ends = len(events) + wave
             self._at += self._rng.expovariate(1 / self._busy)
             if self._rng.random() < self._fault_share:
                 table, weights = FAULTS, self._faults
@@ -97,6 +112,17 @@ class _Maker:
                 events.append(Event(round(self._at + seconds, 6), name, details))
         events.sort(key=lambda event: event.at)
         return events[:count]
+
+    def _flood(self, after: float) -> list[Event]:
+        """Return a flood, and move on to a moment in its second half."""
+        begins = round(after + RECOVERY_SECONDS, 6)
+        self._at = begins + FLOOD_SECONDS * self._rng.uniform(0.5, 1)
+        pace = {"count": FLOOD_WRITES, "seconds": FLOOD_SECONDS}
+        writers = [
+            {"member": self.who(), "key": self.key(), "value": self.value()}
+            for _ in range(FLOOD_WRITERS)
+        ]
+        return [Event(begins, "flood", writer | pace) for writer in writers]
 
     def _weights(self, table: "Table", share: float) -> dict[str, float]:
         """Choose which kinds of events from `table` occur in this run, and return their weights."""

@@ -1,6 +1,7 @@
 """Schedule verbs for client requests. A schedule refers to each function by its name."""
 
 from collections.abc import Callable, Mapping
+from functools import partial
 
 from podling.controlplane.store import requests as rq
 from podling.simulate.store.leasing import hold_lease
@@ -16,6 +17,13 @@ def put(
 ) -> None:
     """Put a key, padding the value to at least `size` bytes."""
     _request(world, member, rq.PutRequest(key.encode(), value.ljust(size, ".").encode()), user)
+
+
+def flood(world: World, member: Target, key: str, value: str, count: int, seconds: float) -> None:
+    """Put `count` values at an even pace over `seconds`, without waiting for the responses."""
+    for number in range(count):
+        write = partial(put, world, member, key, f"{value}.{number}")
+        world.later(seconds * number / count, write)
 
 
 def get(world: World, member: Target, key: str, user: str = ROOT) -> None:
@@ -108,5 +116,18 @@ def _request(world: World, member: Target, request: object, user: str = ROOT) ->
 
 WORKLOAD: Mapping[str, Callable[..., None]] = {
     each.__name__: each
-    for each in (put, get, peek, read_all, delete, swap, put_both, compact, lease, revoke, watch)
+    for each in (
+        put,
+        flood,
+        get,
+        peek,
+        read_all,
+        delete,
+        swap,
+        put_both,
+        compact,
+        lease,
+        revoke,
+        watch,
+    )
 }

@@ -27,6 +27,7 @@ from podling.controlplane.apiserver.storage.interface import (
     Compacted,
     Event,
     GetResult,
+    Guard,
     KeyValue,
     ListResult,
     Put,
@@ -35,7 +36,7 @@ from podling.controlplane.apiserver.storage.interface import (
 )
 from podling.controlplane.store.store import StoreStatus
 
-VERSION = 1
+VERSION = 2
 """The protocol version. Increase it with every change that the other side would misread."""
 HEADER = struct.Struct("<IIB")
 PART_BYTES = 512 * 1024
@@ -96,14 +97,14 @@ class Refusal(NamedTuple):
 ARGUMENTS: dict[int, Any] = {
     Kind.GET: tuple[bytes],
     Kind.LIST: tuple[bytes, bytes, int, int],
-    Kind.PUT: tuple[bytes, bytes, int, int, bool],
-    Kind.DELETE: tuple[bytes, int],
+    Kind.PUT: tuple[bytes, bytes, int, int, bool, Guard | None],
+    Kind.DELETE: tuple[bytes, int, Guard | None],
     Kind.WATCH: tuple[bytes, bytes, int],
     Kind.GRANT_LEASE: tuple[int],
     Kind.COMPACT: tuple[int],
     Kind.STATUS: tuple[()],
     Kind.METRICS: tuple[()],
-    Kind.PUT_ALL: tuple[list[Put]],
+    Kind.PUT_ALL: tuple[list[Put], Guard | None],
     Kind.TRACE: tuple[()],
     Kind.REQUEST_PROGRESS: tuple[()],
     Kind.HELLO: tuple[int],

@@ -10,6 +10,7 @@ from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.controlplane.apiserver.storage.interface import (
     GetResult,
+    Guard,
     KeyValue,
     ListResult,
     OutcomeUnknown,
@@ -95,15 +96,18 @@ class StorageClient:
         expected_revision: int,
         lease: int = 0,
         patient: bool = False,
+        guard: Guard | None = None,
     ) -> WriteResult:
-        result = await self._write(Kind.PUT, key, value, expected_revision, lease, patient)
+        result = await self._write(Kind.PUT, key, value, expected_revision, lease, patient, guard)
         return messages.write_result(result)
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
-        return messages.revision(await self._write(Kind.PUT_ALL, puts))
+    async def put_all(self, puts: Sequence[Put], guard: Guard | None = None) -> int:
+        return messages.revision(await self._write(Kind.PUT_ALL, puts, guard))
 
-    async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
-        return messages.write_result(await self._write(Kind.DELETE, key, expected_revision))
+    async def delete(
+        self, key: bytes, *, expected_revision: int, guard: Guard | None = None
+    ) -> WriteResult:
+        return messages.write_result(await self._write(Kind.DELETE, key, expected_revision, guard))
 
     async def watch(self, start: bytes, end: bytes, *, after_revision: int) -> "SocketWatch":
         try:

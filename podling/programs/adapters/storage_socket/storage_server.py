@@ -143,15 +143,20 @@ class Connection(asyncio.Protocol):
             case Kind.LIST:
                 return await self._list(call, *arguments)
             case Kind.PUT:
-                key, value, expected, lease, patient = arguments
+                key, value, expected, lease, patient, guard = arguments
                 return await storage.put(
-                    key, value, expected_revision=expected, lease=lease, patient=patient
+                    key,
+                    value,
+                    expected_revision=expected,
+                    lease=lease,
+                    patient=patient,
+                    guard=guard,
                 )
             case Kind.PUT_ALL:
                 return await storage.put_all(*arguments)
             case Kind.DELETE:
-                key, expected = arguments
-                return await storage.delete(key, expected_revision=expected)
+                key, expected, guard = arguments
+                return await storage.delete(key, expected_revision=expected, guard=guard)
             case Kind.WATCH:
                 await self._serve_watch(call, *arguments)
             case Kind.REQUEST_PROGRESS if self._watch is not None:

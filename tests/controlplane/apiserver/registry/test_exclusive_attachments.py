@@ -22,11 +22,11 @@ class DelayingStorage(MemoryStorage):
         super().__init__()
         self.holding, self.released = asyncio.Event(), asyncio.Event()
 
-    async def put_all(self, puts):
+    async def put_all(self, puts, guard=None):
         if b'"nodeName":"late"' in puts[0].value:
             self.holding.set()
             await self.released.wait()
-        return await super().put_all(puts)
+        return await super().put_all(puts, guard)
 
 
 async def test_a_second_attachment_is_refused_until_the_first_is_gone(api):

@@ -93,8 +93,8 @@ class Line:
         store = self._whole()
         return await store.put(key, value, expected_revision=expected_revision, lease=lease)
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
-        return await self._whole().put_all(puts)
+    async def put_all(self, puts: Sequence[Put], guard=None) -> int:
+        return await self._whole().put_all(puts, guard)
 
     async def delete(self, key: bytes, *, expected_revision: int) -> WriteResult:
         return await self._whole().delete(key, expected_revision=expected_revision)
@@ -358,10 +358,10 @@ class FullStore(Line):
             raise NoSpace("mvcc: database space exceeded")
         return await super().put(key, value, expected_revision=expected_revision, lease=lease)
 
-    async def put_all(self, puts: Sequence[Put]) -> int:
+    async def put_all(self, puts: Sequence[Put], guard=None) -> int:
         if self.is_full:
             raise NoSpace("mvcc: database space exceeded")
-        return await super().put_all(puts)
+        return await super().put_all(puts, guard)
 
 
 @pytest.mark.parametrize("endpoint", [A, Endpoint("fd00::1", 6443)])

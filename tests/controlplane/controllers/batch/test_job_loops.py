@@ -39,6 +39,29 @@ async def test_a_day_on_which_the_clocks_are_set_back(user: User) -> None:
 
 @pytest.mark.slow
 @simulated()
+async def test_a_job_whose_start_was_not_recorded_is_not_run_again_when_its_time_comes(
+    user: User,
+) -> None:
+    """That is the state after the controller died and the clock stepped back."""
+    await user.create(CRON_JOB, "once", specs.cron_job("30 0 * * *", successfulJobsHistoryLimit=0))
+    (cron_job,) = user.state.of(CRON_JOB)
+    due = timestamps.parse_time("2026-01-01T00:30:00Z")
+    metadata = {
+        "name": f"once-{int(due) // 60}",
+        "annotations": {SCHEDULED_AT: "2026-01-01T00:30:00Z"},
+        "ownerReferences": [meta.controller_reference(cron_job)],
+    }
+    await user.client.create(JOB, {"metadata": metadata, "spec": specs.job()}, "default")
+    await user.until_count(JOB, "once", 0)
+    await asyncio.sleep(0.75 * HOUR)
+    assert not [
+        e for e in events(user, "once", "SuccessfulCreate") if "Created job" in e["message"]
+    ]
+    await user.until_status(CRON_JOB, "once", lastScheduleTime="2026-01-01T00:30:00Z")
+
+
+@pytest.mark.slow
+@simulated()
 async def test_of_many_missed_runs_only_the_last_is_started(user: User) -> None:
     await user.create(CRON_JOB, "often", specs.cron_job("* * * * *", suspend=True))
     await asyncio.sleep(2 * HOUR)

@@ -32,7 +32,7 @@ FIRST_SEEDS = {"vote-twice": 14, "hide-damage": 155, "stale-permission": 188, "k
 def find(bug: str, seeds: int) -> Outcome:
     first = FIRST_SEEDS.get(bug, 0)
     for seed in range(first, first + seeds):
-        outcome = run(generate(seed, STEPS), BUGS[bug])
+        outcome = run(generate(seed, STEPS, floods=False), BUGS[bug])
         if outcome.violation is not None:
             return outcome
     raise AssertionError(f"{bug} is not found within {seeds} seeds")

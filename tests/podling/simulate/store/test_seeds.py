@@ -1,9 +1,11 @@
 """The store holds what it promises under every seed; a seed is the same run every time."""
 
+import itertools
 import os
 import subprocess
 import sys
 from collections import Counter
+from statistics import median
 
 import pytest
 
@@ -20,10 +22,8 @@ LATER = [pytest.param(first, marks=pytest.mark.slow) for first in range(SLICE, S
 def test_every_invariant_holds(first: int) -> None:
     happened: Counter[str] = Counter()
     for seed in range(first, first + SLICE):
-        outcome = run(generate(seed, STEPS))
-        assert outcome.violation is None, (
-            f"podling simulate store --seed {seed} --steps {STEPS}: {outcome.violation}"
-        )
+        outcome = run(generate(seed, STEPS, floods=False))
+        assert outcome.violation is None, f"seed {seed}: {outcome.violation}"
         happened += outcome.counts
 
     # Or else nothing was shown.
@@ -31,6 +31,16 @@ def test_every_invariant_holds(first: int) -> None:
     assert happened["apply"] > 25 * SLICE
     assert min(happened["kill"], happened["power-loss"], happened["restore"]) > SLICE / 2
     assert min(happened["damage-refused"], happened["alarm"], happened["users"]) > SLICE / 10
+
+
+@pytest.mark.slow
+def test_floods_commit_many_times_as_much_between_the_faults() -> None:
+    committed = {False: [], True: []}
+    for seed, floods in itertools.product(range(9), committed):
+        outcome = run(generate(seed, 200, floods=floods))
+        assert outcome.violation is None, f"seed {seed}: {outcome.violation}"
+        committed[floods].append(outcome.counts["apply"])
+    assert median(committed[True]) >= 10 * median(committed[False])
 
 
 @pytest.mark.slow
