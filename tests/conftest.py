@@ -5,7 +5,7 @@ import gc
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import leaks, properties, quick
+from tests import leaks, properties, quick, second_tier
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -13,6 +13,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--foreign", metavar="NAME", help="run only the tests marked `foreign(NAME)`")
     parser.addoption("--new-examples", action="store_true", help="give property tests random seeds")
     parser.addoption("--quick", action="store_true", help="run only what tests/quick.py allows")
+    parser.addoption("--second-tier", action="store_true", help="run only tests/second_tier.py's")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -20,6 +21,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(leaks)
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
+    if config.getoption("--second-tier"):
+        config.pluginmanager.register(second_tier.SecondTier())
     # How long an example takes depends on what else the machine does. The examples are the same in
     # every run, so that a result depends on nothing but the code.
     settings.register_profile(
@@ -37,7 +40,10 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         foreign = item.get_closest_marker("foreign")
         if foreign or config.getoption("--foreign"):
             return bool(foreign) and foreign.args[0] == config.getoption("--foreign")
-        return config.getoption("--slow") or not item.get_closest_marker("slow")
+        is_slow = bool(item.get_closest_marker("slow"))
+        if config.getoption("--second-tier"):
+            return is_slow
+        return config.getoption("--slow") or not is_slow
 
     config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
     items[:] = filter(is_chosen, items)

@@ -20,10 +20,13 @@ class AddressPool:
         """The allocated addresses, by sandbox ID."""
         self._last: IPv4Address | None = None
 
-    def allocate(self, sandbox_id: str) -> IPv4Interface:
+    def allocate(self, sandbox_id: str, preferred: IPv4Address | None = None) -> IPv4Interface:
         """Allocate an address to a sandbox. Raises NetworkError."""
         assert self.range is not None
         used, usable = set(self.held.values()), self.range.num_addresses - 3
+        if preferred and preferred not in used and self.range[2] <= preferred < self.range[-1]:
+            self.held[sandbox_id] = preferred
+            return IPv4Interface((preferred, self.range.prefixlen))
         last = int(self._last or max(used, default=self.range[1])) - int(self.range[2])
         for step in range(1, usable + 1):
             address = self.range[2 + (last + step) % usable]

@@ -56,9 +56,17 @@ class PodNetwork(Protocol):
         """Reserve the addresses and host ports that a sandbox had before this process started."""
 
     async def attach(
-        self, sandbox_id: str, ports: Sequence[HostPort] = (), *, own_namespace: bool = False
+        self,
+        sandbox_id: str,
+        ports: Sequence[HostPort] = (),
+        *,
+        own_namespace: bool = False,
+        preferred: str = "",
     ) -> Attachment:
-        """Attach a new sandbox to the network. Raises NetworkError, and then changes nothing."""
+        """Attach a new sandbox to the network, at the address `preferred` if that is free.
+
+        Raises NetworkError, and then changes nothing.
+        """
 
     async def detach(self, sandbox_id: str) -> None:
         """Free a sandbox's addresses and host ports. An unknown sandbox is not an error."""
@@ -114,11 +122,16 @@ class LoopbackNetwork:
                 )
 
     async def attach(
-        self, sandbox_id: str, ports: Sequence[HostPort] = (), *, own_namespace: bool = False
+        self,
+        sandbox_id: str,
+        ports: Sequence[HostPort] = (),
+        *,
+        own_namespace: bool = False,
+        preferred: str = "",
     ) -> Attachment:
         if self.trouble:
             raise NetworkError(self.trouble)
-        address = self._pool.allocate(sandbox_id)
+        address = self._pool.allocate(sandbox_id, IPv4Address(preferred) if preferred else None)
         try:
             await self.host_ports.open(sandbox_id, str(address.ip), ports)
             return Attachment((str(address.ip),), self._route(sandbox_id, address, own_namespace))

@@ -56,7 +56,7 @@ def pod(name, command, **container):
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-@pytest.mark.podling(fresh=True, replicas=1, nodes=1)
+@pytest.mark.podling(fresh=True, replicas=1, nodes=1, timings="upstream")
 def test_a_restarted_node_process_changes_the_readiness_of_no_node_and_no_pod(podling_cluster):
     cluster = podling_cluster
     probe = {"exec": {"command": ["true"]}, "periodSeconds": 1, "timeoutSeconds": 60}
@@ -72,10 +72,13 @@ def test_a_restarted_node_process_changes_the_readiness_of_no_node_and_no_pod(po
     cluster.wait_for("pod/plain", "Ready")
     revision = cluster.api.request("GET", "/api/v1/pods?limit=1")["metadata"]["resourceVersion"]
 
-    os.kill(cluster.launcher.pid("node-1"), signal.SIGKILL)  # The fork server restarts it.
+    killed = cluster.launcher.pid("node-1")
+    os.kill(killed, signal.SIGKILL)
+    eventually(lambda: cluster.launcher.pid("node-1") != killed, 60, lambda: "its end")
+    cluster.up()
     # The new kubelet has probed and reported on all pods by the time that a later one is ready.
     cluster.apply(pod("later", ["sleep", "1000"], readinessProbe=slow))
-    cluster.wait_for("pod/later", "Ready")
+    cluster.wait_for("pod/later", "Ready", timeout=90)
 
     seen = set()
     for path in ("nodes", "namespaces/default/pods"):

@@ -1,4 +1,7 @@
-"""The conformance tests that need real containers, on a machine that reaches no registry."""
+"""The whole of `podling conformance`, on a machine that reaches no registry."""
+
+import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -6,7 +9,7 @@ from podling.conformance.containers import AGNHOST
 from tests.machines.lan import Lan
 from tests.node.images import made_images
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
 
 AGNHOST_SCRIPT = b"""#!/bin/sh
 [ "$1" = pause ] && echo Paused && exec sleep 3600
@@ -14,8 +17,7 @@ echo "[$0 $*]"
 """
 
 
-@pytest.mark.parametrize("level", ["P", "R"])
-def test_containers_conform(lan: Lan, level: str) -> None:
+def test_three_nodes_conform(lan: Lan) -> None:
     machine = lan[1]
     layers = [
         made_images.programs("sh", "echo", "sleep"),
@@ -23,6 +25,15 @@ def test_containers_conform(lan: Lan, level: str) -> None:
     ]
     image = made_images.image(layers, Entrypoint=["/agnhost"], Cmd=["pause"])
     made_images.write_layout(machine.home / "image", {AGNHOST: image})
-    machine("podling image load image && podling up --replicas 1 --nodes 2")
-    machine(f"podling conformance --needs {level} --patience 2 --workers 4 -- --tb=short", 1400)
+    machine("podling image load image && podling up --replicas 1 --nodes 3 --timings machines")
+
+    def count_passed(workers: int, selection: str) -> int:
+        options = f"--patience 5 --workers {workers} -- --tb=short -k '{selection}'"
+        said = machine(f"podling conformance {options}", 2200)
+        return int(re.findall(r"(\d+) passed", said)[-1])
+
+    # In one run, the tests that need the cluster to themselves would wait for the compaction.
+    with ThreadPoolExecutor() as threads:
+        counts = threads.map(count_passed, (1, 4), ("compaction", "not compaction"))
+        assert sum(counts) == 462
     assert not machine.run("grep -h -B1 -A40 Traceback .podling/logs/node-*.log").stdout

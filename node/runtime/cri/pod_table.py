@@ -101,6 +101,8 @@ class PodTable:
         self._emit(record.id, record.id, cri.CONTAINER_STARTED_EVENT)
 
     def stop_sandbox(self, record: SandboxRecord) -> None:
+        if record.addresses:
+            record.former_address = record.addresses[0]
         record.ready, record.addresses = False, ()
         with contextlib.suppress(OSError):  # A full disk. After a restart it is stopped again.
             self.files.save_sandbox(record)

@@ -85,6 +85,7 @@ class RecordFiles:
             "handler": record.handler,
             "level": record.level,
             "socket_address": record.socket_address,
+            "former_address": record.former_address,
         }
         write_json(self.folder(record.id) / "sandbox.json", values)
 
@@ -157,6 +158,7 @@ def _sandbox(path: Path) -> SandboxRecord:
             handler=str(values.get("handler", "")),
             level=str(values.get("level", SANDBOXED)),
             socket_address=str(values.get("socket_address", "".join(values["addresses"][:1]))),
+            former_address=str(values.get("former_address", "")),
         )
     except (KeyError, TypeError, ValueError, DecodeError) as error:
         raise damaged(path, f"{type(error).__name__}: {error}") from None

@@ -46,6 +46,8 @@ class SandboxRecord:
     """The isolation level that the runtime handler resolved to."""
     socket_address: str = ""
     """The address that replaces 0.0.0.0 in the sandbox's binds; empty leaves them unchanged."""
+    former_address: str = ""
+    """The main pod IP of a stopped sandbox, which the pod's next sandbox gets if it is free."""
 
     @property
     def has_network_namespace(self) -> bool:

@@ -181,7 +181,10 @@ class SandboxCalls:
         record.socket_address = self._network.node_address
         if not record.host_network:
             attached = await self._network.attach(
-                record.id, host_ports(record), own_namespace=record.level == CONTAINER
+                record.id,
+                host_ports(record),
+                own_namespace=record.level == CONTAINER,
+                preferred=self._former_address(record),
             )
             record.addresses, namespace = attached.addresses, attached.namespace
             record.socket_address = "" if namespace else record.addresses[0]
@@ -190,6 +193,20 @@ class SandboxCalls:
                 path = namespace.path if namespace else ""
                 spec = isolation.sandbox_spec(record.config, path, self._offered()[record.level])
                 await self._shim.create_sandbox(record.id, spec)
+
+    def _former_address(self, record: SandboxRecord) -> str:
+        """Return the address that a pod had last, or "".
+
+        With the same address, a pod that starts again is reachable before any EndpointSlice is
+        rewritten. That matters if it serves the admission webhook which would have to allow that.
+        """
+        uid = record.config.metadata.uid
+        earlier = [
+            (each.created_at, each.former_address)
+            for each in self._table.sandboxes()
+            if each.former_address and each.config.metadata.uid == uid
+        ]
+        return max(earlier)[1] if earlier else ""
 
     def _offered(self) -> dict[str, list[Feature]]:
         return levels.available(self._shim.capabilities, self._network.has_namespaces)

@@ -23,6 +23,13 @@ async def test_addresses_come_in_turn_and_rest_before_they_come_again() -> None:
     assert (await network.attach("s7")).addresses == ("127.9.65.2",)
 
 
+async def test_a_preferred_address_is_given_if_it_is_free_and_in_the_range() -> None:
+    network = LoopbackNetwork(["127.9.65.0/24"])
+    wishes = ["127.9.65.7", "127.9.65.7", "127.9.66.7", "127.9.65.1"]
+    given = [await network.attach(f"s{n}", preferred=wish) for n, wish in enumerate(wishes)]
+    assert [each.addresses[0] for each in given] == [f"127.9.65.{n}" for n in (7, 8, 9, 10)]
+
+
 async def test_what_was_held_before_is_not_given_again() -> None:
     network = LoopbackNetwork(["127.9.65.0/24"])
     await network.restore("old", ["127.9.65.9"], ())

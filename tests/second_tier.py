@@ -1,0 +1,92 @@
+"""Chooses CI's second tier: the most telling slow tests of each subsystem, in about 15 minutes.
+
+An entry is a file, for all its slow tests, or a file with the beginning of a test's name. They run
+in this order, so the longest come first. A test joins only if it is steady on a busy machine.
+"""
+
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parent
+CHOSEN = """
+# Conformance. Its last test waits ten minutes for a compaction.
+machines/test_conformance.py
+
+# The guides
+docs/test_guides.py::testing_an_operator
+docs/test_guides.py::chaos
+docs/test_guides.py::learning
+
+# Several machines
+machines/test_guide.py::the_guide_works_as_written[Three machines-1234]
+machines/test_faults.py::only_the_larger_side_of_a_cut_accepts_writes
+machines/test_faults.py::all_machines_reboot_at_once
+machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxlan]
+machines/test_upkeep.py::a_backup_is_restored_on_new_machines
+machines/test_systemd.py::the_service_has_the_cluster_also_after_down_and_a_reboot[root]
+
+# Storage
+e2e/test_csi.py::a_volume_follows_its_pod_past_a_driver_that_hangs
+
+# The store under faults, its membership and its TLS
+faults/test_kills.py
+faults/test_damage.py
+faults/test_full_disk.py
+faults/test_partitions.py::cuts_of_one_direction
+e2e/test_store_membership.py::members_join_and_leave_while_others_write
+e2e/test_store_tls.py::members_and_clients_show_certificates
+e2e/test_replica_failure.py::everything_killed_at_once
+podling/simulate/store/test_seeds.py::floods_commit
+
+# Controllers under faults, in the simulation
+podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
+podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
+podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-volumes]
+controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_recorded
+
+# The API server on a real cluster
+e2e/test_aggregation.py::workers_follow_the_length_of_their_queue
+e2e/test_sign_in.py::the_cluster_keeps_its_users
+e2e/test_secrets.py::a_cluster_without_its_key_runs_on_and_recovers
+e2e/test_api_faults.py::three_replicas_obey_and_count_together
+e2e/test_clock.py::a_long_advance_keeps_a_bounded_history
+
+# Nodes and pods
+e2e/test_node_restarts.py
+e2e/test_graceful_down.py::a_pod_gets_its_hook
+e2e/test_rolling_update.py
+e2e/test_images.py::a_cluster_runs_only_what_its_image_policy_accepts
+e2e/test_streams.py::files_are_copied_there_and_back
+
+# Traffic
+e2e/test_ingress.py::a_rolling_update_fails_no_request
+e2e/test_mesh.py::there_is_no_way_around_the_allowed_callers[auto]
+e2e/test_network_policy.py::policies_stay_in_force_without_the_node_process_and_can_be_turned_off[a
+
+# Upgrades, the page, and the tests themselves
+e2e/test_operating.py::up_restarts_old_code_and_keeps_the_pods
+releases/test_stored_clusters.py::a_backup_with_a_passphrase_is_restored
+ui/test_traffic.py
+test_leaks.py
+"""
+ENTRIES = [line for line in CHOSEN.splitlines() if line and not line.startswith("#")]
+
+
+class SecondTier:
+    """A pytest plugin that keeps only those tests, and refuses an entry that matches none."""
+
+    def pytest_ignore_collect(self, collection_path):
+        files = {ROOT / entry.partition("::")[0] for entry in ENTRIES}
+        return (collection_path.is_file() and collection_path not in files) or None
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(self, items):
+        chosen = []
+        for entry in ENTRIES:
+            beginning = "tests/" + entry.replace("::", "::test_")
+            found = [item for item in items if item.nodeid.startswith(beginning)]
+            if not found:
+                raise pytest.UsageError(f"no slow test matches {entry} in tests/second_tier.py")
+            chosen += found
+        items[:] = chosen
