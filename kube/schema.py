@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from podling.kube import schema_table, unmarshal_errors
+from podling.kube.encoding import go_base64
 from podling.kube.feature_gates import DISABLED_FIELDS
 from podling.kube.kinds import Kind
 from podling.kube.objects import quantity, timestamps
@@ -374,8 +375,7 @@ def _bytes(value: Any, path: _Path, findings: Findings) -> Any:
         _type_error(findings, path, value)
         return value
     try:
-        plain = value.replace("\n", "").replace("\r", "")
-        decoded = binascii.a2b_base64(plain, strict_mode=True)
+        decoded = go_base64.decode(value)
     except ValueError:
         findings.errors.append(
             FieldError(_text(path), TYPE_INVALID, "Invalid value: illegal base64 data")

@@ -67,6 +67,7 @@ e2e/test_network_policy.py::policies_stay_in_force_without_the_node_process_and_
 # Upgrades, the page, and the tests themselves
 e2e/test_operating.py::up_restarts_old_code_and_keeps_the_pods
 releases/test_stored_clusters.py::a_backup_with_a_passphrase_is_restored
+ui/test_without_quorum.py
 ui/test_traffic.py
 test_leaks.py
 """

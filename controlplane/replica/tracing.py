@@ -1,17 +1,20 @@
 """Reports what a replica does, to people who watch: its state, and a tally of its messages.
 
 Messages are counted, not queued, so a subscriber that reads slowly gets fewer reports with higher
-counts, and costs neither memory nor time. No report contains what an entry says.
+counts, and costs neither memory nor time. No report contains a value that was written.
 """
 
 import asyncio
+import functools
 from collections import deque
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Any, Final
 
 from podling.controlplane.raft import messages as raft
+from podling.controlplane.raft.messages import EntryKind
 from podling.controlplane.raft.state import Role
 from podling.controlplane.replica.errors import ReplicaStopped
+from podling.controlplane.replica.proposals import command_of
 from podling.controlplane.replica.replica import Replica
 
 INTERVAL: Final = 0.1
@@ -23,13 +26,25 @@ CHANGES_MAX: Final = 16
 Report = dict[str, Any]
 
 
-async def reports(replica: Replica) -> AsyncGenerator[Report, None]:
-    """Yield a report at once, and then at each interval. Raises ReplicaStopped."""
+async def reports(
+    replica: Replica, describe: Callable[[bytes], str] = lambda command: ""
+) -> AsyncGenerator[Report, None]:
+    """Yield a report at once, and then at each interval. Raises ReplicaStopped.
+
+    `describe` returns the subject of a command.
+    """
+
+    @functools.lru_cache(2 * TERMS)
+    def subject(index: int, term: int) -> str:
+        assert replica.node is not None
+        (entry,) = replica.node.raft.log.slice(index, 0, through=index)
+        return describe(command_of(entry.data)) if entry.kind is EntryKind.COMMAND else ""
+
     tally, observers = Tally(), replica.observers
     observers.append(tally)
     try:
         while True:
-            yield _report(replica, tally)
+            yield _report(replica, tally, subject)
             await asyncio.sleep(INTERVAL)
     finally:
         observers.remove(tally)
@@ -71,7 +86,7 @@ class Tally:
         self.messages[key] = count + 1, before + entries, message
 
 
-def _report(replica: Replica, tally: Tally) -> Report:
+def _report(replica: Replica, tally: Tally, subject: Callable[[int, int], str]) -> Report:
     """Describe the replica, and empty the tally."""
     status, node, members = replica.status(), replica.node, replica.membership.members
     if node is None:
@@ -82,6 +97,7 @@ def _report(replica: Replica, tally: Tally) -> Report:
         return (known.name if known else "") or (f"{member:x}" if member else "")
 
     first = max(status.first_index, status.last_index - TERMS + 1)
+    terms = {index: node.raft.log.term(index) or 0 for index in range(first, status.last_index + 1)}
     report = {
         "name": status.name,
         "role": status.role,
@@ -93,7 +109,8 @@ def _report(replica: Replica, tally: Tally) -> Report:
             "last": status.last_index,
             "commit": status.commit_index,
             "applied": status.applied_index,
-            "terms": [node.raft.log.term(index) for index in range(first, status.last_index + 1)],
+            "terms": list(terms.values()),
+            "subjects": [subject(index, term) for index, term in terms.items()],
         },
         "followers": {
             name(peer): {"match": each.match_index, "state": each.state, "active": each.active}

@@ -131,6 +131,7 @@ class _Server:
             headers={"Accept-Encoding": "identity"} | _authorization(config.token),
             skip_auto_headers=("User-Agent", "Content-Type"),
             cookie_jar=aiohttp.DummyCookieJar(),
+            max_field_size=65_536,  # Warnings have up to 4,096 characters of four bytes each.
         )
         # aiohttp would resend a PUT or DELETE after a broken connection, but it may have taken
         # effect.

@@ -100,7 +100,8 @@ def _pointer(operation: Mapping[str, Any], name: str) -> list[str]:
     text = operation.get(name)
     if not isinstance(text, str):
         raise JsonPatchError(f"{name!r} is missing or not a string")
-    if text and not text.startswith("/"):
+    # Kubernetes ignores whatever precedes the first slash, so `spec/a` means `/a`.
+    if text and "/" not in text:
         raise JsonPatchError(f"{name!r} must be empty or begin with a slash: {text!r}")
     steps = text.split("/")[1:]
     if len(steps) > _MAX_DEPTH:

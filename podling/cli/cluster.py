@@ -18,7 +18,14 @@ from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
-from podling.cluster import cluster_file, reconfiguration, roster, settings, user_kubeconfig
+from podling.cluster import (
+    cluster_file,
+    reconfiguration,
+    roster,
+    security_files,
+    settings,
+    user_kubeconfig,
+)
 from podling.cluster.api_client import ProbeError
 from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
@@ -186,6 +193,8 @@ def announce(layout: Layout, cluster: Cluster) -> None:
     """Print the limits of this machine, and how to reach the cluster."""
     for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
         say(line)
+    for warning in security_files.audit_warnings(cluster.audit_policy_file):
+        say(f"warning: {warning}")
     if cluster.in_memory:
         say("the cluster is in memory: its pods are simulated, and `down` discards its objects")
     click.echo(f"the cluster is up at {cluster.api_url}")

@@ -31,6 +31,11 @@ def audit_policy(path: Path | str, _: Callable[[str], None]) -> str:
     return read(path, AUDIT_POLICY) if path else ""
 
 
+def audit_warnings(text: str) -> list[str]:
+    """Return the parts of an audit policy that have no effect."""
+    return importlib.import_module(AUDIT_POLICY).warnings(text) if text else []
+
+
 def audit_webhook(path: Path | str, _: Callable[[str], None] | None = None) -> str:
     """Return the absolute path of a usable kubeconfig. Raises SettingsError.
 

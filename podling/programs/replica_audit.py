@@ -19,10 +19,16 @@ BATCH_SECONDS = 1.0
 def config(layout: Layout, cluster: Cluster, replica: str) -> AuditConfig:
     file = LogFileConfig(layout.audit_log(replica), FILE_BYTES, OLDER_FILES)
     return AuditConfig(
-        policy.parse(cluster.audit_policy_file) if cluster.audit_policy_file else policy.DEFAULT,
+        _policy(cluster.audit_policy_file) if cluster.audit_policy_file else policy.DEFAULT,
         file if cluster.audit_log else None,
         _webhook(cluster.audit_webhook_config_file) if cluster.audit_webhook_config_file else None,
     )
+
+
+def _policy(text: str) -> policy.Policy:
+    for warning in policy.warnings(text):
+        log.warning("%s", warning)
+    return policy.parse_stored(text)
 
 
 def _webhook(path: str) -> WebhookConfig | None:

@@ -42,7 +42,7 @@ from podling.programs.adapters.storage_socket.storage_server import Service, Sto
 from podling.programs.fault_watch import FaultWatch
 
 INJECTED_BUGS = "podling.programs.injected_bugs"
-TRACE = "podling.controlplane.replica.tracing"
+TRACE = "podling.controlplane.store.entry_subjects"
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
 """The prefix of the store's process metrics, which the API server serves next to its own."""

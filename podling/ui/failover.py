@@ -16,13 +16,13 @@ async def stay_with_majority(client: Client, replicas: Collection[Client]) -> No
     """If no replica is ready, the client stays where it is."""
     while len(replicas) > 1:
         await asyncio.sleep(INTERVAL)
-        if not await _is_ready(client) and any(await asyncio.gather(*map(_is_ready, replicas))):
+        if not await is_ready(client) and any(await asyncio.gather(*map(is_ready, replicas))):
             # This read needs a quorum, and the transport fails over when it gets no answer.
             with contextlib.suppress(ApiError, TransportError):
                 await client.get(NAMESPACE, "default")
 
 
-async def _is_ready(client: Client) -> bool:
+async def is_ready(client: Client) -> bool:
     try:
         await client.raw("GET", "/readyz", accept="*/*")
     except (ApiError, TransportError):

@@ -4,13 +4,14 @@ import contextlib
 import socket
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from aiohttp import web
 
 import podling
 from podling.aiokit import ids
-from podling.ui import endpoints, guard, views
+from podling.ui import endpoints, guard, health, views
 from podling.ui.session import Session
 
 PAGE = Path(__file__).with_name("page")
@@ -58,7 +59,8 @@ def _add_views(router: web.UrlDispatcher, root: str, session: Session, *, read_o
     async def about(_: Mapping[str, str]) -> object:
         return {"server": session.config.server, "version": podling.__version__, "actions": actions}
 
-    for offered in (endpoints.Endpoints({"about": about}), *views.all_endpoints(session)):
+    of_frame = endpoints.Endpoints({"about": about}, {"health": partial(health.feed, session)})
+    for offered in (of_frame, *views.all_endpoints(session)):
         for name, query in offered.queries.items():
             router.add_get(f"{root}/query/{name}", endpoints.query_handler(query))
         for name, feed in offered.feeds.items():

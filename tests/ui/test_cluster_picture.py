@@ -119,3 +119,20 @@ def test_a_crowded_card_keeps_the_pod_that_fails():
     card = board.card("node-1")
     assert (card["count"], len(card["pods"])) == (node_board.PODS_MAX + 1, node_board.PODS_MAX)
     assert card["pods"][-1][:3] == ("n", "z", "bad")
+
+
+def test_a_write_is_listed_with_what_became_of_it_and_heartbeats_are_not():
+    def log(commit, *entries):
+        terms, subjects = zip(*entries, strict=True)
+        ends = {"first": 1, "last": len(entries), "commit": commit, "applied": commit}
+        return ends | {"terms": terms, "subjects": subjects}
+
+    def writes():
+        return [(each["subject"], each["state"]) for each in consensus.picture(0, 0)["writes"]]
+
+    consensus = led_by_a()
+    shared = (1, "put /registry/leases/kube-system/a"), (1, "put /kept")
+    consensus.reported(report("a", "leader", 1, "a", log=log(2, *shared, (1, "put /cut-off"))), 0)
+    assert writes() == [("put /cut-off", "open"), ("put /kept", "committed")]
+    consensus.reported(report("b", "leader", 2, "b", log=log(3, *shared, (2, ""))), 0)
+    assert writes() == [("put /cut-off", "lost"), ("put /kept", "committed")]

@@ -3,23 +3,25 @@
 Source: the Kubernetes reference "kube-apiserver Audit Configuration (v1)".
 """
 
+from collections.abc import Iterator
 from typing import Any, Literal
 
 import msgspec
 from msgspec import Struct
 
 from podling.controlplane.apiserver.authorization.authz import Attributes
-from podling.kube.encoding import config_files
+from podling.kube.encoding import config_fields, config_files
+from podling.kube.objects import names
 
 Level = Literal["None", "Metadata", "Request", "RequestResponse"]
 Stage = Literal["RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"]
 
 
-class _Strict(Struct, frozen=True, forbid_unknown_fields=True, rename="camel"):
+class _Part(Struct, frozen=True, rename="camel"):
     pass
 
 
-class Resources(_Strict, frozen=True):
+class Resources(_Part, frozen=True):
     group: str = ""
     resources: tuple[str, ...] = ()
     resource_names: tuple[str, ...] = ()
@@ -39,7 +41,7 @@ class Resources(_Strict, frozen=True):
         return not self.resources or not names.isdisjoint(self.resources)
 
 
-class Rule(_Strict, frozen=True):
+class Rule(_Part, frozen=True):
     """A level, and the requests that get it. An empty list matches every request."""
 
     level: Level
@@ -89,7 +91,7 @@ class Verdict(Struct, frozen=True):
     omits_managed_fields: bool
 
 
-class Policy(_Strict, frozen=True):
+class Policy(_Part, frozen=True):
     api_version: Literal["audit.k8s.io/v1"]
     kind: Literal["Policy"]
     rules: tuple[Rule, ...]
@@ -121,11 +123,49 @@ class Policy(_Strict, frozen=True):
 
 
 def parse(text: str | bytes) -> Policy:
-    """Parse and check a policy file. Raises ValueError."""
+    """Parse a policy file, and refuse what kube-apiserver refuses. Raises ValueError."""
+    policy = parse_stored(text)
+    if mistakes := _invalid_groups(policy):
+        raise ValueError(f"not a valid audit Policy: {mistakes[0]}")
+    return policy
+
+
+def parse_stored(text: str | bytes) -> Policy:
+    """Parse a policy that an earlier release may have accepted. Raises ValueError."""
     try:
-        return msgspec.convert(config_files.parse(text, unique=True), Policy)
-    except msgspec.ValidationError as error:
+        return config_fields.convert(config_files.parse(text), Policy)
+    except ValueError as error:
         raise ValueError(f"not a valid audit Policy: {error}") from None
+
+
+def warnings(text: str | bytes) -> list[str]:
+    """Return the parts of a policy that `parse_stored` accepts, but that have no effect."""
+    policy = parse_stored(text)
+    unknown = _unknown_fields(config_files.parse(text), msgspec.to_builtins(policy), "")
+    ignored = [f"the unknown field {path.lstrip('.')} is ignored" for path in unknown]
+    return [f"in the audit policy, {each}" for each in (*ignored, *_invalid_groups(policy))]
+
+
+def _invalid_groups(policy: Policy) -> list[str]:
+    return [
+        f"the group {each.group!r} matches nothing: it must be the name of an API group, "
+        "without a version"
+        for rule in policy.rules
+        for each in rule.resources
+        if each.group not in ("", "*") and names.dns_subdomain_errors(each.group)
+    ]
+
+
+def _unknown_fields(given: Any, parsed: Any, path: str) -> Iterator[str]:
+    if isinstance(given, list):
+        for index, pair in enumerate(zip(given, parsed, strict=True)):
+            yield from _unknown_fields(*pair, f"{path}[{index}]")
+    elif isinstance(given, dict) and path != ".metadata":
+        for key, value in given.items():
+            if key in parsed:
+                yield from _unknown_fields(value, parsed[key], f"{path}.{key}")
+            else:
+                yield f"{path}.{key}"
 
 
 _WRITES = ("create", "update", "patch", "delete", "deletecollection")

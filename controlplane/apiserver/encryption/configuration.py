@@ -152,9 +152,18 @@ def parse(text: str | bytes) -> Configuration:
     """Parse and check a file. Raises ValueError."""
     content = config_files.parse(text, config_files.as_text, unique=True)
     try:
-        return msgspec.convert(content, Configuration)
+        return msgspec.convert(_as_go_reads(content), Configuration)
     except msgspec.ValidationError as error:
         raise ValueError(f"not a valid EncryptionConfiguration: {error}") from None
+
+
+def _as_go_reads(value: object, key: str = "") -> object:
+    """Drop null fields, and the line breaks of secrets that are written as block scalars."""
+    if isinstance(value, dict):
+        return {name: _as_go_reads(item, name) for name, item in value.items() if item is not None}
+    if isinstance(value, list):
+        return list(map(_as_go_reads, value))
+    return value.replace("\n", "") if key == "secret" and isinstance(value, str) else value
 
 
 def for_secrets(*providers: Provider) -> Configuration:

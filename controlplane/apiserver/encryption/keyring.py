@@ -12,12 +12,16 @@ import os
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from podling.controlplane.apiserver.encryption import ciphers, configuration
 from podling.controlplane.apiserver.encryption.ciphers import CipherError, Entropy, Transformer
 from podling.controlplane.apiserver.encryption.configuration import PLAIN, Configuration, Provider
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import ENCRYPTED, Undecryptable
+
+if TYPE_CHECKING:
+    from podling.controlplane.apiserver.encryption.kms import KmsEnvelope
 
 log = logging.getLogger(__name__)
 
@@ -55,6 +59,7 @@ class Keyring:
         self._problem = f"{file.path} is missing" if file.required else ""
         self._seen: tuple[int, ...] = ()
         self._built: dict[Provider, list[Transformer | None]] = {}
+        self._plugins: dict[Provider, KmsEnvelope] = {}
         self._by_resource: dict[str, list[Transformer | None]] = {}
         self._load()
 
@@ -63,10 +68,11 @@ class Keyring:
         return self._file.reload and self._load()
 
     async def follow(self) -> None:
-        """Notice a changed file even while no Secret is used, as it may name other resources."""
+        """Notice a changed file or KMS key, even while no Secret is used."""
         while True:
             await asyncio.sleep(PERIOD)
             self.refresh()
+            await asyncio.gather(*(plugin.poll() for plugin in self._plugins.values()))
 
     async def encrypt(self, key: bytes, value: bytes) -> bytes:
         """Return the value to store under a covered key. Raises Undecryptable."""
@@ -135,7 +141,9 @@ class Keyring:
         """Return a provider's transformers. They outlast a reload, and so do unwrapped seeds."""
         if provider not in self._built:
             if provider.kms is not None:
-                found = [importlib.import_module(KMS).KmsEnvelope(provider.kms, self._entropy)]
+                plugin = importlib.import_module(KMS).KmsEnvelope(provider.kms, self._entropy)
+                self._plugins[provider] = plugin
+                found = [plugin]
             else:
                 name, entropy = provider.type, self._entropy
                 found = [ciphers.BY_PROVIDER[name](name, key, entropy) for key in provider.keys]
@@ -160,6 +168,7 @@ class Keyring:
         self._configuration, self._problem, self._by_resource = config, "", {}
         used = {provider for entry in config.resources for provider in entry.providers}
         self._built = {each: self._built[each] for each in used & self._built.keys()}
+        self._plugins = {each: self._plugins[each] for each in used & self._plugins.keys()}
         named = {name for entry in config.resources for name in entry.resources}
         self.covered = (SECRETS,) if named == {"secrets"} else (ROOT,)
         log.info("Secrets are written with the provider %s", config.providers("secrets")[0])

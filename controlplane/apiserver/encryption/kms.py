@@ -1,11 +1,12 @@
 """The KMS v2 provider: envelope encryption, with a plugin that holds the outer key.
 
 The plugin wraps one random seed, from which each value's key is derived. So it is called when a
-seed is made or first seen, and at most once a minute for its status, but not for each write.
+seed is made or first seen, and once a minute for its status, but not for each write.
 Source: KEP-3299, "KMS v2 Improvements".
 """
 
 import asyncio
+import contextlib
 import math
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, TypeVar
@@ -30,6 +31,13 @@ GRACE_SECONDS = 180.0
 """How long writes go on after the plugin last confirmed its key."""
 PAUSE_SECONDS = 1.0
 """How long calls fail at once after one has failed, so that their timeouts do not add up."""
+CHANNEL_OPTIONS = (
+    ("grpc.default_authority", "localhost"),  # Some plugins' HTTP/2 servers refuse a socket's path.
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.min_reconnect_backoff_ms", 1000),
+    ("grpc.max_reconnect_backoff_ms", 200),
+)
 SEEDS_MAX = 4096
 FIELD_MAX = 1024
 """The most bytes of a key ID and of a wrapped seed that kube-apiserver reads."""
@@ -81,16 +89,24 @@ class KmsEnvelope:
             return False
         return EncryptedObject.FromString(data).key_id != current.wrapped.key_id
 
-    async def _current(self) -> _Seed:
-        """Return the seed for writes, which is replaced when the plugin's key has changed."""
+    async def poll(self) -> None:
+        """Confirm the seed if that is due, so that writes outlast a later outage of the plugin."""
+        if self._seed is not None:
+            with contextlib.suppress(CipherError):  # Writes report it once the seed has expired.
+                await self._current(STATUS_SECONDS)
+
+    async def _current(self, max_age: float = GRACE_SECONDS) -> _Seed:
+        """Return the seed for writes, which is replaced when the plugin's key has changed.
+
+        The plugin is asked only if it last confirmed the seed more than `max_age` seconds ago.
+        """
         now = asyncio.get_running_loop().time
+        if self._seed is not None and now() <= self._confirmed + max_age:
+            return self._seed
         async with self._confirming:
-            if self._seed is None or now() > self._confirmed + STATUS_SECONDS:
-                try:
-                    self._seed, self._confirmed = await self._confirm(), now()
-                except CipherError:
-                    if self._seed is None or now() > self._confirmed + GRACE_SECONDS:
-                        raise
+            if self._seed is None or now() > self._confirmed + max_age:
+                self._seed = await self._confirm()
+                self._confirmed = now()
             return self._seed
 
     async def _confirm(self) -> _Seed:
@@ -135,11 +151,11 @@ class KmsEnvelope:
         if now() > failed + PAUSE_SECONDS:
             try:
                 # Calls are rare, and a kept channel would wait ever longer before it reconnects.
-                options = [("grpc.use_local_subchannel_pool", 1)]
                 async with (
-                    grpc.aio.insecure_channel(self._config.target, options) as channel,
+                    grpc.aio.insecure_channel(self._config.target, CHANNEL_OPTIONS) as channel,
                     asyncio.timeout(self._config.seconds),
                 ):
+                    await channel.channel_ready()  # The plugin may be restarting.
                     return await method(KeyManagementServiceStub(channel))
             except grpc.aio.AioRpcError as error:
                 text = f"rpc error: code = {error.code().name} desc = {error.details()}"

@@ -6,6 +6,7 @@ RFC 7234, section 5.5: code 299, no agent, a quoted text. Source of the limits: 
 `endpoints/filters/warning.go`.
 """
 
+import re
 from collections.abc import Mapping, Sequence
 
 NAME = "Warning"
@@ -14,12 +15,17 @@ TOTAL_MAX = 4096
 because Python's HTTP client rejects headers over 64 KiB.
 """
 TEXT_MAX = 256
+_FORBIDDEN = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 _BEGIN, _END = '299 - "', '"'
 _BETWEEN = f"{_END}, {_BEGIN}"
 
 
 def encode(texts: Sequence[str]) -> dict[str, str]:
-    """Return the `Warning` header for `texts`, or no header if there are none."""
+    """Return the `Warning` header for `texts`, or no header if there are none.
+
+    As upstream, a text with a control character, such as a line break, is left out.
+    """
+    texts = [text for text in texts if not _FORBIDDEN.search(text)]
     if not texts:
         return {}
     return {NAME: _BEGIN + _BETWEEN.join(map(_quotable, _limited(texts))) + _END}
@@ -48,5 +54,4 @@ def _limited(texts: Sequence[str]) -> Sequence[str]:
 
 
 def _quotable(text: str) -> str:
-    printable = "".join(c if c.isprintable() and c.isascii() else " " for c in text)
-    return printable.replace("\\", "\\\\").replace('"', '\\"')
+    return text.replace("\\", "\\\\").replace('"', '\\"')

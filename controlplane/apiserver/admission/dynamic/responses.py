@@ -6,6 +6,7 @@ import msgspec
 import orjson
 from msgspec import Struct
 
+from podling.kube.encoding import go_base64
 from podling.kube.objects.errors import ApiError
 
 GROUP = "admission.k8s.io"
@@ -26,10 +27,15 @@ class Response(Struct, rename="camel"):
     uid: str | None = None
     allowed: bool | None = None
     status: _Status | None = None
-    patch: bytes | None = None
+    patch: str | None = None
+    """The JSON patch, in base64."""
     patch_type: str | None = None
-    audit_annotations: dict[str, str] | None = None
-    warnings: list[str] | None = None
+    audit_annotations: dict[str, str | None] | None = None
+    warnings: list[str | None] | None = None
+
+    def __post_init__(self) -> None:
+        if self.patch:
+            go_base64.decode(self.patch)  # Invalid base64 makes the whole review undecodable.
 
     def denial(self, webhook: str) -> ApiError:
         """Return the client's error for a response that does not allow the request."""
@@ -48,7 +54,7 @@ class Response(Struct, rename="camel"):
         if not self.patch:
             return []
         try:
-            operations = orjson.loads(self.patch) or []
+            operations = orjson.loads(go_base64.decode(self.patch)) or []
         except ValueError as error:
             raise BadResponse(f"received undecodable patch in webhook response: {error}") from None
         if not isinstance(operations, list):
@@ -59,8 +65,8 @@ class Response(Struct, rename="camel"):
 
 
 class _Review(Struct, rename="camel"):
-    api_version: str = ""
-    kind: str = ""
+    api_version: str | None = None
+    kind: str | None = None
     response: Response | None = None
 
 
@@ -70,8 +76,8 @@ _DECODER = msgspec.json.Decoder(_Review)
 def read(body: bytes, uid: str, version: str, *, mutating: bool) -> Response:
     """Return the response to the review `uid`, sent in this `version`. Raises BadResponse."""
     try:
-        review = _DECODER.decode(body)
-    except (msgspec.DecodeError, RecursionError, UnicodeError) as error:
+        review = _DECODER.decode(body.decode(errors="replace"))  # As Go reads it.
+    except (msgspec.DecodeError, RecursionError) as error:
         text = f"failed to call webhook: couldn't get version/kind; json parse error: {error}"
         raise BadResponse(text) from None
     response = review.response
@@ -87,8 +93,9 @@ def _mistake(review: _Review, uid: str, *, mutating: bool) -> str:
     response = review.response
     if response is None:
         return "webhook response was absent"
-    version = review.api_version if "/" in review.api_version else f"/{review.api_version}"
-    found, wanted = f"{version}, Kind={review.kind}", f"{GROUP}/v1, Kind=AdmissionReview"
+    group, _, version = (review.api_version or "").rpartition("/")
+    found = f"{group}/{version}, Kind={review.kind or ''}"
+    wanted = f"{GROUP}/v1, Kind=AdmissionReview"
     has_patch, has_type = bool(response.patch), response.patch_type is not None
     mistakes = (
         (response.uid != uid, f'expected response.uid="{uid}", got "{response.uid or ""}"'),

@@ -110,7 +110,7 @@ class _Webhooks:
         )
         response = responses.read(body, uid, hook.version, mutating=self._is_mutating)
         for key, value in (response.audit_annotations or {}).items():
-            admission.annotate(f"{hook.name}/{key}", value)
+            admission.annotate(f"{hook.name}/{key}", value or "")
         admission.warn(list(filter(None, response.warnings or ())))
         if not response.allowed:
             raise Refusal(admission, response.denial(hook.name))

@@ -1,5 +1,6 @@
 """Turns the audit and encryption flags into settings. The functions raise SettingsError."""
 
+import logging
 from pathlib import Path
 
 from podling.cluster import flag_values, security_files
@@ -12,11 +13,16 @@ from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.kube.client import kubeconfig
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
+log = logging.getLogger(__name__)
+
 
 def audit(flags: SecurityFlags) -> AuditConfig:
     rules = policy.DEFAULT
     if flags.audit_policy_file:
-        rules = policy.parse(security_files.read(flags.audit_policy_file, policy.__name__))
+        text = security_files.read(flags.audit_policy_file, policy.__name__)
+        rules = policy.parse(text)
+        for warning in policy.warnings(text):
+            log.warning("%s", warning)
     return AuditConfig(
         rules,
         _log_file(flags) if flags.audit_log_path else None,

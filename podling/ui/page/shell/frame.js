@@ -1,6 +1,7 @@
 // The header around all views: navigation, the size of the text, and light or dark.
 
 import { h, svg } from "./dom.js";
+import { healthBanner } from "./health.js";
 import { link } from "./router.js";
 
 /** @typedef {import("./router.js").View} View */
@@ -24,6 +25,7 @@ export function frame(views) {
       toggle("Large text", "size", ["normal", "large"], false),
       toggle("Dark", "theme", ["light", "dark"], isDark),
     ),
+    healthBanner(),
     main,
   );
   /** @param {View} view */

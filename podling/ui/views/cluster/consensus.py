@@ -9,6 +9,7 @@ from podling.cluster import faults
 from podling.cluster.cluster_file import member_of, store_of
 from podling.cluster.faults import Fault
 from podling.ui.views.cluster import injuries
+from podling.ui.views.cluster.log_writes import LogWrites, is_routine
 
 Json = dict[str, Any]
 
@@ -33,6 +34,7 @@ class Consensus:
         self._serials = itertools.count(1)
         self._story: deque[Json] = deque(maxlen=STORY_MAX)
         self._messages: deque[Json] = deque(maxlen=MESSAGES_MAX)
+        self._writes = LogWrites()
         self._leader_term = 0
         self._campaigns: dict[str, tuple[str, int]] = {}
         self._led = 0.0
@@ -57,6 +59,7 @@ class Consensus:
         name, before = report["name"], self._reports.get(report["name"])
         was_away = before is not None and not self._responds(name, now)
         self._reports[name], self._heard[name] = report, now
+        self._writes.note(report["log"])
         if was_away:
             self.tell("good", f"{name} is back.", now)
         for state in (*report["changes"], report):
@@ -108,6 +111,7 @@ class Consensus:
                 for each in self._messages
                 if each["id"] > after
             ],
+            "writes": self._writes.newest_first(),
             "story": list(self._story),
         }
 
@@ -201,7 +205,7 @@ class Consensus:
             "name": name,
             "role": role,
             "term": report.get("term"),
-            "log": report.get("log"),
+            "log": _marked(report["log"]) if report else None,
             "progress": live.get(leader, {}).get("followers", {}).get(name),
             "faults": hurt,
             "duties": [d for d, holder in self._duties.items() if member_of(holder) == name],
@@ -217,3 +221,8 @@ class Consensus:
         elif any(ways):
             state, label = "slow", f"+{delay * 1000:g} ms" if delay else "lossy"
         return {"ends": [one, other], "state": state, "label": label}
+
+
+def _marked(log: Json) -> Json:
+    """Add which entries at the end of a log stand out from the cluster's own heartbeats."""
+    return log | {"notable": [not is_routine(each) for each in log.get("subjects", ())]}

@@ -51,7 +51,9 @@ class NodeBoard:
         self._touch(name)
 
     def set_pod(self, key: str, pod: Object | None) -> None:
-        summary = None if pod is None or _is_replica(pod) else pod_summary.summary(pod)
+        summary = (
+            None if pod is None or pod_summary.is_control_plane(pod) else pod_summary.summary(pod)
+        )
         if (old := self._places.pop(key, None)) is not None:
             self.tones[self._pods[old].pop(key).tone] -= 1
             if not self._pods[old]:
@@ -96,11 +98,6 @@ class NodeBoard:
         self._versions[name] = self.version
         if name and name not in self.nodes and name not in self._pods:
             del self._versions[name]
-
-
-def _is_replica(pod: Object) -> bool:
-    """The pods that stand for the control plane are on no node, and the ring shows their state."""
-    return meta.MIRROR in meta.annotations(pod) and meta.labels(pod).get("tier") == "control-plane"
 
 
 def _node(node: Object) -> Node:

@@ -1,12 +1,13 @@
 """Says in a few words what a write changed, and shows the difference as lines of YAML. Pure."""
 
 import difflib
+import re
 from collections.abc import Sequence
 from typing import Any, Final
 
 import orjson
 
-from podling.controlplane.apiserver.activity.changes import Path, dotted
+from podling.controlplane.apiserver.activity.changes import Path
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects.meta import Object
 
@@ -36,7 +37,8 @@ def summary(old: Object | None, new: Object | None, paths: Sequence[Path]) -> st
     changes = [(path, at(old, path), at(new, path)) for path in telling[:100]]
     changes.sort(key=lambda each: (each[0][0] == "metadata", not _is_short(each[2])))
     more = len(telling) - FIELDS_SHOWN
-    text = ", ".join(_change(*each) for each in changes[:FIELDS_SHOWN])[:SUMMARY_MAX]
+    shown = (_change(_field(new, path), *values) for path, *values in changes[:FIELDS_SHOWN])
+    text = ", ".join(shown)[:SUMMARY_MAX]
     return text + (f", and {more} more" if more > 0 else "")
 
 
@@ -71,12 +73,26 @@ def _is_short(value: object) -> bool:
     return isinstance(value, int | float) or (isinstance(value, str) and len(value) <= VALUE_MAX)
 
 
-def _change(path: Path, before: object, after: object) -> str:
+def _field(obj: Object, path: Path) -> str:
+    """Name a field as people do: an item of a list by its name, and a condition by its type."""
+    text = ""
+    for depth, part in enumerate(path, 1):
+        if isinstance(part, int):
+            name = at(obj, (*path[:depth], "name")) or at(obj, (*path[:depth], "type"))
+            text += f"[{name if _is_short(name) else part}]"
+        else:
+            text += f".{part}"
+    if condition := re.fullmatch(r"\.status\.conditions\[(\D[^]]*)\](\.status|(.*))", text):
+        return condition[1] + (condition[3] or "")
+    return text[1:]
+
+
+def _change(field: str, before: object, after: object) -> str:
     if after is None:
-        return f"{dotted(path)} removed"
+        return f"{field} removed"
     if not _is_short(after) or after == CHANGED:
-        return dotted(path)
-    return f"{dotted(path)}: " + (f"{_text(before)} → " if _is_short(before) else "") + _text(after)
+        return field
+    return f"{field}: " + (f"{_text(before)} → " if _is_short(before) else "") + _text(after)
 
 
 def _text(value: object) -> str:

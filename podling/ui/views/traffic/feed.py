@@ -41,6 +41,7 @@ class _Objects:
         self._session, informer = session, session.informers.informer
         self.services, self.slices = informer(kinds.SERVICE), informer(kinds.ENDPOINT_SLICE)
         self.nodes = informer(kinds.NODE, label_selector=f"!{HOLLOW_LABEL}")
+        self.essential = self.services, self.slices, self.nodes
         self._pods, self._ingresses = informer(kinds.POD), informer(kinds.INGRESS)
         self._denials = informer(kinds.EVENT, field_selector=f"reason={DENIED}")
         self._routes: list[Informer] = []
@@ -95,7 +96,7 @@ class TrafficFeed:
             await objects.follow_routes()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(READING_SECONDS):
-                    for each in (objects.services, objects.slices, objects.nodes):
+                    for each in objects.essential:
                         await each.wait_synced()
             for _ in range(DISCOVERY_ROUNDS):
                 nodes = sorted(objects.nodes.keys())
@@ -104,6 +105,7 @@ class TrafficFeed:
                 unread |= dict.fromkeys(nodes[NODES_MAX:], f"only {NODES_MAX} nodes are read")
                 rates.keep_only({*nodes} - unread.keys())
                 yield picture(objects.facts(rates), search) | {
+                    "isKnown": all(each.synced for each in objects.essential),
                     "nodes": len(nodes),
                     "unread": unread,
                 }

@@ -87,6 +87,7 @@ def _service(facts: Facts, key: str, routes: Mapping[Source, list[str]]) -> Json
         "ns": namespace,
         "name": name,
         "detail": _ports(service) if service else "",
+        "isMeasured": bool(routes) or _is_proxied(service),
         "problem": _problem(service, endpoints),
         "rates": _shown(whole),
         "sources": _notable(callers, SOURCES_MAX),
@@ -143,7 +144,14 @@ def _shown(rates: Mapping[str, Rate]) -> list[Json]:
 def _ports(service: Object) -> str:
     spec = service["spec"]
     ports = ", ".join(str(each["port"]) for each in spec.get("ports") or ())
+    if spec.get("clusterIP") == "None":
+        return f"headless, port {ports}" if ports else "headless"
     return str(spec.get("externalName") or f"{spec.get('clusterIP', '')}:{ports}".rstrip(":"))
+
+
+def _is_proxied(service: Object | None) -> bool:
+    """Callers of a headless or ExternalName Service connect straight to what DNS returns."""
+    return service is None or service["spec"].get("clusterIP", "") not in ("", "None")
 
 
 def _problem(service: Object | None, endpoints: Sequence[Json]) -> str:

@@ -70,7 +70,12 @@ def picture(tree: Tree, selection: Selection) -> Object:
         is_open = len(roots) <= FEW or not _matches(root.item, selection)
         _add_rows(rows, root, 1, selection, is_open=is_open)
     items, wanted = tree.items.values(), selection.namespace
-    pods = (item for item in items if item.is_pod and wanted in ("", item.namespace))
+    # Without the control plane, the total is that of the view Cluster.
+    pods = (
+        item
+        for item in items
+        if item.is_pod and (item.namespace == wanted if wanted else not item.is_control_plane)
+    )
     return {
         "rows": rows,
         "page": page,
@@ -122,7 +127,9 @@ class _Grower:
                 branch.cause = grown.cause
         if summary.label == "Completed":
             branch.cause = None  # The failed attempts of a Job that has succeeded are no problem.
-        is_wanted = summary.tone in _TROUBLE or not self._selection.only_problems
+        is_asked_for = self._selection.namespace or self._selection.search
+        is_noise = self._selection.only_problems or (item.is_control_plane and not is_asked_for)
+        is_wanted = summary.tone in _TROUBLE or not is_noise
         branch.is_kept = bool(branch.children) or (is_needed and is_found and is_wanted)
         return branch
 

@@ -177,3 +177,8 @@ def _end(ended: Object) -> str:
     code = ended["exitCode"]
     meaning = f" ({_EXIT_CODES[code]})" if code in _EXIT_CODES else ""
     return f"exited with code {code}{meaning}"
+
+
+def is_control_plane(pod: Object) -> bool:
+    """Return whether a pod only stands for a part of a replica, and so runs on no node."""
+    return meta.MIRROR in meta.annotations(pod) and meta.labels(pod).get("tier") == "control-plane"

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
-from podling.ui.views.workloads import owner_summary
+from podling.ui.views.workloads import owner_summary, pod_summary
 from podling.ui.views.workloads.owner_summary import State
 
 
@@ -36,6 +36,7 @@ class Item:
     words: str = ""
     """What a search looks at, in lower case."""
     is_pod: bool = False
+    is_control_plane: bool = False
 
 
 def item_of(obj: Object, warning: Object | None = None) -> Item:
@@ -52,7 +53,8 @@ def item_of(obj: Object, warning: Object | None = None) -> Item:
     words = " ".join((f"{kind}/{name}", state.summary.label, detail, *labels)).lower()
     created = meta.metadata(obj).get("creationTimestamp", "")
     identity = (meta.uid(obj), api, kind, meta.namespace(obj), name)
-    return Item(*identity, state, _owner(obj), created, detail, words, is_pod)
+    is_control_plane = is_pod and pod_summary.is_control_plane(obj)
+    return Item(*identity, state, _owner(obj), created, detail, words, is_pod, is_control_plane)
 
 
 def _owner(obj: Object) -> Owner | None:

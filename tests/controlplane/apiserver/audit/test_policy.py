@@ -81,8 +81,9 @@ def test_the_default_has_writes_and_secrets_but_no_heartbeats(user, line, is_log
     ("rules", "error"),
     [
         ([], "no rules"),
-        ([{"level": "All"}], "Invalid enum value 'All'"),
-        ([{"level": "None", "user": ["a"]}], "unknown field `user`"),
+        ([{"level": "All"}], "invalid enum value 'All'"),
+        ([{"level": "None", "resources": [{"group": "apps/v1"}]}], "without a version"),
+        ([{"level": "None", "resources": [{"group": "Apps"}]}], "without a version"),
         ([{"level": "None", "nonResourceURLs": ["a*b"]}], "must begin with"),
         ([{"level": "None", "nonResourceURLs": ["/a"], "namespaces": ["a"]}], "both"),
     ],
@@ -90,3 +91,29 @@ def test_the_default_has_writes_and_secrets_but_no_heartbeats(user, line, is_log
 def test_a_mistake_is_named(rules, error):
     with pytest.raises(ValueError, match=error):
         parse(*rules)
+
+
+def test_empty_and_unknown_fields_are_loaded_as_upstream_does_and_the_unknown_ones_are_named():
+    text = """
+    apiVersion: audit.k8s.io/v1
+    kind: Policy
+    metadata: {name: mine}
+    omitStages:
+    rules:
+    - level: Metadata
+      verbs:
+      user: [ann]
+      resources: [{group: null, resource: [pods]}]
+    """
+    assert verdict(policy.parse(text), f"GET {POD}").level == "Metadata"
+    assert policy.warnings(text) == [
+        "in the audit policy, the unknown field rules[0].user is ignored",
+        "in the audit policy, the unknown field rules[0].resources[0].resource is ignored",
+    ]
+
+
+def test_a_stored_policy_with_an_invalid_group_stays_in_force_with_a_warning():
+    rules = [{"level": "None", "resources": [{"group": "apps/v1"}]}, {"level": "Request"}]
+    text = json.dumps({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules})
+    assert verdict(policy.parse_stored(text), f"GET {POD}").level == "Request"
+    assert ["'apps/v1' matches nothing" in each for each in policy.warnings(text)] == [True]

@@ -55,3 +55,20 @@ def test_a_mistake_is_named_without_the_key(content, error):
     with pytest.raises(ValueError, match=error) as caught:
         configuration.parse(content)
     assert SHORT not in str(caught.value)
+
+
+def test_a_key_may_be_a_block_scalar():
+    parsed = configuration.parse("""
+    apiVersion: apiserver.config.k8s.io/v1
+    kind: EncryptionConfiguration
+    resources:
+    - resources: [secrets]
+      providers:
+      - aesgcm:
+          keys:
+          - name: one
+            secret: |
+              MDEyMzQ1Njc4
+              OWFiY2RlZg==
+    """)
+    assert parsed.providers("secrets")[0].keys[0].secret == b"0123456789abcdef"

@@ -6,6 +6,7 @@ from functools import partial
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, PATIENCE, config_map, running_api
@@ -174,6 +175,25 @@ async def test_a_kms_plugin_is_not_called_for_each_write_and_may_be_away(
         assert (await api.get(SECRETS)).status == 500
         async with plugin.running():
             assert len((await listed_with(api, 200)).json["items"]) == 4
+
+
+async def test_a_write_waits_for_the_socket_of_a_kms_plugin(server, keys, tmp_path_factory):
+    plugin = Plugin(tmp_path_factory.mktemp("k"))
+    write(keys, kms(plugin.endpoint, timeout="60s"))
+    refused = asyncio.Event()
+
+    def hang_up(_, writer):
+        writer.close()
+        refused.set()
+
+    async with server() as api, TaskSet("test") as tasks:
+        async with await asyncio.start_unix_server(
+            hang_up, plugin.endpoint.removeprefix("unix://")
+        ):
+            writing = tasks.spawn(api.post(SECRETS, secret()), name="write")
+            await refused.wait()
+        async with plugin.running():
+            assert (await writing).status == 201
 
 
 async def test_a_kms_plugin_that_hangs_is_given_up(server, keys, tmp_path_factory):

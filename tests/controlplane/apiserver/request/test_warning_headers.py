@@ -11,8 +11,10 @@ def test_warnings_are_read_back(texts: list[str]) -> None:
     assert warning_headers.decode(warning_headers.encode(texts)) == texts
 
 
-def test_what_cannot_stand_in_a_header_is_blank() -> None:
-    assert warning_headers.encode(["a\r\nSet-Cookie: ü"]) == {"Warning": '299 - "a  Set-Cookie:  "'}
+def test_any_letter_is_kept_and_a_text_with_a_control_character_is_left_out() -> None:
+    texts = ["a\r\nSet-Cookie: b", "größe 大", "tab\t", "lone \ud800"]
+    assert warning_headers.encode(texts) == {"Warning": '299 - "größe 大"'}
+    assert warning_headers.encode(texts[:1]) == {}
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import { isAway, ROLES } from "./replicas.js";
 /** @typedef {import("./replicas.js").Log} Log */
 
 const CELLS = 24;
+const UNCOMMITTED_MAX = 8;
 const LABEL_EVERY = 5;
 
 /**
@@ -37,8 +38,12 @@ export function logs({ replicas, targets }, buttons) {
         "div",
         { class: "title" },
         h("h3", {}, name),
-        badge(tone, label),
-        faults.filter((each) => each !== label).map((each) => badge("warning", each)),
+        h(
+          "div",
+          { class: "badges" },
+          badge(tone, label),
+          faults.filter((each) => each !== label).map((each) => badge("warning", each)),
+        ),
         targets.includes(name) && buttons.of(name, faults),
       ),
       strip(log, indexes),
@@ -53,19 +58,43 @@ export function logs({ replicas, targets }, buttons) {
  * @param {number[]} indexes
  */
 function strip(log, indexes) {
-  if (!log || log.last < indexes[0]) {
-    const behind = log && `${(indexes[CELLS - 1] - log.last).toLocaleString()} entries behind`;
-    return h("div", { class: "strip gap" }, behind ?? "Its log is not known");
-  }
-  const cells = indexes.map((index) => {
-    const term = log.terms[index - log.last + log.terms.length - 1];
-    if (term === undefined) return h("span", { class: "entry missing" });
-    const state = index <= log.commit ? "committed" : "open";
-    const tick = index % LABEL_EVERY === 0 ? " tick" : "";
-    return h("span", { class: `entry ${state} tone-${term % 2 ? "good" : "busy"}${tick}` }, term);
-  });
+  if (!log) return h("div", { class: "strip gap" }, "Its log is not known");
   const description = `The log ends at entry ${log.last}, of term ${log.terms.at(-1) ?? 0}`;
-  return h("div", { class: "strip", role: "img", "aria-label": description }, cells);
+  const image = { class: "strip", role: "img", "aria-label": description };
+  const uncommitted = Math.min(log.last - log.commit, UNCOMMITTED_MAX);
+  if (log.last - uncommitted + 1 >= indexes[0] || log.last === indexes[CELLS - 1]) {
+    return h("div", image, cells(log, indexes));
+  }
+  const behind = `${(indexes[CELLS - 1] - log.last).toLocaleString()} entries behind`;
+  if (!uncommitted) {
+    return log.last < indexes[0]
+      ? h("div", { class: "strip gap" }, behind)
+      : h("div", image, cells(log, indexes));
+  }
+  // The entries that a leader took while it was cut off stay in sight until they are overwritten.
+  const own = Array.from({ length: uncommitted }, (_, at) => log.last - uncommitted + 1 + at);
+  const note = `up to entry ${log.last}, not committed; ${behind}`;
+  const style = `grid-column: span ${CELLS - uncommitted}`;
+  return h("div", image, cells(log, own), h("span", { class: "gap aside", style }, note));
+}
+
+/**
+ * @param {Log} log
+ * @param {number[]} indexes
+ */
+function cells({ last, commit, terms, subjects, notable }, indexes) {
+  return indexes.map((index) => {
+    const at = index - last + terms.length - 1;
+    if (terms[at] === undefined) return h("span", { class: "entry missing" });
+    const classes = [
+      index <= commit ? "entry committed tone-good" : "entry open tone-warning",
+      index % LABEL_EVERY === 0 && "tick",
+      notable[at] && "notable",
+      terms[at] > terms[at - 1] && "new-term",
+    ];
+    const title = `Entry ${index}: ${subjects?.[at] || "written by Raft itself"}`;
+    return h("span", { class: classes.filter(Boolean).join(" "), title }, terms[at]);
+  });
 }
 
 /** @param {Replica} replica */

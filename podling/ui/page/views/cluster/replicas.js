@@ -1,7 +1,11 @@
 // What the feed `raft` says of the replicas, and how their roles are shown.
 
 /** @typedef {import("../../shell/states.js").Tone} Tone */
-/** @typedef {{first: number, last: number, commit: number, applied: number, terms: number[]}} Log */
+/**
+ * @typedef {{first: number, last: number, commit: number, applied: number, terms: number[],
+ *   subjects?: string[], notable: boolean[]}} Log
+ */
+/** @typedef {{index: number, term: number, subject: string, state: "open" | "committed" | "lost"}} Write */
 /**
  * @typedef {object} Replica
  * @property {string} name
@@ -20,6 +24,7 @@
  * @property {{ends: [string, string], state: string, label: string}[]} links
  * @property {Message[]} messages
  * @property {{id: number, at: number, tone: Tone, text: string}[]} story
+ * @property {Write[]} writes
  * @property {string[]} targets
  */
 

@@ -62,8 +62,7 @@ export function legend() {
       name,
     );
   /** @type {(state: string, name: string) => HTMLElement} */
-  const entry = (state, name) =>
-    h("li", {}, h("span", { class: `entry ${state} tone-good` }), name);
+  const entry = (state, name) => h("li", {}, h("span", { class: `entry ${state}` }), name);
   return h(
     "div",
     { class: "legend" },
@@ -73,15 +72,17 @@ export function legend() {
       key("heartbeat", "", "Heartbeat"),
       key("append", "2", "Append"),
       key("vote", "?", "Vote"),
-      key("request", "", "Request"),
+      key("request", "", "Read or write, passed to the leader"),
       key("reply", "", "Reply"),
     ),
     h(
       "ul",
       { "aria-label": "Entries" },
       h("li", {}, "Each entry shows its term:"),
-      entry("committed", "committed"),
-      entry("open", "not yet"),
+      entry("committed tone-good", "committed"),
+      entry("open tone-warning", "not yet"),
+      entry("committed notable tone-good", "more than a heartbeat"),
+      h("li", {}, "match: the last entry that the leader knows a follower has"),
     ),
   );
 }

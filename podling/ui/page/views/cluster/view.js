@@ -7,6 +7,7 @@ import { faultButtons } from "./buttons.js";
 import { logs } from "./logs.js";
 import { nodes } from "./nodes.js";
 import { legend, ring } from "./ring.js";
+import { writeList } from "./writes.js";
 
 /** @typedef {import("../../shell/states.js").Tone} Tone */
 /** @typedef {import("./replicas.js").Picture} Picture */
@@ -20,6 +21,12 @@ export function mount(root, parameters, signal) {
   const buttons = faultButtons((message) => update(refused, message && notice("bad", message)));
   const [stage, below] = [ring(), nodes(buttons, signal)];
   const rows = h("div", { class: "logs" });
+  const writes = writeList();
+  const freeze = h("button", { type: "button", title: "Hold the picture of Raft still" }, "Freeze");
+  freeze.ariaPressed = "false";
+  freeze.onclick = () => {
+    freeze.ariaPressed = String(freeze.ariaPressed !== "true");
+  };
   const story = h("ol", { tabindex: 0, "aria-label": "What happened, newest first" });
   const panels = h(
     "div",
@@ -31,27 +38,37 @@ export function mount(root, parameters, signal) {
       rows,
       legend(),
     ),
-    h("section", { class: "card story" }, h("h2", {}, "What happened"), story),
+    h("section", { class: "card story" }, h("h2", {}, "What happened"), story, writes.element),
   );
   const explanation = "The replicas agree on one log of all writes. The nodes run the pods.";
   // Problems come below the replicas, so that their buttons stay under the pointer.
-  root.append(heading("Cluster", explanation, quorum), raft, problem, below.element, refused);
+  root.append(
+    heading("Cluster", explanation, quorum, freeze),
+    raft,
+    problem,
+    below.element,
+    refused,
+  );
 
   let told = -1;
   /** @param {Picture | {refusal: string}} picture */
   const onData = (picture) => {
     if ("refusal" in picture) {
       for (const part of [quorum, problem]) update(part);
+      freeze.hidden = true;
       update(raft, emptyState("Raft is not shown", picture.refusal));
       return;
     }
+    freeze.hidden = false;
     const [tone, label, advice] = verdict(picture);
     quorum.dataset.quorum = picture.quorum.state;
     update(quorum, badge(tone, label));
     update(problem, advice && notice(tone, advice));
     update(raft, panels);
     panels.classList.remove("stale");
+    if (freeze.ariaPressed === "true") return;
     stage.draw(picture);
+    writes.show(picture.writes);
     update(rows, logs(picture, buttons));
     if (told !== picture.story[0]?.id) update(story, picture.story.map(line));
     told = picture.story[0]?.id;

@@ -11,10 +11,20 @@ import { badge } from "../../shell/states.js";
  */
 /**
  * @typedef {{ns: string, name: string, detail: string, problem: string, rates: Rate[],
- *   sources: End[], moreSources: number, endpoints: End[], moreEndpoints: number}} Service
+ *   isMeasured: boolean, sources: End[], moreSources: number, endpoints: End[],
+ *   moreEndpoints: number}} Service
  */
 
 export const HISTORY = 60;
+/** @typedef {{text: string, title: string}} Silence What it means that there is no rate. */
+const NOTHING_NEW = {
+  text: "nothing new",
+  title: "No new connection or request passed a proxy. Open connections may be busy.",
+};
+const NOT_MEASURED = {
+  text: "not measured",
+  title: "Callers connect straight to the endpoints, past the proxies that count.",
+};
 const UNITS = { requests: "req/s", connections: "conn/s" };
 /** @type {Record<string, import("../../shell/states.js").Tone>} */
 const STATES = { ejected: "bad", "not ready": "warning", terminating: "idle" };
@@ -35,22 +45,32 @@ export function sum(rates, field) {
 export function flow(service, history, denied) {
   const key = `${service.ns}/${service.name}`;
   const { sources, moreSources, endpoints, moreEndpoints } = service;
+  const silence = service.isMeasured ? NOTHING_NEW : NOT_MEASURED;
+  /** @type {(each: End) => HTMLElement} */
+  const row = (each) => end(each, denied.has(`${each.ns}/${each.name}`), silence);
+  const noSource = service.isMeasured ? "No route or new caller" : "Callers are not known";
   return h(
     "section",
     { class: "flow card", "data-key": key, "aria-label": `Service ${key}` },
-    ends("Sources", sources, moreSources, "No route or caller", new Set()),
+    ends(
+      "Sources",
+      sources.map((each) => end(each, false, silence)),
+      moreSources,
+      noSource,
+    ),
     lines(sources, moreSources, true),
-    hub(service, history),
+    hub(service, history, silence),
     lines(endpoints, moreEndpoints, false),
-    ends("Endpoints", endpoints, moreEndpoints, "No endpoint", denied),
+    ends("Endpoints", endpoints.map(row), moreEndpoints, "No endpoint"),
   );
 }
 
 /**
  * @param {Service} service
  * @param {number[]} history
+ * @param {Silence} silence
  */
-function hub({ ns, name, detail, problem, rates }, history) {
+function hub({ ns, name, detail, problem, rates }, history, silence) {
   const address = link("workloads", { api: "v1", kind: "Service", ns, name });
   return h(
     "div",
@@ -58,7 +78,7 @@ function hub({ ns, name, detail, problem, rates }, history) {
     h("span", { class: "small muted" }, `Service in ${ns}`),
     h("h2", {}, h("a", { href: address }, name)),
     h("span", { class: "small muted" }, detail),
-    h("div", { class: "measure" }, figures(rates), errors(rates)),
+    h("div", { class: "measure" }, figures(rates, silence), errors(rates)),
     history.some(Boolean) && sparkline(history),
     problem && h("p", { class: "small problem mark tone-bad" }, problem),
   );
@@ -66,17 +86,16 @@ function hub({ ns, name, detail, problem, rates }, history) {
 
 /**
  * @param {string} label
- * @param {End[]} shown
+ * @param {HTMLElement[]} shown
  * @param {number} more
  * @param {string} none
- * @param {Set<string>} denied
  */
-function ends(label, shown, more, none, denied) {
+function ends(label, shown, more, none) {
   const rest = more ? `and ${more.toLocaleString("en-US")} more` : !shown.length && none;
   return h(
     "ul",
     { class: "ends", "aria-label": label },
-    shown.map((each) => end(each, denied.has(`${each.ns}/${each.name}`))),
+    shown,
     rest && h("li", { class: "rest small muted", "data-key": "" }, rest),
   );
 }
@@ -84,15 +103,16 @@ function ends(label, shown, more, none, denied) {
 /**
  * @param {End} end
  * @param {boolean} isDenied
+ * @param {Silence} silence
  */
-function end({ api, kind, ns, name, detail, rates, state }, isDenied) {
+function end({ api, kind, ns, name, detail, rates, state }, isDenied, silence) {
   const title = api ? h("a", { href: link("workloads", { api, kind, ns, name }) }, name) : name;
   const below = [kind !== "Pod" && api && kind, detail].filter(Boolean).join(" · ");
   return h(
     "li",
     { class: "end", "data-key": `${kind}/${ns}/${name}`, "data-state": state },
     h("span", { class: "name", title: name }, title),
-    figures(rates),
+    figures(rates, silence),
     h("span", { class: "about small muted", title: below }, below),
     h(
       "span",
@@ -104,8 +124,11 @@ function end({ api, kind, ns, name, detail, rates, state }, isDenied) {
   );
 }
 
-/** @param {Rate[]} rates */
-function figures(rates) {
+/**
+ * @param {Rate[]} rates
+ * @param {Silence} silence
+ */
+function figures(rates, silence) {
   const each = rates.map(({ unit, total }) =>
     h(
       "span",
@@ -114,7 +137,8 @@ function figures(rates) {
       ` ${UNITS[unit]}`,
     ),
   );
-  return h("span", { class: "figures" }, each.length ? each : "idle");
+  if (!each.length) return h("span", { class: "figures", title: silence.title }, silence.text);
+  return h("span", { class: "figures" }, each);
 }
 
 /** @param {Rate[]} rates */

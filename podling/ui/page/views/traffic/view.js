@@ -3,18 +3,19 @@
 import { h, update } from "../../shell/dom.js";
 import { link, replace } from "../../shell/router.js";
 import { subscribe } from "../../shell/server.js";
-import { emptyState, heading, notice } from "../../shell/states.js";
+import { badge, emptyState, heading, notice } from "../../shell/states.js";
 import { age, counted } from "../workloads/parts.js";
 import { flow, HISTORY, sum } from "./flow.js";
 
 /** @typedef {{ns: string, pod: string, call: string, reason: string, time: string}} Denial */
 /**
  * @typedef {{services: import("./flow.js").Service[], total: number, denials: Denial[],
- *   nodes: number, unread: Record<string, string>}} Picture
+ *   isKnown: boolean, nodes: number, unread: Record<string, string>}} Picture
  */
 
 const EXPLANATION = "From routes and callers to Services to pods, averaged over five seconds.";
 const SIMULATED = "This cluster has no real node, and simulated pods carry no traffic.";
+const WAITING = "The Services appear as soon as they can be read, which takes a quorum.";
 const DROPPING = "Policies are dropping connections. The table at the end says which, and why.";
 const FIRST_STEP =
   "Give a Deployment one with `kubectl expose deployment NAME --port 80`, and call it.";
@@ -70,11 +71,11 @@ function remembered(histories, { services }) {
 }
 
 /** @param {Picture} picture */
-function problems({ nodes, unread, denials }) {
+function problems({ isKnown, nodes, unread, denials }) {
   const names = Object.keys(unread);
   const named = names.length > 3 ? counted(names.length, "node") : names.join(", ");
   return [
-    !nodes && notice("idle", SIMULATED),
+    isKnown && !nodes && notice("idle", SIMULATED),
     denials.some(isRecent) && notice("warning", DROPPING),
     names.length > 0 && notice("warning", `The rates leave out ${named}: ${unread[names[0]]}`),
   ];
@@ -85,7 +86,8 @@ function problems({ nodes, unread, denials }) {
  * @param {Map<string, number[]>} histories
  * @param {string} search
  */
-function content({ services, total, denials }, histories, search) {
+function content({ isKnown, services, total, denials }, histories, search) {
+  if (!isKnown) return [emptyState("Waiting for the cluster", WAITING)];
   const denied = new Set(denials.filter(isRecent).map(({ ns, pod }) => `${ns}/${pod}`));
   const none = search
     ? emptyState("No Service matches", "The search looks in `NAMESPACE/NAME`.")
@@ -106,17 +108,25 @@ function isRecent({ time }) {
 
 /** @param {Denial[]} denials */
 function dropped(denials) {
-  const titles = ["Connection", "Why", "Reported on", "Last report"];
-  const rows = denials.map(({ ns, pod, call, reason, time }) => {
+  const titles = ["Connection", "Why", "Reported on", "When"];
+  const rows = denials.map((denial) => {
+    const { ns, pod, call, reason, time } = denial;
     const address = link("workloads", { api: "v1", kind: "Pod", ns, name: pod });
-    const cells = [call, reason, h("a", { href: address }, pod), `${age(time)} ago`];
-    return h("tr", {}, ...cells.map((cell) => h("td", {}, cell)));
+    const when = isRecent(denial) ? badge("warning", "going on") : `ended ${age(time)} ago`;
+    const cells = [call, reason, h("a", { href: address }, pod), when];
+    return h(
+      "tr",
+      { class: !isRecent(denial) && "muted" },
+      ...cells.map((cell) => h("td", {}, cell)),
+    );
   });
   const head = h("tr", {}, ...titles.map((title) => h("th", { scope: "col" }, title)));
   return h(
     "section",
     { class: "dropped card", "data-key": "dropped", "aria-label": "Dropped by policies" },
-    h("h2", { class: "mark tone-warning" }, "Dropped by policies"),
+    denials.some(isRecent)
+      ? h("h2", { class: "mark tone-warning" }, "Dropped by policies")
+      : h("h2", { class: "mark tone-idle" }, "Dropped by policies earlier"),
     h("table", {}, h("thead", {}, head), h("tbody", {}, rows)),
   );
 }

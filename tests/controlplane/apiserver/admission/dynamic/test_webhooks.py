@@ -1,6 +1,7 @@
 """Which requests webhooks see, in which form, and what becomes of their responses."""
 
 import asyncio
+import textwrap
 from pathlib import Path
 
 import orjson
@@ -49,6 +50,17 @@ async def test_a_webhook_is_in_force_at_once_and_until_it_is_deleted(api: Api, h
     )  # fmt: skip
     await api.delete(f"{GROUP}/validatingwebhookconfigurations/hooks")
     await api.create(CONFIG_MAPS, config_map("a"))
+
+
+async def test_a_response_is_read_as_leniently_as_go_reads_it(api: Api, hooks: Hooks) -> None:
+    # Kubernetes ignores what precedes the first slash of a path.
+    answer = patch(add("ignored/data/added", "x" * 100))
+    answer["patch"] = "\r\n".join(textwrap.wrap(answer["patch"], 60)) + "\n"
+    answer |= {"warnings": [None, "größe"], "auditAnnotations": {"a": None}, "status": None}
+    await register(api, "mutating", hooks.webhook(answer))
+    reply = await api.post(CONFIG_MAPS, config_map("a", {"given": "y"}))
+    assert reply.json["data"] == {"given": "y", "added": "x" * 100}
+    assert reply.headers["Warning"] == '299 - "größe"'
 
 
 async def test_a_webhook_sees_each_write_once_on_one_connection(api: Api, hooks: Hooks) -> None:
