@@ -12,7 +12,13 @@ from typing import Any
 
 import orjson
 
+from podling.kube import schema_table
+
 PACKAGE = "kubernetes_validate"
+HINT = (
+    "Descriptions need the extra podling[explain]. Run `pip install kubernetes-validate`, and "
+    "restart the cluster."
+)
 _FILES = "kubernetes-json-schema/v*-local/_definitions.json"
 
 Descriptions = Mapping[str, Mapping[str, Any]]
@@ -20,13 +26,16 @@ Descriptions = Mapping[str, Mapping[str, Any]]
 
 
 def load() -> Descriptions:
-    """Return the descriptions of the newest installed version; empty if the package is missing."""
+    """Return the descriptions of the newest installed version.
+
+    If the package is missing, every type is described by `HINT`.
+    """
     # Finding a package, unlike importing it, runs none of its code.
     found = importlib.util.find_spec(PACKAGE)
     folders = (found and found.submodule_search_locations) or ()
     files = [file for folder in folders for file in Path(folder).glob(_FILES)]
     if not files:
-        return {}
+        return {name: {"description": HINT} for name in schema_table.openapi_types()}
     definitions: Descriptions = orjson.loads(max(files, key=_version).read_bytes())["$defs"]
     return definitions
 

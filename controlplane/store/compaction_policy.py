@@ -84,7 +84,8 @@ def parse_retention(mode: str, text: str) -> float:
         return float(text) * (HOUR if mode == PERIODIC else 1)
     if mode == REVISION:
         raise ValueError(f"{text!r} is not a number of revisions")
-    return durations.parse(text)
+    # As in etcd, 1.5 is not hours, and it must not be taken for seconds.
+    return durations.parse(text) if text[-1:] in "0123456789." else durations.parse_option(text)
 
 
 def policy(mode: str, retention: float, now: float) -> Policy | None:

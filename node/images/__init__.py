@@ -8,7 +8,8 @@ image_policy   the registries that are allowed, and the keys that must have sign
 verification   finds an image's cosign signatures in its registry; `signatures` checks them (pure)
 origins        who signed a stored image, and which credentials pulled it (pure)
 layers         unpacks a layer into a directory for overlayfs; `overlay` reads those
-image_store    maps names to images, and manages their files
+layer_folders  keeps unpacked layers whole across power cuts
+image_store    maps names to images (`stored_image`), and manages their files
 mapped_images  the commands that `podling image map` assigns to names (pure)
 archives       imports and exports `docker save` archives and OCI layouts
 """

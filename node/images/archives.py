@@ -130,7 +130,7 @@ def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -
         manifest = descriptors.manifest(content)
         for blob in (manifest.config, *manifest.layers):
             _copy_blob(store, folder / _path(blob.digest), blob.digest)
-        yield store.name(_name(name), _add_manifest(store, content), pinned=True)
+        yield store.name(_name(name), _add_manifest(store, content), pinned=True, verify=True)
 
 
 def _read_manifest(folder: Path, found: Descriptor) -> bytes:
@@ -161,7 +161,7 @@ def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]
         }
         added = _add_manifest(store, json.dumps(manifest).encode())
         for name in [given] if given else entry.get("RepoTags") or [""]:
-            yield store.name(_name(name), added, pinned=True)
+            yield store.name(_name(name), added, pinned=True, verify=True)
 
 
 def _add_manifest(store: ImageStore, content: bytes) -> Descriptor:
@@ -170,6 +170,7 @@ def _add_manifest(store: ImageStore, content: bytes) -> Descriptor:
 
 
 def _copy_blob(store: ImageStore, source: Path, digest: str) -> None:
+    store.discard_if_damaged(digest)
     if not store.has_blob(digest):
         with store.new_blob(digest) as target, source.open("rb") as file:
             shutil.copyfileobj(file, target, 1024 * 1024)

@@ -67,10 +67,10 @@ class ImagePolicy:
             path = _normalized(references.parse(name).name) + "/"
         except references.InvalidReference:
             path = ""
-        matching = [
-            rule for rule in self.rules if rule.images == ANY or path.startswith(f"{rule.images}/")
-        ]
-        return max(matching, key=lambda rule: len(rule.images), default=None)
+        rules = {rule.images: rule for rule in self.rules}
+        rules = {_official(scope): rule for scope, rule in rules.items()} | rules
+        matching = [scope for scope in rules if scope == ANY or path.startswith(f"{scope}/")]
+        return rules[max(matching, key=len)] if matching else None
 
     def require(self, image: Reference) -> Rule:
         """Return the rule for an image. Raises ImageRefused if there is none."""
@@ -121,6 +121,13 @@ def _scope(text: str, where: str) -> str:
             f'without a tag, such as docker.io/library/nginx; not "{text}"'
         )
     return _normalized(scope)
+
+
+def _official(scope: str) -> str:
+    """Return the repository that `docker.io/busybox` means in a pod. It is also a user's name."""
+    registry, _, name = scope.partition("/")
+    is_short = registry == references.DEFAULT_REGISTRY and name and "/" not in name
+    return f"{registry}/library/{name}" if is_short else scope
 
 
 def _normalized(name: str) -> str:

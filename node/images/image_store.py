@@ -3,32 +3,38 @@
 The directory is an OCI image layout, which other tools can read, with unpacked layers added:
 
     oci-layout  index.json  blobs/sha256/…     as in the OCI image specification
-    layers/<chain id>/                         an unpacked layer, ready for overlayfs
+    layers/  seals/                            see `layer_folders`
     holders/                                   keep images that are in use but have no name
     ingest/  found/                            see `unfinished_pulls`
 
 Names are in `index.json`. Several processes may write at once: blobs and layers are written under a
 temporary name and renamed, and the index is changed under a lock.
+
+A name enters the index only when all of its image is on disk, and leaves it before any of that is
+removed. An image that is damaged nevertheless counts as absent, until it is pulled or loaded again.
 """
 
 import contextlib
 import fcntl
 import hashlib
+import io
 import json
-import os
-import tempfile
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final, cast
 
+from podling.aiokit import durable_files
 from podling.aiokit.file_trees import remove_tree
 from podling.node import disk_usage
 from podling.node.images import descriptors, layers, references
-from podling.node.images.descriptors import Descriptor, ImageConfig, InvalidImage
+from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_policy import OPEN, ImagePolicy
+from podling.node.images.layer_folders import FOLDER_NAME, LayerFolders
 from podling.node.images.origins import Origin
 from podling.node.images.references import Reference
+from podling.node.images.stored_image import Image
 
 NAME: Final = "org.opencontainers.image.ref.name"
 """The annotation that holds an image's name in an OCI layout; Podling writes complete names."""
@@ -41,91 +47,9 @@ first.
 """
 
 INGEST: Final = "ingest"
+LAYOUT: Final = b'{"imageLayoutVersion": "1.0.0"}\n'
 
-FOLDER_NAME: Final = 16
-"""The length of the chain ID prefix that names a layer's directory. It is short because the options
-of an overlay mount are limited to 4 KiB.
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class Image:
-    """An unpacked image in the store, ready to run."""
-
-    id: str
-    """The image ID: the digest of its configuration, as in other container engines."""
-    names: tuple[str, ...]
-    """The image's complete references, by tag or by the digest that it was pulled with."""
-    manifest: Descriptor
-    config: ImageConfig
-    size: int
-    """The compressed size in bytes."""
-    layers: tuple[Path, ...]
-    """The unpacked layers, the highest first."""
-    pinned: bool = False
-    """Whether the image was loaded from a file. It cannot be pulled again, so it is never
-    collected.
-    """
-    index_digests: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """For each name that the registry resolved to an index, the digest of that index."""
-    origins: Mapping[str, Origin] = field(default_factory=dict, hash=False, compare=False)
-    """How each name got into the store."""
-
-    @property
-    def tags(self) -> tuple[str, ...]:
-        return tuple(name for name in self.names if "@" not in name)
-
-    @property
-    def digests(self) -> tuple[str, ...]:
-        """Return the image's `repository@digest` names, by the digests of its indexes and
-        manifest.
-        """
-        found = [*map(references.parse, self.names)]
-        own = {str(each.at(each.digest or self.manifest.digest)) for each in found}
-        resolved = {self._resolved(each) for each in found}
-        return (*sorted(resolved), *sorted(own - resolved))
-
-    def repo_digest(self, name: str) -> str:
-        """Return the `repository@digest` that `name` resolved to, or the ID of a loaded image."""
-        if self.pinned or not self.names:
-            return self.id
-        with contextlib.suppress(references.InvalidReference):
-            reference = references.parse(name)
-            if reference.digest or str(reference) in self.names:
-                return self._resolved(reference)
-        return self.digests[0]
-
-    def origins_of(self, text: str) -> dict[str, Origin]:
-        """Return the stored names, with their origins, through which `text` means this image.
-
-        `text` is a name, a `repository@digest`, or an ID with or without `sha256:`.
-        """
-        if text.removeprefix("sha256:") == self.id.removeprefix("sha256:"):
-            return dict(self.origins)
-        try:
-            wanted = references.parse(text)
-        except references.InvalidReference:
-            return {}
-        return {name: origin for name, origin in self.origins.items() if self._means(name, wanted)}
-
-    def logins(self, text: str) -> tuple[str, ...]:
-        """Return the fingerprints of the credentials with which a pod may use the image as `text`.
-
-        There are none if every pod may.
-        """
-        found = [origin.logins for origin in self.origins_of(text).values()]
-        return tuple(each for logins in found for each in logins) if all(found) else ()
-
-    def _means(self, name: str, wanted: Reference) -> bool:
-        if not wanted.digest:
-            return name == str(wanted)
-        stored = references.parse(name)
-        own = str(stored.at(stored.digest or self.manifest.digest))
-        return str(wanted.at(wanted.digest)) in (own, self._resolved(stored))
-
-    def _resolved(self, name: Reference) -> str:
-        digest = name.digest or self.index_digests.get(str(name), self.manifest.digest)
-        return str(name.at(digest))
+__all__ = ["INGEST", "NAME", "Image", "ImageStore", "stored_name"]
 
 
 class ImageStore:
@@ -133,30 +57,33 @@ class ImageStore:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self._layers = LayerFolders(folder)
         self._listed: tuple[bytes, list[Image]] = b"", []
         """The last read index and its images, which can be cached because blobs never change."""
 
     def images(self) -> list[Image]:
-        """Return all images, each once however many names it has."""
+        """Return all images, each once however many names it has, except the damaged."""
         index, (known, images) = self._index_bytes(), self._listed
         if index == known:
             return [*images]
         names: dict[str, dict[str, Origin]] = {}
         entries: dict[str, Descriptor] = {}
         pinned, indexes = set(), {}
-        for entry in _entries(index):
+        for entry in _parse_index(index) or ():
             found = descriptors.descriptor(entry)
             entries[found.digest] = found
             origin = Origin.read(entry["annotations"])
-            names.setdefault(found.digest, {})[entry["annotations"][NAME]] = origin
+            names.setdefault(found.digest, {})[_name(entry)] = origin
             if PINNED in entry["annotations"]:
                 pinned.add(found.digest)
             if outermost := _indexes(entry)[:1]:
-                indexes[entry["annotations"][NAME]] = outermost[0]
+                indexes[_name(entry)] = outermost[0]
         images = []
         for digest, manifest in entries.items():
-            with contextlib.suppress(FileNotFoundError):  # It is being removed right now.
+            with contextlib.suppress(OSError, InvalidImage):  # It is damaged, or being removed.
                 image = self._image(manifest, names[digest])
+                if not self._has_layers(manifest):
+                    continue
                 own = {name: indexes[name] for name in image.names if name in indexes}
                 images.append(replace(image, pinned=digest in pinned, index_digests=own))
         if len(images) == len(entries):
@@ -180,7 +107,7 @@ class ImageStore:
                 return image
         with contextlib.suppress(references.InvalidReference):
             wanted = references.parse(text)
-            name = str(wanted.at(wanted.digest) if wanted.digest else wanted)
+            name = stored_name(wanted)
             for image in images:
                 if name in (image.digests if wanted.digest else image.names):
                     return image
@@ -194,19 +121,22 @@ class ImageStore:
         pinned: bool = False,
         indexes: Sequence[str] = (),
         origin: Origin = Origin(),  # noqa: B008 - frozen
+        verify: bool = False,
     ) -> Image:
         """Unpack an image whose blobs are in the store, and give it a name.
 
         `indexes` are the digests of the indexes that led to the manifest, the outermost first.
+        With `verify`, an image that is here already is compared with its blobs, byte for byte.
         Raises InvalidImage and OSError, and then changes nothing.
         """
-        # A digest may be that of an index, and says nothing of what the tag beside it means.
-        name = str(reference.at(reference.digest) if reference.digest else reference)
-        self._unpack(manifest)
+        name = stored_name(reference)
+        is_known = any(entry["digest"] == manifest.digest for entry in self._entries())
+        self._unpack(manifest, again=verify and is_known)
+        durable_files.sync_folder(self.blob(manifest.digest).parent)
         with self._editing_index() as entries:
-            kept = [entry for entry in entries if entry["annotations"][NAME] != name]
+            kept = [entry for entry in entries if _name(entry) != name]
             for entry in entries:
-                if (entry["annotations"][NAME], entry["digest"]) == (name, manifest.digest):
+                if (_name(entry), entry["digest"]) == (name, manifest.digest):
                     origin = origin.after(Origin.read(entry["annotations"]))
             annotations = {NAME: name} | ({PINNED: "pinned"} if pinned else {})
             annotations |= origin.annotations()
@@ -219,21 +149,20 @@ class ImageStore:
         """Remove an image with all its names, and the blobs and layers that no other image
         needs.
         """
-        with self._editing_index() as entries:
+        with self._editing_index(collect=True) as entries:
             entries[:] = [entry for entry in entries if entry["digest"] != image.manifest.digest]
-            self._collect(entries)
 
-    def untag(self, image: Image, name: str) -> None:
+    def untag(self, image: Image | None, name: str) -> None:
         """Remove one name of an image, and the image itself if that was its last name."""
-        with self._editing_index() as entries:
-            entries[:] = [entry for entry in entries if entry["annotations"][NAME] != name]
-            self._collect(entries)
+        with self._editing_index(collect=True) as entries:
+            entries[:] = [entry for entry in entries if _name(entry) != name]
 
     def hold(self, image: Image, record: Path) -> None:
         """Keep an image's layers, whatever happens to its names, while the file `record` exists."""
         holder = self.folder / "holders" / f"{record.stem}-{image.id[-FOLDER_NAME:]}"
         holder.parent.mkdir(mode=0o755, exist_ok=True)
-        holder.write_text(json.dumps({**_fields(image.manifest), "record": str(record)}))
+        with durable_files.replacing(holder) as file:  # No container outlasts a power cut.
+            file.write(json.dumps({**_fields(image.manifest), "record": str(record)}).encode())
 
     @contextlib.contextmanager
     def fetching(self) -> Iterator[None]:
@@ -243,7 +172,56 @@ class ImageStore:
             fcntl.flock(lock, fcntl.LOCK_SH)
             yield
 
+    # Damage.
+
+    def is_unusable(self, reference: Reference) -> bool:
+        """Return whether the index has this name, but its image is too damaged to be found."""
+        name = stored_name(reference)
+        return name in map(_name, self._entries()) and self.find(name) is None
+
+    def damaged(self) -> list[str]:
+        """Return the names of damaged images, after checking the size of every file in them."""
+        intact = set[str]()
+        for image in self.images():
+            with contextlib.suppress(OSError, InvalidImage):
+                sealed = filter(self._layers.is_sealed, image.layers)
+                blobs = (blob for blob, _, _ in self._parts(image.manifest))
+                if all(map(self._layers.matches_seal, sealed)) and all(map(self._is_whole, blobs)):
+                    intact.update(image.names)
+        return [name for name in map(_name, self._entries()) if name not in intact]
+
+    def has_damaged_index(self) -> bool:
+        return self._index_path.exists() and _parse_index(self._index_bytes()) is None
+
+    def recover(self, say: Callable[[str], None]) -> None:
+        """Remove what interrupted work has left, and check or remake the layers without a seal."""
+        self._remove_unfinished()
+        for entry in self._entries():
+            with contextlib.suppress(OSError, InvalidImage), self.fetching():  # See `damaged`.
+                manifest = descriptors.descriptor(entry)
+                folders = [folder for _, _, folder in self._parts(manifest)]
+                if not all(each.exists() and self._layers.is_sealed(each) for each in folders):
+                    say(f"checking the files of the image {_name(entry)}")
+                    self._unpack(manifest, again=False)
+
+    def _has_layers(self, manifest: Descriptor) -> bool:
+        """Tell quickly whether an image can run. A layer without a seal is as good as its blob."""
+        return all(
+            folder.exists() and (self._layers.is_sealed(folder) or self._is_whole(blob))
+            for blob, _, folder in self._parts(manifest)
+        )
+
+    def _is_whole(self, blob: Descriptor) -> bool:
+        path = self.blob(blob.digest)
+        return path.exists() and (path.stat().st_size == blob.size or _digest(path) == blob.digest)
+
     # Blobs.
+
+    def discard_if_damaged(self, digest: str) -> None:
+        """Read a blob, and remove it if it has another digest, so that it is fetched again."""
+        with contextlib.suppress(FileNotFoundError):
+            if _digest(self.blob(digest)) != digest:
+                self.blob(digest).unlink()
 
     def has_blob(self, digest: str) -> bool:
         return self.blob(digest).exists()
@@ -262,21 +240,16 @@ class ImageStore:
         """
         path = self.blob(digest)
         path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        descriptor, beside = tempfile.mkstemp(prefix=".new-", dir=path.parent)
-        try:
-            with open(descriptor, "w+b") as file:
-                yield file
-                file.seek(0)
-                found = f"sha256:{hashlib.file_digest(file, 'sha256').hexdigest()}"
+        with durable_files.replacing(path, durable=True) as file:
+            yield file
+            file.seek(0)
+            found = _digest_of(cast(io.BufferedRandom, file))
             if found != digest:
                 raise InvalidImage(f"the blob {digest} has the digest {found}")
-            os.replace(beside, path)
-        except BaseException:
-            os.unlink(beside)
-            raise
 
     def add_blob(self, content: bytes) -> str:
         digest = descriptors.digest_of(content)
+        self.discard_if_damaged(digest)
         if not self.has_blob(digest):
             with self.new_blob(digest) as file:
                 file.write(content)
@@ -286,61 +259,59 @@ class ImageStore:
         """Return the bytes and inodes that the whole store uses."""
         return disk_usage.walk(self.folder)
 
+    def _read(self, digest: str) -> bytes:
+        content = self.blob(digest).read_bytes()
+        if descriptors.digest_of(content) != digest:
+            raise InvalidImage(f"the blob {digest} is damaged")
+        return content
+
     # Layers.
 
-    def _unpack(self, descriptor: Descriptor) -> None:
-        manifest = descriptors.manifest(self.blob(descriptor.digest).read_bytes())
-        config = descriptors.image_config(self.blob(manifest.config.digest).read_bytes())
-        if len(config.diff_ids) != len(manifest.layers):
-            raise InvalidImage("the image config and the manifest list different layers")
-        folders = self._layer_folders(config.diff_ids)
-        for number, (layer, diff_id) in enumerate(
-            zip(manifest.layers, config.diff_ids, strict=True)
-        ):
-            if not folders[number].exists():
-                with (
-                    self.blob(layer.digest).open("rb") as archive,
-                    self._new(folders[number]) as new,
-                ):
-                    layers.unpack(archive, new, folders[:number][::-1], diff_id)
-
-    def _layer_folders(self, diff_ids: Sequence[str]) -> list[Path]:
-        """Return the directories of an image's unpacked layers, the lowest first."""
-        return [
-            self.folder / "layers" / chain_id.removeprefix("sha256:")[:FOLDER_NAME]
-            for chain_id in descriptors.chain_ids(diff_ids)
-        ]
-
-    @contextlib.contextmanager
-    def _new(self, folder: Path) -> Iterator[Path]:
-        """Yield a temporary directory to fill, then rename it to `folder` unless another process
-        won.
-        """
-        # Closed to other users: layers hold setuid programs and devices.
-        folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        beside = Path(tempfile.mkdtemp(prefix=".new-", dir=folder.parent))
+    def is_unpacked(self, manifest: Descriptor) -> bool:
+        """Return whether all layers of an image are sealed, so that their blobs need no reading."""
         try:
-            beside.chmod(0o755)
-            yield beside
-            with contextlib.suppress(FileExistsError, OSError):
-                beside.rename(folder)
-        finally:
-            remove_tree(beside)
+            return all(self._layers.is_sealed(folder) for _, _, folder in self._parts(manifest))
+        except (OSError, InvalidImage):
+            return False
+
+    def _parts(self, descriptor: Descriptor) -> list[tuple[Descriptor, str, Path]]:
+        """Return the blob, diff ID and directory of each layer of an image, the lowest first."""
+        manifest = descriptors.manifest(self._read(descriptor.digest))
+        diff_ids = descriptors.image_config(self._read(manifest.config.digest)).diff_ids
+        if len(diff_ids) != len(manifest.layers):
+            raise InvalidImage("the image config and the manifest list different layers")
+        return [*zip(manifest.layers, diff_ids, self._layers.of(diff_ids), strict=True)]
+
+    def _unpack(self, manifest: Descriptor, *, again: bool) -> None:
+        below: list[Path] = []
+        for blob, diff_id, folder in self._parts(manifest):
+            if again or not self._layers.matches_seal(folder):
+                try:
+                    with self.blob(blob.digest).open("rb") as archive:
+                        unpack = partial(layers.unpack, archive, below=below, diff_id=diff_id)
+                        self._layers.make(folder, unpack)
+                except InvalidImage:
+                    self.discard_if_damaged(blob.digest)
+                    raise
+            below.insert(0, folder)
 
     # The index.
 
     def _image(self, descriptor: Descriptor, origins: Mapping[str, Origin]) -> Image:
-        manifest = descriptors.manifest(self.blob(descriptor.digest).read_bytes())
-        config = descriptors.image_config(self.blob(manifest.config.digest).read_bytes())
+        manifest = descriptors.manifest(self._read(descriptor.digest))
+        config = descriptors.image_config(self._read(manifest.config.digest))
         return Image(
             id=manifest.config.digest,
             names=tuple(origins),
             manifest=descriptor,
             config=config,
             size=sum(layer.size for layer in manifest.layers) + manifest.config.size,
-            layers=tuple(self._layer_folders(config.diff_ids)[::-1]),
+            layers=tuple(self._layers.of(config.diff_ids)[::-1]),
             origins=origins,
         )
+
+    def _entries(self) -> list[dict[str, Any]]:
+        return _parse_index(self._index_bytes()) or []
 
     def _index_bytes(self) -> bytes:
         try:
@@ -353,54 +324,107 @@ class ImageStore:
         return self.folder / "index.json"
 
     @contextlib.contextmanager
-    def _editing_index(self) -> Iterator[list[dict[str, Any]]]:
+    def _editing_index(self, *, collect: bool = False) -> Iterator[list[dict[str, Any]]]:
         """Lock the index and yield its entries for modification; they are written on exit."""
         self.folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         with (self.folder / ".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            entries = _entries(self._index_bytes())
+            entries = self._entries()
             yield entries
-            (self.folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}\n')
+            durable_files.write(self.folder / "oci-layout", LAYOUT, 0o644)
             document = {"schemaVersion": 2, "mediaType": descriptors.INDEX, "manifests": entries}
-            beside = self.folder / ".index.json"
-            beside.write_text(json.dumps(document, indent=2) + "\n")
-            beside.replace(self._index_path)
+            durable_files.write(
+                self._index_path, f"{json.dumps(document, indent=2)}\n".encode(), 0o644
+            )
+            if collect:
+                self._collect(entries)
 
-    def _collect(self, entries: Sequence[Mapping[str, Any]]) -> None:
-        """Remove the blobs and layers that neither `entries` nor a container need."""
-        blobs, folders = set[str](), set[Path]()
-        for entry in [*entries, *self._live_holders()]:
-            image = self._image(descriptors.descriptor(entry), {})
-            manifest = descriptors.manifest(self.blob(image.manifest.digest).read_bytes())
-            blobs |= {image.manifest.digest, image.id, *(layer.digest for layer in manifest.layers)}
-            blobs.update(_indexes(entry))
-            folders |= {*image.layers}
+    # Garbage.
+
+    @contextlib.contextmanager
+    def _alone(self) -> Iterator[bool]:
+        """Yield whether no process is fetching an image. If so, none can begin meanwhile."""
         with (self.folder / ".fetching").open("w") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
+                is_alone = False
+            else:
+                is_alone = True
+            yield is_alone
+
+    def _remove_unfinished(self) -> None:
+        with self._alone() as is_alone:
+            for path in self.folder.glob("blobs/sha256/.*") if is_alone else ():
+                path.unlink()
+            for path in self.folder.glob("layers/.*") if is_alone else ():
+                remove_tree(path)
+
+    def _collect(self, entries: Sequence[Mapping[str, Any]]) -> None:
+        """Remove the blobs and layers that neither `entries` nor a container need."""
+        blobs, folders, holders = set[str](), set[Path](), [*self._live_holders()]
+        for entry in [*entries, *holders]:
+            try:
+                image = self._image(descriptors.descriptor(entry), {})
+                blobs |= {blob.digest for blob, _, _ in self._parts(image.manifest)}
+            except (OSError, InvalidImage):
+                if entry in holders:
+                    return  # Any of the layers may be in use.
+                continue
+            blobs |= {image.manifest.digest, image.id, *_indexes(entry)}
+            folders |= {*image.layers}
+        with self._alone() as is_alone:
+            if not is_alone:
                 return  # The next removal finds what is left.
             for path in (self.folder / "blobs" / "sha256").glob("[!.]*"):
                 if f"sha256:{path.name}" not in blobs:
                     path.unlink()
             for path in (self.folder / INGEST).glob("*"):
                 path.unlink()
-            for path in (self.folder / "layers").glob("[!.]*"):
-                if path not in folders:
-                    remove_tree(path)
+            self._layers.collect(folders)
 
     def _live_holders(self) -> Iterator[Mapping[str, Any]]:
-        for path in (self.folder / "holders").glob("*"):
-            holder = json.loads(path.read_text())
-            if Path(holder["record"]).exists():
-                yield holder
-            else:
-                path.unlink(missing_ok=True)
+        for path in (self.folder / "holders").glob("[!.]*"):
+            with contextlib.suppress(ValueError):  # A power cut has emptied it.
+                holder = json.loads(path.read_bytes())
+                if Path(holder["record"]).exists():
+                    yield holder
+                    continue
+            path.unlink(missing_ok=True)
 
 
-def _entries(index: bytes) -> list[dict[str, Any]]:
-    entries: list[dict[str, Any]] = json.loads(index)["manifests"] if index else []
-    return [entry for entry in entries if NAME in (entry.get("annotations") or {})]
+def stored_name(reference: Reference) -> str:
+    """Return the name under which the index has an image."""
+    # A digest may be that of an index, and says nothing of what the tag beside it means.
+    return str(reference.at(reference.digest) if reference.digest else reference)
+
+
+def _parse_index(index: bytes) -> list[dict[str, Any]] | None:
+    """Return the well-formed entries that have a name, or None if the whole index is damaged."""
+    try:
+        listed = list(json.loads(index)["manifests"])
+    except (ValueError, LookupError, TypeError):
+        return None
+    entries = []
+    for entry in listed:
+        with contextlib.suppress(ValueError, LookupError, TypeError):
+            descriptors.descriptor(entry)
+            _name(entry)
+            entries.append(entry)
+    return entries
+
+
+def _name(entry: Mapping[str, Any]) -> str:
+    return str(entry["annotations"][NAME])
+
+
+def _digest(path: Path) -> str:
+    with path.open("rb") as file:
+        return _digest_of(file)
+
+
+def _digest_of(file: io.BufferedIOBase) -> str:
+    return f"sha256:{hashlib.file_digest(file, 'sha256').hexdigest()}"
 
 
 def _indexes(entry: Mapping[str, Any]) -> list[str]:

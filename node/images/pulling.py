@@ -61,6 +61,8 @@ class Puller:
     ) -> Image:
         """Pull an image. With `for_pod`, the store notes that it took these credentials.
 
+        Without it, an image that is already here is checked thoroughly, and mended.
+
         Raises ImageRefused, RegistryError, InvalidImage or OSError, leaving the name unchanged.
         The error is that of the last mirror or registry that responded, if any did. It is
         ImageNotFound or RegistryUnreachable only if `is_incomplete` is false for the name.
@@ -76,17 +78,20 @@ class Puller:
                 # Some registries set cookies that make their next response fail.
                 cookie_jar=aiohttp.DummyCookieJar(),
             ) as session:
-                way, origin = await self._fetch(session, reference, credentials, keys)
+                way, origin = await self._fetch(session, reference, credentials, keys, for_pod)
             origin = origin if for_pod else Origin(origin.signer)
             digests = [index.digest for index in way[:-1]]
             name = partial(self._store.name, reference, way[-1], indexes=digests, origin=origin)
-            image = await loop.run_in_executor(self._executor, name)
+            image = await loop.run_in_executor(self._executor, partial(name, verify=not for_pod))
         unfinished_pulls.found_mark(self._store, reference).unlink(missing_ok=True)
         return image
 
     def is_incomplete(self, reference: Reference) -> bool:
-        """Whether a registry was seen to have this image, and no pull has succeeded since."""
-        return unfinished_pulls.found_mark(self._store, reference).exists()
+        """Whether this image is damaged, or a registry was seen to have it and no pull has
+        succeeded since.
+        """
+        is_found = unfinished_pulls.found_mark(self._store, reference).exists()
+        return is_found or self._store.is_unusable(reference)
 
     async def _fetch(
         self,
@@ -94,6 +99,7 @@ class Puller:
         reference: Reference,
         credentials: Credentials,
         keys: Sequence[str],
+        for_pod: bool,
     ) -> tuple[list[Descriptor], Origin]:
         """Download all blobs into the store, from the first mirror or registry that has them.
 
@@ -107,7 +113,11 @@ class Puller:
                 pinned = reference.at(way[0].digest)
                 signer = await verification.signer(registry, pinned, keys) if keys else ""
                 content = descriptors.manifest(self._store.blob(way[-1].digest).read_bytes())
-                await self._download_all(registry, {content.config, *content.layers})
+                blobs = {content.config, *content.layers}
+                # A pod may pull at every start, which must not read gigabytes each time.
+                if not (for_pod and self._store.is_unpacked(way[-1])):
+                    await self._discard_damaged(blobs)
+                await self._download_all(registry, blobs)
             except RegistryError as error:
                 errors.append(((registry.found, not isinstance(error, RegistryUnreachable)), error))
             else:
@@ -115,6 +125,8 @@ class Puller:
                 return way, Origin(signer, (login,) if login else ())
         _, furthest = max(reversed(errors), key=lambda each: each[0])
         absent = isinstance(furthest, ImageNotFound | RegistryUnreachable)
+        if self._store.is_unusable(reference):
+            raise RegistryError(f"{furthest}; the stored image is damaged: pull or load it again")
         raise RegistryError(str(furthest)) if absent and self.is_incomplete(reference) else furthest
 
     async def _manifests(self, registry: Registry, reference: Reference) -> list[Descriptor]:
@@ -141,8 +153,9 @@ class Puller:
         """
         if digest and self._store.has_blob(digest) and not self._is_foreign(wanted, digest):
             blob = self._store.blob(digest)
-            if blob.stat().st_size <= MANIFEST_LIMIT:
-                return descriptors.describe(blob.read_bytes())
+            content = blob.read_bytes() if blob.stat().st_size <= MANIFEST_LIMIT else b""
+            if descriptors.digest_of(content) == digest:
+                return descriptors.describe(content)
         found, content = await registry.manifest(wanted.wanted)
         self._store.add_blob(content)
         return found
@@ -158,6 +171,11 @@ class Puller:
             if digest in (image.manifest.digest, *image.index_digests.values())
             for name, origin in image.origins.items()
         )
+
+    async def _discard_damaged(self, blobs: Collection[Descriptor]) -> None:
+        loop = asyncio.get_running_loop()
+        for blob in blobs:
+            await loop.run_in_executor(None, self._store.discard_if_damaged, blob.digest)
 
     async def _download_all(self, registry: Registry, blobs: Collection[Descriptor]) -> None:
         self._on_download(blobs)

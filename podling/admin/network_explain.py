@@ -1,7 +1,7 @@
 """Judges a connection by the NetworkPolicies that the cluster has now, as its nodes do."""
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -27,6 +27,16 @@ from podling.proxy.services import routing_table
 
 REQUEST_SECONDS = 30.0
 KINDS = (kinds.NETWORK_POLICY, kinds.NAMESPACE, kinds.POD, kinds.SERVICE, kinds.ENDPOINT_SLICE)
+SHORT_NAMES = {
+    "Pod": "po", "Service": "svc", "Deployment": "deploy", "ReplicaSet": "rs", "StatefulSet": "sts",
+    "DaemonSet": "ds", "ReplicationController": "rc", "Job": "job",
+}  # fmt: skip
+SPELLINGS = {
+    word: kind
+    for kind, short in SHORT_NAMES.items()
+    for word in (short, kind.lower(), f"{kind.lower()}s")
+}
+"""The kinds that may precede a name, by the words that kubectl takes for them."""
 
 Lister = Callable[[Kind], list[Object]]
 
@@ -113,8 +123,9 @@ class Snapshot:
         host, _, port = destination.rpartition(":")
         if not host or not port:
             raise LauncherError(f"{destination!r} has no port; write it like {destination}:80")
-        caller = self._caller(source, namespace)
-        called, named_ports = self._called(host.strip("[]"), namespace, protocol)
+        caller = self._caller(self._resolved(source, namespace), namespace)
+        target = self._resolved(host.strip("[]"), namespace)
+        called, named_ports = self._called(target, namespace, protocol)
         number = int(port) if port.isdecimal() else named_ports.get(port)
         if number is None:
             raise LauncherError(f"{host} has no {protocol} port named {port!r}")
@@ -124,6 +135,23 @@ class Snapshot:
         frontend = explanations.frontend_of(call, self._frontends)
         verdicts = explanations.verdicts(self._world, call, frontend)
         return Explanation(self._world, call, frontend.name if frontend else "", verdicts)
+
+    def _resolved(self, text: str, namespace: str) -> str:
+        """Turn `deploy/NAME` into one of its pods, and other spellings of a kind into the usual."""
+        word, slash, name = text.partition("/")
+        kind = SPELLINGS.get(word.lower().removesuffix(".apps").removesuffix(".batch"))
+        if not slash or kind is None or text in self._pods:  # A namespace may be named `jobs`.
+            return text
+        if kind in ("Pod", "Service"):
+            return text if text in self._services else f"{kind.lower()}/{name}"
+        key = _key(name, namespace)
+        running = sorted({pod.key for pod in self._world.pods.values()} & self._pods.keys())
+        for pod in sorted(map(self._pods.__getitem__, running), key=meta.is_deleting):
+            if (kind, key) in _workloads(pod):
+                return f"pod/{meta.key(pod)}"
+        if text in self._services:
+            return text
+        raise LauncherError(f"there is no {kind} {key} with a pod that runs on a real node")
 
     def _caller(self, text: str, namespace: str) -> int:
         found = self._find(text, namespace)
@@ -169,6 +197,15 @@ class Snapshot:
                 f"the pod {key} is not running on a real node, so it has no address"
             )
         return address_sets.parse(address)
+
+
+def _workloads(pod: Object) -> Iterator[tuple[str, str]]:
+    """Yield the kinds and keys of a pod's owners, and of its Deployment."""
+    for owner in pod["metadata"].get("ownerReferences") or ():
+        key = meta.join_key(meta.namespace(pod), owner["name"])
+        yield owner["kind"], key
+        if owner["kind"] == "ReplicaSet" and (suffix := meta.labels(pod).get("pod-template-hash")):
+            yield "Deployment", key.removesuffix(f"-{suffix}")
 
 
 def _key(text: str, namespace: str) -> str:

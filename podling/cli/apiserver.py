@@ -12,6 +12,7 @@ from podling.cli.admission_options import admission_options
 from podling.cli.aggregation_options import aggregation_options
 from podling.cli.authentication_options import authentication_options
 from podling.cli.security_options import security_options
+from podling.cli.value_types import WholeDuration
 from podling.cluster.errors import LauncherError
 from podling.programs.standalone.apiserver.aggregation_flags import AggregationFlags
 from podling.programs.standalone.apiserver.apiserver_settings import (
@@ -131,6 +132,7 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 )
 @click.option(
     "--default-not-ready-toleration-seconds",
+    type=WholeDuration(),
     default=300,
     show_default=True,
     metavar="SECONDS",
@@ -138,6 +140,7 @@ PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 )
 @click.option(
     "--default-unreachable-toleration-seconds",
+    type=WholeDuration(),
     default=300,
     show_default=True,
     metavar="SECONDS",

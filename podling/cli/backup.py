@@ -10,20 +10,26 @@ from click.core import ParameterSource
 from podling.admin.backups import archive, passphrases, schedule
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import Administration
+from podling.aiokit import durable_files
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, duration
 from podling.cli.progress import progress, say
+from podling.cli.value_types import UserPath
 from podling.cluster import cluster_file, roster
+from podling.cluster.admin_client import AdminClient, Unreachable
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import LOCK_SECONDS, locked
 from podling.cluster.waiting import Deadline
+from podling.kube import kinds
+from podling.kube.objects.errors import ApiError
+from podling.launcher import missing_volumes
 
 
 @click.command()
 @directory
-@click.argument("path", required=False, type=click.Path(path_type=Path))
+@click.argument("path", required=False, type=UserPath(path_type=Path))
 @click.option(
     "--every",
     type=duration,
@@ -40,7 +46,7 @@ from podling.cluster.waiting import Deadline
 )
 @click.option(
     "--passphrase-file",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=UserPath(exists=True, dir_okay=False, path_type=Path),
     help="Encrypt the backup with the first line of this file, which scheduled backups read each "
     "time (default: not encrypted, although it contains the keys of all Secrets).",
 )
@@ -72,19 +78,20 @@ def backup(
                 _follow(layout, planned)
         elif every is None:
             if path == layout.backups:
-                path.mkdir(mode=0o700, exist_ok=True)
+                durable_files.make_folder(path, 0o700)
             name = schedule.file_name("podling", system_wall_clock(), encrypted=bool(secret))
             _save(layout, path / name if path.is_dir() else path, secret)
         elif every:
             prefix = (
                 f"{cluster.machine.name if cluster.machine else 'podling'}-{cluster.cluster_id:x}"
             )
-            path.mkdir(mode=0o700, parents=True, exist_ok=True)
+            durable_files.make_folder(path, 0o700)
             _follow(
                 layout, Schedule(every, keep, str(path.absolute()), prefix, passphrase_file=secret)
             )
         else:
             layout.backup_schedule.unlink(missing_ok=True)
+            durable_files.sync_folder(layout.root)
             if cluster.machine and roster.load(layout).has_lost_backups:
                 Administration(layout, system_wall_clock, say).forget_lost_backups()
             click.echo("no more backups are scheduled on this machine")
@@ -115,8 +122,11 @@ def restore(
     passphrase_file: Path | None,
 ) -> None:
     """Restore a backup. This is a separate command so that `up` imports the store only for it."""
-    passphrase = passphrases.read_file(passphrase_file) if passphrase_file else b""
-    if not passphrase and passphrases.is_encrypted(path) and sys.stdin.isatty():
+    passphrase = b""
+    if passphrase_file:
+        written = passphrases.read_file(passphrase_file, for_restore=True)
+        passphrase = written or written.as_written
+    elif passphrases.is_encrypted(path) and sys.stdin.isatty():
         passphrase = click.prompt("Passphrase", hide_input=True, err=True).encode()
     say(f"restoring {path}")
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
@@ -126,3 +136,19 @@ def restore(
         )
     if former is not None:
         say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")
+
+
+@click.command()
+@click.pass_obj
+def name_missing_data(layout: Layout) -> None:
+    """After a restore, name the volumes whose data it could not bring back."""
+    cluster = cluster_file.load(layout.cluster_file)
+    try:
+        volumes = AdminClient.of(layout).request("GET", kinds.PERSISTENT_VOLUME.path())["items"]
+    except (Unreachable, ApiError) as error:
+        say(f"warning: cannot check the volumes ({error}); see: podling status")
+        return
+    if missing := list(missing_volumes.problems(layout, cluster, volumes)):
+        say("warning: a backup does not hold the data in volumes")
+    for problem in (*missing, *missing_volumes.elsewhere(cluster, volumes)):
+        say(f"warning: {problem}")

@@ -14,7 +14,8 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cli import chaos_api
 from podling.cli.cluster import local_cluster
 from podling.cli.options import completing, directory, duration, output_format
-from podling.cluster import cluster_file
+from podling.cli.value_types import WholeDuration
+from podling.cluster import cluster_file, faults
 from podling.cluster.layout import Layout
 from podling.launcher.chaos import injector, targets
 from podling.launcher.chaos.injector import Chaos
@@ -203,11 +204,18 @@ def full_disk(layout: Layout, target: str, seconds: float | None) -> None:
 def heal(layout: Layout, names: tuple[str, ...]) -> None:
     """End the faults of links, disks and the API, those of one target, or those between NAMES.
 
-    A target that is named also continues if it is paused, and is started if it was killed. An API
+    Only a target that is named continues if it is paused, or is started if it was killed. An API
     fault is named by its ID.
     """
-    ended = _chaos(layout).heal(*names)
-    click.echo("\n".join(f"healed: {fault}" for fault in ended) or "nothing to heal")
+    if not (names or layout.cluster_file.exists()):
+        click.echo(f"nothing to heal: there is no cluster in {layout.root}")
+        return
+    lines = [f"healed: {fault}" for fault in _chaos(layout).heal(*names)]
+    for fault in () if names else _chaos(layout).stopped():
+        namespace = f" -n {fault.namespace}" if fault.namespace else ""
+        remedy = f"resume{namespace}" if fault.kind == faults.PAUSE else "heal"
+        lines.append(f"still in force: {fault}; end it with: podling chaos {remedy} {fault.target}")
+    click.echo("\n".join(lines) or "nothing to heal")
 
 
 @chaos.command("list")
@@ -232,11 +240,11 @@ def list_faults(layout: Layout, output: str) -> None:
 @directory
 @click.option(
     "--seconds",
-    type=click.IntRange(1, 900),
+    type=WholeDuration(1, 900),
     default=60,
     show_default=True,
-    metavar="SECONDS",
-    help="How long to inject faults.",
+    metavar="DURATION",
+    help="How long to inject faults, at most 15m.",
 )
 @click.option(
     "--seed", type=int, metavar="N", help="Seed of the schedule of faults (default: a random one)."

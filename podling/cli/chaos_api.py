@@ -1,19 +1,56 @@
 """The command `podling chaos api`, which injects faults into the Kubernetes API."""
 
 import json
+import math
+import re
 from typing import Any
 
 import click
 
 from podling.cli.options import directory, duration, output_format
+from podling.cli.value_types import WholeDuration
 from podling.cluster.admin_client import AdminClient
 from podling.cluster.api_faults import Faults
 from podling.cluster.layout import Layout
+from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 ACTIONS = (
     "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events"
 )  # fmt: skip
+FIELDS = {
+    "code": ("code", "an HTTP status from 400 to 599"),
+    "retryAfter": ("retry-after", "a duration from 0 to 1h"),
+    "seconds": ("by", "a duration above 0 and up to 5m"),
+    "resourceVersion": ("at", "a resource version, which is a positive number"),
+    "eventTypes": ("event", "each type only once"),
+    "userAgent": ("user-agent", "at most 512 characters"),
+    "verbs": (
+        "verb",
+        "verbs of Kubernetes, not HTTP methods: get, list, watch, create, update, patch, delete "
+        "or deletecollection",
+    ),
+    "nth": ("nth", f"a number from 1 to {1 << 31}"),
+    "times": ("times", f"a number from 1 to {1 << 31}"),
+    "probability": ("probability", "a share above 0 and up to 1, such as 0.3 for 30 percent"),
+    "seed": ("seed", f"a number from 0 to {1 << 53}"),
+    "forSeconds": ("for", "a duration above 0 and up to 30d"),
+}
+"""For each field of a rule, its flag and the values that the server accepts."""
+WORDS = {
+    "(a )?code": "--code",
+    "retry after": "--retry-after",
+    "(by )?seconds": "--by",
+    "(at a )?resource version": "--at",
+    "event types": "--event",
+    "a user agent": "--user-agent",
+    "a user": "--user",
+    "a seed": "--seed",
+    "a probability": "--probability",
+    "nth": "--nth",
+    "times": "--times",
+}
+"""The flags for the words in which the server refuses a combination of fields."""
 
 
 @click.group()
@@ -27,8 +64,8 @@ def api() -> None:
 @click.option("--code", type=int, metavar="STATUS", help="HTTP status with which `fail` answers.")
 @click.option(
     "--retry-after",
-    type=int,
-    metavar="SECONDS",
+    type=WholeDuration(),
+    metavar="DURATION",
     help="Retry-After header of `fail`; 0 sends none (default: 1 for 429, otherwise none).",
 )
 @click.option(
@@ -105,11 +142,27 @@ def add(layout: Layout, /, action: str, output: str, **fields: Any) -> None:
       stale          serve reads from a frozen or lagging view
       skip-events    leave out watch events
     """
-    state = Faults(AdminClient.of(layout)).add(action, **fields).state
+    if not math.isfinite(fields["probability"] or 0):  # JSON has no such numbers.
+        raise click.UsageError(f"--probability takes {FIELDS['probability'][1]}")
+    try:
+        state = Faults(AdminClient.of(layout)).add(action, **fields).state
+    except errors.BadRequest as error:
+        raise click.UsageError(_about_flags(error.message)) from None
     for replica in state.get("unreached", ()):
         click.echo(f"warning: {replica} did not respond; it follows when it is back", err=True)
     text = f"added rule {state['id']}: {state['description']}"
     click.echo(json.dumps(state, indent=2) if output == "json" else text)
+
+
+def _about_flags(message: str) -> str:
+    """Reword the server's refusal of a rule, which speaks of JSON fields, in terms of flags."""
+    message = message.removeprefix("the request body is not valid: ")
+    if found := re.search(r" - at `\$\.(\w+)", message):
+        flag, expected = FIELDS.get(found[1], (found[1], "at most 512 characters"))
+        return f"--{flag} takes {expected}"
+    for words, flag in WORDS.items():
+        message = re.sub(rf"\b{words}\b", flag, message)
+    return message
 
 
 @api.command("list")

@@ -55,9 +55,9 @@ class _Forward(click.Command):
     metavar="DURATION",
     help="Real time after which to give up, leaving the clock where it is then.",
 )
-@click.argument("by", metavar="DURATION")
+@click.argument("by", type=duration, metavar="DURATION")
 @click.pass_obj
-def advance(layout: Layout, output: str, timeout: float, by: str) -> None:
+def advance(layout: Layout, output: str, timeout: float, by: float) -> None:
     """Move the cluster's time forward by DURATION, such as 90s, 25h or 7d (at most 366d).
 
     CronJobs fire, deadlines and TTLs pass, back-offs end and tolerations run out, in order. The

@@ -18,6 +18,7 @@ from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
+from podling.cli.value_types import Timeout, UserPath, WholeDuration
 from podling.cluster import cluster_file, reconfiguration, roster, settings, user_kubeconfig
 from podling.cluster.api_client import ProbeError
 from podling.cluster.cluster_file import Cluster
@@ -30,7 +31,7 @@ from podling.cluster.waiting import Deadline
 from podling.launcher import machine_limits, outdated
 from podling.launcher.local_cluster import LocalCluster
 
-FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 UNENCRYPTED = (
     "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
     "run `podling up --pod-encryption tls` before other machines join"
@@ -59,10 +60,11 @@ def local_cluster(layout: Layout) -> LocalCluster:
     "--timeout",
     cls=SectionOption,
     section=Section.COMMON.value,
-    default=120.0,
+    type=Timeout(),
+    default="2m",
     show_default=True,
-    metavar="SECONDS",
-    help="Seconds to wait for the cluster to become Ready.",
+    metavar="DURATION",
+    help="How long to wait for the cluster to become Ready.",
 )
 @click.option(
     "--restore",
@@ -129,6 +131,8 @@ def up(
         cluster = local_cluster(layout).up(spec, timeout)
     if new_keys and layout.encryption.exists():
         context.invoke(load_command("podling.cli.encryption:replace_restored_key"))
+    if restore is not None:
+        context.invoke(load_command("podling.cli.backup:name_missing_data"))
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")
@@ -206,8 +210,8 @@ def announce(layout: Layout, cluster: Cluster) -> None:
 @click.option("--keep-volumes", is_flag=True, help="With --purge, keep PersistentVolume data.")
 @click.option(
     "--grace-period",
-    type=click.IntRange(0),
-    metavar="SECONDS",
+    type=WholeDuration(0),
+    metavar="DURATION",
     help="Time limit for each pod to stop; 0 kills at once (default: its own grace period).",
 )
 @click.pass_obj

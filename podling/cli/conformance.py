@@ -9,6 +9,7 @@ import click
 
 import podling
 from podling.cli.options import directory
+from podling.cli.value_types import UserPath
 from podling.cluster import kubectl_program
 from podling.cluster.layout import Layout
 
@@ -22,7 +23,7 @@ TESTS = Path(podling.__file__).with_name("conformance")
 @directory
 @click.option(
     "--kubeconfig",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=UserPath(exists=True, dir_okay=False, path_type=Path),
     help="Kubeconfig of the cluster to test (default: the cluster in --dir if there is one, or "
     "else $KUBECONFIG).",
 )

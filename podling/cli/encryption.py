@@ -6,6 +6,7 @@ from podling.admin.encryption.rotation import Keys
 from podling.aiokit import ids
 from podling.cli.options import directory
 from podling.cli.progress import say
+from podling.cli.value_types import Timeout
 from podling.cluster import secret_keys
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -49,10 +50,11 @@ def status(layout: Layout) -> None:
 )
 @click.option(
     "--timeout",
-    default=300.0,
+    type=Timeout(),
+    default="5m",
     show_default=True,
-    metavar="SECONDS",
-    help="Seconds to wait for a machine that is down or too old to read encrypted Secrets.",
+    metavar="DURATION",
+    help="How long to wait for a machine that is down or too old to read encrypted Secrets.",
 )
 @click.pass_obj
 def rotate(layout: Layout, provider: str | None, kms_endpoint: str | None, timeout: float) -> None:

@@ -9,8 +9,8 @@ from pathlib import Path
 import click
 
 import podling
+from podling.aiokit.durable_files import UNFINISHED
 from podling.cluster import kubectl_program
-from podling.cluster.private_files import UNFINISHED
 from podling.programs.standalone.envtest import etcd, flags
 
 VERSION = "podling"

@@ -16,14 +16,16 @@ import click
 from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
 from podling.cli.progress import progress
+from podling.cli.value_types import UserPath
 from podling.cluster import cluster_file, docker_logins
 from podling.cluster.errors import LauncherError
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
+from podling.launcher import stored_images
 from podling.node.images import archives, layers, references, unfinished_pulls
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_policy import ImageRefused
-from podling.node.images.image_store import Image, ImageStore
+from podling.node.images.image_store import Image, ImageStore, stored_name
 from podling.node.images.logins import Credentials
 from podling.node.images.mapped_images import MappedImage
 from podling.node.images.pulling import Puller
@@ -66,7 +68,7 @@ def pull(layout: Layout, name: str) -> None:
 
 @image.command()
 @directory
-@click.argument("path", type=click.Path(exists=True, path_type=Path))
+@click.argument("path", type=UserPath(exists=True, path_type=Path))
 @click.option(
     "--name",
     default="",
@@ -89,7 +91,7 @@ def load(layout: Layout, path: Path, name: str) -> None:
 @click.option(
     "--output",
     "-o",
-    type=click.Path(path_type=Path),
+    type=UserPath(path_type=Path),
     required=True,
     metavar="FILE",
     help="Archive to write.",
@@ -102,6 +104,9 @@ def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
         found = [_find(store, name) for name in names]
         with output.open("wb") as file:
             archives.save(store, found, file)
+            file.flush()
+            if output.is_file():  # It may be a pipe.
+                os.fsync(file.fileno())
 
 
 @image.command(context_settings={"ignore_unknown_options": True})
@@ -198,7 +203,8 @@ def _located(program: str) -> str:
     """Make a path such as `bin/manager` absolute, since a container has another working
     directory.
     """
-    return os.path.abspath(program) if "/" in program and os.path.isfile(program) else program
+    found = (path for path in (program, os.path.expanduser(program)) if os.path.isfile(path))
+    return next(map(os.path.abspath, found), program) if "/" in program else program
 
 
 def _describe(mapped: MappedImage) -> str:
@@ -215,7 +221,9 @@ def remove(layout: Layout, name: str) -> None:
     """Remove image NAME. Running containers keep its files until they exit."""
     store = ImageStore(layout.image_store)
     with _reported():
-        if (found := store.find(name)) is None:
+        if _is_unusable(store, name):
+            store.untag(None, stored_name(references.parse(name)))
+        elif (found := store.find(name)) is None:
             ImageTable(layout).remove(name)
         elif "@" in name or found.id in (name, f"sha256:{name}"):
             store.remove(found)
@@ -223,6 +231,13 @@ def remove(layout: Layout, name: str) -> None:
             store.untag(found, str(references.parse(name)))
     click.echo(f"{name} is removed")
     _say_where(layout)
+
+
+def _is_unusable(store: ImageStore, name: str) -> bool:
+    try:
+        return store.is_unusable(references.parse(name))
+    except InvalidReference:
+        return False
 
 
 @image.command("list")
@@ -239,6 +254,8 @@ def list_images(layout: Layout) -> None:
         rows += [(name, _describe(mapped), "") for name, mapped in ImageTable(layout).items()]
     for row in rows:
         click.echo("\t".join(row).rstrip())
+    for problem in stored_images.problems(layout):
+        click.echo(f"warning: {problem}", err=True)
     _say_where(layout)
 
 

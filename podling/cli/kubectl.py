@@ -1,5 +1,6 @@
 """The command `podling kubectl`, which runs the real kubectl against this cluster."""
 
+import importlib.util
 import os
 from pathlib import Path
 
@@ -34,6 +35,10 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
     locks = [*(layout.root / "run").glob("replica-*[0-9].lock"), layout.lock("machine")]
     if all(process_lock.holder(lock) is None for lock in locks):
         raise click.ClickException(f"the cluster in {layout.root} is down; start it: podling up")
+    if "explain" in arguments[:1] and not importlib.util.find_spec("kubernetes_validate"):
+        # The cluster puts its own hint into the descriptions of types, but not of plain fields.
+        remedy = "pip install kubernetes-validate"
+        click.echo(f"descriptions need the extra podling[explain]: {remedy}", err=True)
     environment = os.environ | {"KUBECONFIG": _without_colon(layout.kubeconfig)}
     os.execve(program, ["kubectl", *arguments], environment)
 

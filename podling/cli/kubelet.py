@@ -12,6 +12,7 @@ import click
 from click.core import ParameterSource
 
 from podling.cli.options import directory, duration
+from podling.cli.value_types import UserPath, WholeDuration
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.kube.encoding.config_files import FileError
@@ -23,8 +24,8 @@ PROCESS = "podling.programs.standalone.kubelet.kubelet_process"
 CONFIG = "podling.kubelet.config"
 """The key in `context.meta` of the path of --config."""
 
-FILE = click.Path(exists=True, dir_okay=False, resolve_path=True, path_type=Path)
-DIRECTORY = click.Path(file_okay=False, resolve_path=True, path_type=Path)
+FILE = UserPath(exists=True, dir_okay=False, resolve_path=True, path_type=Path)
+DIRECTORY = UserPath(file_okay=False, resolve_path=True, path_type=Path)
 PERCENT = click.IntRange(0, 100)
 
 
@@ -291,8 +292,8 @@ class _KubeletCommand(click.Command):
     "--eviction-max-pod-grace-period",
     default=0,
     show_default=True,
-    type=click.IntRange(0),
-    metavar="SECONDS",
+    type=WholeDuration(0),
+    metavar="DURATION",
     help="Maximum termination grace period of a pod that a soft threshold evicts; 0 allows "
     "only one second.",
 )

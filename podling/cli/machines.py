@@ -10,6 +10,7 @@ from podling.cli.cluster import announce, local_cluster
 from podling.cli.options import directory, duration
 from podling.cli.progress import progress, say
 from podling.cli.status import aligned
+from podling.cli.value_types import Timeout
 from podling.cluster import membership, roster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
@@ -49,10 +50,11 @@ from podling.kube.objects import timestamps
 )
 @click.option(
     "--timeout",
-    default=300.0,
+    type=Timeout(),
+    default="5m",
     show_default=True,
-    metavar="SECONDS",
-    help="Seconds to wait for this machine to become Ready.",
+    metavar="DURATION",
+    help="How long to wait for this machine to become Ready.",
 )
 @click.pass_obj
 def join(layout: Layout, /, address: str, token: str, timeout: float, **machine: str) -> None:

@@ -1,5 +1,6 @@
 """The entry point of the `podling` command, and the list of its subcommands."""
 
+import importlib
 from pathlib import Path
 from typing import Any
 
@@ -7,6 +8,7 @@ import click
 
 import podling
 from podling.cli.lazy_group import LazyGroup, load_command
+from podling.cli.value_types import UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.compat import commands as old_commands
@@ -82,7 +84,10 @@ class MainGroup(LazyGroup):
             return super().invoke(ctx)
         except BrokenPipeError:
             raise
-        except (LauncherError, ApiError, OSError) as error:
+        except ApiError as error:
+            outdated = importlib.import_module("podling.launcher.outdated")
+            raise click.ClickException(outdated.explain(ctx.obj, error)) from error
+        except (LauncherError, OSError) as error:
             raise click.ClickException(str(error)) from error
 
 
@@ -110,7 +115,7 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
     envvar="PODLING_DIR",
     default=DEFAULT_DIR,
     show_default=True,
-    type=click.Path(path_type=Path),
+    type=UserPath(path_type=Path),
     metavar="DIRECTORY",
     help="Directory of the cluster's data, certificates and logs. Also set by $PODLING_DIR.",
 )

@@ -12,6 +12,7 @@ import click
 from podling import __version__
 from podling.admin import newly_enforced
 from podling.admin.machines import diagnosis, upgrades
+from podling.aiokit import durable_files
 from podling.cli.cluster import announcing_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
@@ -55,9 +56,9 @@ def install(layout: Layout, unit: str) -> None:
     user = os.geteuid() != 0
     path = supervision.unit_directory(user=user) / f"{unit}.service"
     _check_unit(layout, unit, path)
-    path.parent.mkdir(parents=True, exist_ok=True)
+    durable_files.make_folder(path.parent)
     supervision.save_private_environment(layout)
-    path.write_text(supervision.unit(layout, user=user))
+    durable_files.write(path, os.fsencode(supervision.unit(layout, user=user)), 0o644)
     click.echo(f"wrote {path}")
     if not SYSTEMD_RUNS.is_dir():
         command = shlex.join(supervision.command(layout, "supervise"))
@@ -70,10 +71,11 @@ def install(layout: Layout, unit: str) -> None:
         systemctl = ["env", f"XDG_RUNTIME_DIR=/run/user/{os.geteuid()}", "systemctl", "--user"]
     _run(*systemctl, "daemon-reload")
     _run(*systemctl, "enable", path.name)
+    os.sync()  # systemd syncs neither the link that enables the unit nor the mark for lingering.
     launcher = local_cluster(layout)
     launcher.down(purge=False)
     _run(*systemctl, "restart", path.name)
-    write_private(layout.service, shlex.join([*systemctl, "start", path.name]))
+    write_private(layout.service, shlex.join([*systemctl, "start", path.name]), durable=True)
     launcher.up(ClusterSpec(), TIMEOUT)
     click.echo(f"{path.name} runs, and starts at boot")
 
@@ -82,7 +84,7 @@ def _check_unit(layout: Layout, name: str, path: Path) -> None:
     """Refuse an invalid unit name, or one that belongs to another cluster that still exists."""
     if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
         raise click.ClickException(f"--unit takes letters, digits and dashes, not {name!r}")
-    if path.exists():
+    if path.exists() and path.read_bytes().strip(b"\0"):  # A power cut may have emptied it.
         owner = supervision.cluster_of(path) or path
         if owner.exists() and not owner.samefile(layout.cluster_file):
             raise click.ClickException(f"{path} is not this cluster's: choose another --unit")

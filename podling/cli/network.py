@@ -43,8 +43,9 @@ def explain(
     """Say whether NetworkPolicies allow a connection, and which rule decides.
 
     SOURCE is a pod, as NAME or NAMESPACE/NAME, or an IP address. DESTINATION is a pod, a Service or
-    an IP address; write service/NAME if a pod has the same name. PORT is a number or a name. The
-    exit status is 1 if the connection is denied.
+    an IP address; write service/NAME if a pod has the same name. As in kubectl, deploy/NAME,
+    sts/NAME, ds/NAME and job/NAME stand for one of their pods. PORT is a number or a name. The exit
+    status is 1 if the connection is denied.
     """
     cluster = cluster_file.load(layout.cluster_file)
     snapshot = network_explain.read_cluster(layout, cluster)

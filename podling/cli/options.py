@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 import click
 
-from podling.aiokit import durations
+from podling.cli.value_types import Duration, UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 
@@ -15,14 +15,14 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 def _use(context: click.Context, _: click.Parameter, value: Path | None) -> None:
     if value is not None:
-        context.obj = Layout.at(value)
+        context.obj = context.find_root().obj = Layout.at(value)
 
 
 def directory(function: Function) -> Function:
     """Accept `--dir` after the command as well as before it."""
     return click.option(
         "--dir",
-        type=click.Path(path_type=Path),
+        type=UserPath(path_type=Path),
         expose_value=False,
         callback=_use,
         is_eager=True,
@@ -31,10 +31,8 @@ def directory(function: Function) -> Function:
     )(function)
 
 
-def duration(text: str) -> float:
-    """Parse the value of an option such as `--ttl 1h30m` into seconds."""
-    return durations.parse(text)
-
+duration = Duration()
+"""The type of an option such as `--ttl 1h30m`, whose value is in seconds."""
 
 output_format = click.option(
     "-o",

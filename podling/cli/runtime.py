@@ -8,6 +8,7 @@ import click
 
 from podling.cli.options import directory
 from podling.cli.setting_options import setting_options
+from podling.cli.value_types import UserPath
 from podling.cluster import image_policy_file
 from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
@@ -45,7 +46,7 @@ def pod_cidr(text: str) -> IPv4Network:
 @setting_options("registry_mirror", "insecure_registry", "image_policy")
 @click.option(
     "--nri-socket",
-    type=click.Path(dir_okay=False, resolve_path=True, path_type=Path),
+    type=UserPath(dir_okay=False, resolve_path=True, path_type=Path),
     help="Socket on which to accept NRI plugins, which expect /var/run/nri/nri.sock (default: "
     "no NRI).",
 )

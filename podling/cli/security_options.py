@@ -5,13 +5,14 @@ from typing import Any
 
 import click
 
+from podling.cli.value_types import WholeDuration
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
 
 def _option(flag: str, metavar: str, text: str, **details: Any) -> Any:
     default = getattr(SecurityFlags(), flag.replace("-", "_"))
     if type(default) is int:
-        details["type"] = click.IntRange(0)
+        details.setdefault("type", click.IntRange(0))
     details |= {"default": default, "show_default": bool(default), "metavar": metavar}
     return click.option(f"--{flag}", help=text, **details)
 
@@ -27,7 +28,10 @@ _OPTIONS = (
     _option("audit-log-maxsize", "MIB", "Size at which the audit log is rotated; 0 for never."),
     _option("audit-log-maxbackup", "N", "Number of rotated audit logs to keep; 0 keeps all."),
     _option(
-        "audit-log-maxage", "DAYS", "Age at which rotated audit logs are removed; 0 for never."
+        "audit-log-maxage",
+        "DAYS",
+        "Age at which rotated audit logs are removed; 0 for never.",
+        type=WholeDuration(0, unit="d"),
     ),
     _option(
         "audit-log-mode",

@@ -8,6 +8,7 @@ import click
 from click.core import ParameterSource
 
 from podling.cli.sections import SectionOption
+from podling.cli.value_types import UserPath
 from podling.cluster import settings, settings_file
 from podling.cluster.flag_values import SettingsError
 from podling.cluster.setting_rows import Flag, Setting
@@ -59,13 +60,13 @@ def _type(row: Setting, flag: Flag) -> Any:
     if flag.path == "directory":
         return _OptionalPath(exists=True, file_okay=False, resolve_path=True)
     if flag.path and (row.read or row.store):  # Those read the file and explain their failures.
-        return click.Path(dir_okay=False)
+        return UserPath(dir_okay=False)
     if flag.path:
-        return click.Path(exists=True, dir_okay=False, path_type=Path)
+        return UserPath(exists=True, dir_okay=False, path_type=Path)
     return str if flag.repeatable else type(flag.default)
 
 
-class _OptionalPath(click.Path):
+class _OptionalPath(UserPath):
     """A path for which the empty string means none."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:

@@ -7,6 +7,8 @@ from pathlib import Path
 import click
 
 from podling.aiokit import ids
+from podling.cli.value_types import UserPath
+from podling.kube.encoding import config_files
 from podling.simulate.cluster import injected_bugs as cluster_bugs
 from podling.simulate.cluster import runs as cluster_runs
 from podling.simulate.cluster.scenarios import SCENARIOS
@@ -60,12 +62,12 @@ def simulate() -> None:
 @click.option(
     "--schedule",
     "replayed",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=UserPath(exists=True, dir_okay=False, path_type=Path),
     help="Replay a schedule that --save wrote, instead of generating one from a seed.",
 )
 @click.option(
     "--save",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=UserPath(dir_okay=False, path_type=Path),
     help="Write the schedule to this file. If the run fails, the reduced schedule is written.",
 )
 @click.pass_context
@@ -168,7 +170,7 @@ def _schedules(
 ) -> Iterable[Schedule]:
     if replayed is not None:
         try:
-            return [Schedule.from_json(replayed.read_text())]
+            return [Schedule.from_json(config_files.decode(replayed.read_bytes()))]
         except UnknownSchedule as error:
             raise click.ClickException(f"{replayed}: {error}") from None
     return (generate(number, steps) for number in _seeds(seed, seeds))

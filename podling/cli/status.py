@@ -19,7 +19,7 @@ from podling.cluster.admin_client import AdminClient, Unreachable
 from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
-from podling.launcher import blocking_webhooks, health, machine_limits, strays
+from podling.launcher import health, machine_limits, stored_images, strays, stuck_objects
 from podling.launcher.chaos import api_rules
 from podling.launcher.status import ClusterStatus, observe
 
@@ -38,6 +38,7 @@ def status(layout: Layout, output: str, check: bool) -> None:
     host = health.observe(layout, cluster)
     problems = list(health.host_problems(host, seen.directory))
     problems += filter(None, [secret_keys.problem(layout)])
+    problems += stored_images.problems(layout)
     content, lines = seen.to_json(), [_text(seen), ""]
     if optional_parts.INGRESS not in optional_parts.parse(cluster.disable) and cluster.nodes:
         http, https = cluster.local_ingress_ports
@@ -62,7 +63,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [f"the cluster version is {version}"] if version else []
         well = _resilience(cluster, machines)
     if any(replica.serves for replica in seen.replicas):
-        problems += blocking_webhooks.problems(layout, cluster)
+        problems += stuck_objects.problems(layout, cluster, system_wall_clock() + offset)
+        lines += stuck_objects.notes(layout, cluster) if output == "text" else []
     if all(replica.serves for replica in seen.replicas):  # Otherwise this takes seconds.
         problems += map(health.in_force, api_rules.in_force(local_cluster(layout), ()))
     content |= {"version": podling.__version__, "problems": problems}

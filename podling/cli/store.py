@@ -8,15 +8,16 @@ import os
 import sys
 from collections.abc import Iterator
 from dataclasses import Field, fields
-from pathlib import Path
 from typing import Any
 
 import click
 from click.core import ParameterSource
 
 from podling import __version__
+from podling.aiokit import user_paths
 from podling.cli.lazy_group import LazyGroup
 from podling.cli.sections import OTHER, SectionedCommand, SectionOption
+from podling.cli.value_types import WholeDuration
 from podling.cluster.errors import LauncherError
 from podling.controlplane.store.version import VERSION
 from podling.programs.standalone.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
@@ -25,6 +26,8 @@ from podling.programs.standalone.store.store_settings import settings
 PROCESS = "podling.programs.standalone.store.store_process"
 CONFIG_FILES = "podling.programs.standalone.store.config_file"
 CONFIG_FILE = "config_file"
+UNITS = {"heartbeat-interval": "ms", "election-timeout": "ms", "auth-token-ttl": "s"}
+"""The durations that etcd takes as bare numbers, with their units."""
 ENVIRONMENT = "ETCD_"
 COMMANDS = {
     "inspect": "podling.cli.store_files:inspect",
@@ -95,6 +98,8 @@ def _option(each: "Field[Any]") -> FlagOption:
     if isinstance(each.default, bool):
         # As Go has it: --flag and --flag=true.
         kind |= {"is_flag": False, "flag_value": "true"}
+    if name in UNITS:
+        kind["type"] = WholeDuration(unit=UNITS[name])
     aliases: tuple[str, ...] = each.metadata["aliases"]
     return FlagOption(
         f"--{name}",
@@ -131,7 +136,9 @@ def _run(context: click.Context, /, config_file: str, **values: Any) -> None:
     try:
         if config_file:
             _warn_of_ignored(context, config_file, values)
-            checked = importlib.import_module(CONFIG_FILES).settings_of(Path(config_file))
+            checked = importlib.import_module(CONFIG_FILES).settings_of(
+                user_paths.expand(config_file)
+            )
         else:
             given = _given(context, values)
             _warn_of_strange_variables(values)

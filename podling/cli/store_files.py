@@ -13,6 +13,7 @@ import click
 
 from podling.admin.backups import snapshot_download
 from podling.admin.backups.snapshot_download import Endpoint
+from podling.cli.value_types import Timeout, UserPath
 from podling.cluster import etcd_urls
 from podling.cluster.errors import LauncherError
 from podling.controlplane.store.offline import (
@@ -30,9 +31,9 @@ from podling.controlplane.store.offline.saved_snapshot import SnapshotStatus
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 
-DIRECTORY = click.Path(file_okay=False, path_type=Path)
-FILE = click.Path(dir_okay=False, path_type=Path)
-EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+DIRECTORY = UserPath(file_okay=False, path_type=Path)
+FILE = UserPath(dir_okay=False, path_type=Path)
+EXISTING_FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 
 
 @contextmanager
@@ -131,10 +132,11 @@ def snapshot() -> None:
 )
 @click.option(
     "--command-timeout",
-    default=30.0,
+    type=Timeout(),
+    default="30s",
     show_default=True,
-    metavar="SECONDS",
-    help="Seconds to wait for each response of the member.",
+    metavar="DURATION",
+    help="How long to wait for each response of the member.",
 )
 def save(file: Path, endpoints: str, command_timeout: float, **access: Any) -> None:
     """Save a snapshot of a running member to FILE."""

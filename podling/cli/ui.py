@@ -13,6 +13,7 @@ import click
 
 from podling.aiokit import components
 from podling.cli.options import directory
+from podling.cli.value_types import UserPath
 from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig
@@ -27,7 +28,7 @@ COLLECT_AFTER = (200_000, 20, 50)
 @click.option(
     "--kubeconfig",
     "path",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=UserPath(exists=True, dir_okay=False, path_type=Path),
     help="Kubeconfig whose user reads the cluster (default: that of the cluster in --dir).",
 )
 @click.option(
@@ -42,7 +43,7 @@ COLLECT_AFTER = (200_000, 20, 50)
 @click.option(
     "--export",
     "target",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=UserPath(dir_okay=False, path_type=Path),
     metavar="FILE.html",
     help="Write the timeline to this file and exit, instead of serving the page.",
 )

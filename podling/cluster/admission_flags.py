@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.cluster.flag_values import SettingsError
 from podling.controlplane.apiserver.admission import configuration
 from podling.controlplane.controllers import selection
@@ -21,10 +22,12 @@ def read_config(path: Path | str) -> str:
     """
     if not path:
         return ""
-    file = Path(path).expanduser()
+    file = user_paths.expand(path)
     try:
         text = config_files.decode(file.read_bytes())
-        return configuration.self_contained(text, lambda name: (file.parent / name).read_bytes())
+        return configuration.self_contained(
+            text, lambda name: user_paths.beside(file.parent, name).read_bytes()
+        )
     except OSError as error:
         raise SettingsError(f"cannot read {error.filename}: {error.strerror}") from None
     except ValueError as error:

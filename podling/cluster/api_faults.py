@@ -141,7 +141,7 @@ class Faults:
         fields["for_seconds"] = fields.pop("duration", fields.get("for_seconds"))
         for name in ("seconds", "for_seconds"):
             if isinstance(fields.get(name), str):
-                fields[name] = durations.parse(fields[name])
+                fields[name] = durations.parse_option(fields[name])
             elif isinstance(fields.get(name), timedelta):
                 fields[name] = fields[name].total_seconds()
         rule = {_camel(name): value for name, value in fields.items() if value is not None}

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from podling.aiokit import durable_files
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
@@ -109,6 +110,8 @@ class Authority:
             authority.save(certificate, key)
             return authority
         try:
+            if not certificate.exists() and _pending(certificate).exists():
+                _pending(certificate).replace(certificate)  # `save` was interrupted.
             return cls.load(certificate, key, clock)
         except (OSError, ValueError) as error:
             raise CredentialsError(
@@ -142,19 +145,27 @@ class Authority:
         return same and not _out_of_date(found, self._clock())
 
     def save(self, certificate: Path, key: Path) -> None:
+        """Write both files. Once the key is on disk, so is the certificate, under some name."""
+        write_private(_pending(certificate), self.pem, durable=True)
         write_private(key, _key_pem(self._key), durable=True)
-        write_private(certificate, _pem(self._certificate), durable=True)
+        _pending(certificate).replace(certificate)
+        durable_files.sync_folder(certificate.parent)
 
     @property
     def pem(self) -> bytes:
         """The CA certificate in PEM, for clients to trust."""
         return _pem(self._certificate)
 
-    def issue(self, subject: Subject, certificate: Path, key: Path) -> None:
-        """Sign a certificate for both ends of TLS and write it, and its new key, as PEM files."""
+    def issue(
+        self, subject: Subject, certificate: Path, key: Path, *, durable: bool = False
+    ) -> None:
+        """Sign a certificate for both ends of TLS and write it, and its new key, as PEM files.
+
+        They need not be `durable` if every start goes through `issue_unless_good`.
+        """
         signed, private = self.sign(subject)
-        write_private(key, private)
-        write_private(certificate, signed)
+        write_private(key, private, durable=durable)
+        write_private(certificate, signed, durable=durable)
 
     def issue_unless_good(self, subject: Subject, certificate: Path, key: Path) -> str:
         """Keep the files of a former start if they are good; otherwise `issue`.
@@ -225,6 +236,10 @@ class Authority:
             raise ValueError(f"it does not name {names}")
         if reason := _out_of_date(found, self._clock()):
             raise ValueError(reason)
+
+
+def _pending(certificate: Path) -> Path:
+    return certificate.with_name(f"{certificate.name}.pending")
 
 
 def _out_of_date(certificate: x509.Certificate, now: float) -> str:

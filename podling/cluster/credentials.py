@@ -112,7 +112,7 @@ def renew(layout: Layout, cluster: Cluster, clock: WallClock) -> None:
     signer = authority(layout, cluster, clock)
     for name, subject in _identities(cluster):
         request = certificates.signing_request(layout.key(name))
-        write_private(layout.certificate(name), signer.sign_request(subject, request))
+        write_private(layout.certificate(name), signer.sign_request(subject, request), durable=True)
 
 
 def machine_identities(machine: Machine) -> dict[str, Subject]:

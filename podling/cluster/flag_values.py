@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from podling.aiokit import durations
+from podling.aiokit import durations, user_paths
 from podling.cluster.errors import LauncherError
 
 
@@ -13,14 +13,17 @@ class SettingsError(LauncherError):
 def duration(flag: str, text: str) -> float:
     """Parse a duration such as `1m30s` into seconds. Raises SettingsError."""
     try:
-        return durations.parse(text)
+        return durations.parse_option(text)
     except ValueError as error:
         raise SettingsError(f"--{flag}: {error}") from None
 
 
 def path(text: str) -> Path | None:
-    """Return the flag's value as a path, or None if it is empty."""
-    return Path(text).expanduser() if text else None
+    """Return the flag's value as a path, or None if it is empty. Raises SettingsError."""
+    try:
+        return user_paths.expand(text) if text else None
+    except FileNotFoundError as error:
+        raise SettingsError(f"{text}: {error.strerror}") from None
 
 
 def check_pair(

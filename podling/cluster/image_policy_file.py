@@ -4,6 +4,7 @@ import importlib
 import json
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.cluster.flag_values import SettingsError
 from podling.kube.encoding import config_files
 from podling.node.images import image_policy
@@ -20,8 +21,8 @@ def read(path: Path | str) -> str:
     """
     if not path:
         return ""
-    file = Path(path).expanduser()
     try:
+        file = user_paths.expand(path)
         content = config_files.parse(file.read_bytes(), unique=True)
         ImagePolicy.parse(content)
         for rule in content["rules"]:
@@ -42,7 +43,11 @@ def load(text: str) -> ImagePolicy:
 def _key(given: str, directory: Path) -> str:
     """Return the valid public key that `given` is, or that the file of that name holds."""
     is_inline = "-----BEGIN" in given
-    pem = given if is_inline else config_files.decode((directory / given).read_bytes())
+    pem = (
+        given
+        if is_inline
+        else config_files.decode(user_paths.beside(directory, given).read_bytes())
+    )
     try:
         if pem.count("-----BEGIN") > 1:
             raise ValueError("it holds more than one key; list each by itself")

@@ -30,6 +30,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.cluster.errors import LauncherError
 from podling.compat import old_names
 
@@ -39,6 +40,8 @@ PROCESS_NAME_MAX = 24
 FOLDERS = ("pki", "data", "logs", "run")
 LAUNCHER = "launcher"
 """The name of the `busy` lock that a command holds while it starts or stops processes."""
+RESTORING = "restoring"
+"""The name of the file that exists while `podling up --restore` writes the stores."""
 ADMIN = "admin"
 """The name of the administrator's certificate and key."""
 OWN_FILES = (
@@ -68,7 +71,7 @@ class Layout:
 
     @classmethod
     def at(cls, root: Path) -> "Layout":
-        return cls(Path(os.path.abspath(root.expanduser())))
+        return cls(Path(os.path.abspath(user_paths.expand(root))))
 
     @property
     def cluster_file(self) -> Path:

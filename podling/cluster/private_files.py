@@ -7,15 +7,13 @@ depends on the old one reads and writes within `locked`.
 import contextlib
 import fcntl
 import os
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from podling.aiokit.durable_files import replacing
 from podling.cluster.waiting import Deadline
 
-UNFINISHED = ".new"
-"""The suffix of the temporary file beside the target, which remains only after a kill."""
 LOCK_SECONDS = 60.0
 """How long to wait for a lock. Writing takes milliseconds, but the machine may be busy."""
 
@@ -24,24 +22,6 @@ def write_private(path: Path, text: str | bytes, *, durable: bool = False) -> No
     """Replace a file atomically, with mode 0600. With `durable`, it is on disk on return."""
     with replacing(path, durable=durable) as file:
         file.write(text.encode() if isinstance(text, str) else text)
-
-
-@contextlib.contextmanager
-def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
-    """Like `write_private`, but yield a file for content that is written in pieces."""
-    descriptor, beside = tempfile.mkstemp(UNFINISHED, f".{path.name}.", path.parent)
-    try:
-        with open(descriptor, "wb") as file:
-            yield file
-            if durable:
-                file.flush()
-                os.fsync(descriptor)
-        os.replace(beside, path)
-    except BaseException:
-        Path(beside).unlink(missing_ok=True)
-        raise
-    if durable:
-        _sync_folder(path.parent)
 
 
 @contextlib.contextmanager
@@ -69,11 +49,3 @@ def try_lock(path: Path) -> BinaryIO | None:
             return file
     file.close()
     return None
-
-
-def _sync_folder(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

@@ -7,6 +7,7 @@ import importlib
 from collections.abc import Callable
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.cluster.flag_values import SettingsError
 from podling.kube.encoding import config_files
 
@@ -18,7 +19,7 @@ KUBECONFIG = "podling.kube.client.kubeconfig"
 def read(path: Path | str, parser: str) -> str:
     """Return the text of a file that the module `parser` accepts. Raises SettingsError."""
     try:
-        text = config_files.decode(Path(path).expanduser().read_bytes())
+        text = config_files.decode(user_paths.expand(path).read_bytes())
         importlib.import_module(parser).parse(text)
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}") from None
@@ -38,7 +39,7 @@ def audit_webhook(path: Path | str, _: Callable[[str], None] | None = None) -> s
     """
     try:
         if path:
-            importlib.import_module(KUBECONFIG).load(Path(path).expanduser()).ssl_context()
+            importlib.import_module(KUBECONFIG).load(user_paths.expand(path)).ssl_context()
     except ValueError as error:
         raise SettingsError(str(error)) from None
-    return str(path and Path(path).expanduser().absolute())
+    return str(path and user_paths.expand(path).absolute())

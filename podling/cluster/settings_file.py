@@ -7,6 +7,7 @@ import difflib
 from pathlib import Path
 from typing import Any
 
+from podling.aiokit import user_paths
 from podling.cluster import settings
 from podling.cluster.flag_values import SettingsError
 from podling.cluster.setting_rows import Flag
@@ -50,4 +51,7 @@ def _value(flag: Flag, value: Any, directory: Path) -> str | list[str]:
         raise ValueError(f"{flag.key} must be {expected}")
     if flag.repeatable:
         return list(map(str, items))
-    return str(directory / Path(value).expanduser() if flag.path and value else value)
+    try:
+        return str(directory / user_paths.expand(str(value)) if flag.path and value else value)
+    except FileNotFoundError as error:
+        raise ValueError(f"{flag.key}: {value}: {error.strerror}") from None

@@ -5,10 +5,10 @@ Their names and meanings are those of kube-apiserver.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from podling.aiokit import user_paths
 from podling.aiokit.tls import verifying_context
 from podling.cluster.flag_values import SettingsError
 from podling.cluster.setting_rows import Flag
@@ -104,7 +104,7 @@ def read_token_file(path: str) -> str:
     if not path:
         return ""
     try:
-        text = config_files.decode(Path(path).expanduser().read_bytes())
+        text = config_files.decode(user_paths.expand(path).read_bytes())
         token_file.check(text)
     except OSError as error:
         raise SettingsError(f"--token-auth-file: {error}") from None
@@ -144,7 +144,7 @@ def _authority(path: str) -> str:
         return ""
     try:
         # Comments between the certificates may have any characters; `ssl` takes only ASCII.
-        text = Path(path).expanduser().read_text(encoding="ascii", errors="ignore")
+        text = user_paths.expand(path).read_text(encoding="ascii", errors="ignore")
         # An empty text would mean all of the machine's authorities.
         verifying_context(cadata=text or "\n")
     except OSError as error:

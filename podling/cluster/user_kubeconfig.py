@@ -11,10 +11,11 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from podling.aiokit import user_paths
+from podling.aiokit.durable_files import replacing
 from podling.cluster.errors import LauncherError
 from podling.cluster.kubeconfigs import Access
 from podling.cluster.layout import ADMIN, Layout
-from podling.cluster.private_files import replacing
 from podling.cluster.waiting import wait_for
 from podling.kube.encoding import config_files, yaml_writer
 
@@ -27,7 +28,7 @@ def search_path(layout: Layout, environment: Mapping[str, str]) -> list[Path]:
     listed = [Path(each) for each in environment.get("KUBECONFIG", "").split(os.pathsep) if each]
     others = [path for path in listed if path.resolve() != layout.kubeconfig.resolve()]
     existing = [path for path in others if path.exists()]
-    return [*(existing or others[-1:]), Path("~/.kube/config").expanduser()]
+    return [*(existing or others[-1:]), user_paths.expand("~/.kube/config")]
 
 
 def merge(layout: Layout, server: str, path: Path, name: str) -> bool:

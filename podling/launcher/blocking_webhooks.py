@@ -1,34 +1,22 @@
 """Finds admission webhooks that keep their own pods from being created, for `podling status`."""
 
 from collections.abc import Callable, Iterator
-from functools import partial
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster
-from podling.cluster.layout import Layout
+from podling.cluster.api_client import ProbeError
 from podling.controlplane.apiserver.admission.dynamic import self_blocking
 from podling.kube import kinds
 from podling.kube.objects import label_selectors, meta, pod_state
 from podling.kube.objects.meta import Object
-from podling.launcher.status import ASK_SECONDS
 
 #: Returns the JSON at an API path. Raises ProbeError.
 Get = Callable[[str], Any]
 
 
-def problems(layout: Layout, cluster: Cluster) -> list[str]:
-    """Return a problem, with its remedy, for each such webhook; none if the API is down."""
-    with ApiProbe.of(layout).session(ASK_SECONDS) as session:
-        try:
-            return list(_find(partial(session.get_json, cluster.api_address, cluster.api_port)))
-        except ProbeError:
-            return []
-
-
-def _find(get: Get) -> Iterator[str]:
+def find(get: Get) -> Iterator[str]:
+    """Yield a problem, with its remedy, for each such webhook. Raises ProbeError."""
     for kind in (kinds.MUTATING_WEBHOOK_CONFIGURATION, kinds.VALIDATING_WEBHOOK_CONFIGURATION):
         for configuration in get(f"{kind.path()}?resourceVersion=0")["items"]:
             for hook, reference in self_blocking.guarding_services(configuration):

@@ -33,6 +33,8 @@ class Host:
     """An explanation if the machine no longer has its advertised address, otherwise empty."""
     misplaced_service: str = ""
     """The installed systemd unit, if it starts the cluster of a different directory."""
+    damaged_service: str = ""
+    """The file of the installed service that is empty, if there is one."""
     faults: tuple[Fault, ...] = ()
     """The injected faults, except the killed and paused processes named above."""
 
@@ -57,6 +59,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         disk_free=shutil.disk_usage(layout.root).free,
         lost_address=membership.lost_address(cluster),
         misplaced_service=str(supervision.misplaced_service(layout) or ""),
+        damaged_service=str(supervision.damaged_service(layout) or ""),
         faults=tuple(
             fault
             for fault in FaultBoard(layout).in_force()
@@ -89,6 +92,11 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
             f"{host.misplaced_service} starts the cluster of another directory, so this one does "
             "not start at boot; run: podling install"
         )
+    if host.damaged_service:
+        yield (
+            f"{host.damaged_service} is empty, so the cluster may not start at boot; "
+            "run: podling install"
+        )
 
 
 def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> Iterator[str]:
@@ -99,7 +107,7 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
         return
     serving = [replica for replica in seen.replicas if replica.serves]
     if not serving:
-        yield _no_api(len(seen.replicas), has_stores=has_stores)
+        yield _no_api(seen, has_stores=has_stores)
     # With old code, what seems stopped may be a process that its version does not have.
     if host.stopped and not host.outdated:
         yield _stopped(host.stopped)
@@ -111,6 +119,11 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
     for node in seen.nodes:
         if serving and node.name not in explained and node.ready != "True":
             yield f"{node.name} is not Ready; see: podling kubectl describe node {node.name}"
+    if serving and (hollow := seen.hollow_nodes) and hollow.pid and hollow.ready < hollow.count:
+        yield (
+            f"only {hollow.ready} of {hollow.count} hollow nodes are known to be Ready; "
+            "see: podling kubectl get nodes"
+        )
 
 
 def in_force(fault: Fault) -> str:
@@ -128,7 +141,14 @@ def notes(host: Host) -> Iterator[str]:
         )
 
 
-def _no_api(replicas: int, *, has_stores: bool) -> str:
+def _no_api(seen: ClusterStatus, *, has_stores: bool) -> str:
+    replicas = len(seen.replicas)
+    stores = sum(each.store_pid is not None for each in seen.replicas)
+    if all(each.role in ("down", "silent") for each in seen.replicas) and (
+        stores > replicas // 2 or not has_stores
+    ):
+        # Only an API server could tell whether its store has a quorum.
+        return "the API is unavailable: no replica's API server responds"
     if not has_stores:
         return "the API is unavailable: no replica runs and reaches an etcd with a quorum"
     return f"the API is unavailable: there is no quorum, which takes {replicas // 2 + 1} replica(s)"

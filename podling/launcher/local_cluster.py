@@ -6,6 +6,7 @@ conditions.
 
 import contextlib
 import dataclasses
+import importlib
 import os
 import random
 import socket
@@ -14,6 +15,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, BinaryIO
 
 import podling
+from podling.aiokit.durable_files import UNFINISHED
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
 from podling.cluster import (
@@ -29,8 +31,8 @@ from podling.cluster import (
 from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import ClusterError
-from podling.cluster.layout import LAUNCHER, DirectoryError, Layout
-from podling.cluster.private_files import UNFINISHED, try_lock
+from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
+from podling.cluster.private_files import try_lock
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
 from podling.launcher import hollow_nodes, outdated, strays, supervision
@@ -96,6 +98,10 @@ class LocalCluster:
         if self.layout.cluster_file.exists():
             self.layout.check_owner()
             self._check_in_memory(spec, changes)
+            if self.layout.image_store.exists():  # Otherwise its code is not even imported.
+                images = importlib.import_module("podling.launcher.stored_images")
+                images.recover(self.layout, self._say)
+                deadline = Deadline(timeout, self._say)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
@@ -309,7 +315,10 @@ class LocalCluster:
         self, spec: ClusterSpec, changes: Mapping[str, Any]
     ) -> tuple[Cluster, socket.socket | None]:
         if self.layout.cluster_file.exists():
+            (self.layout.root / RESTORING).unlink(missing_ok=True)
             return self.load(), None
+        if (self.layout.root / RESTORING).exists():
+            raise ClusterError("a restore was interrupted; repeat it: podling up --restore FILE")
         if self.layout.has_data():
             raise ClusterError(
                 f"{self.layout.cluster_file} is missing, but {self.layout.root / 'data'} has a "
@@ -427,7 +436,7 @@ class LocalCluster:
             if not remove_tree(folder, own_disk=folder.parent == root):
                 self._say(f"kept in {folder}: mounts, and what this user may not remove")
         files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
-        files += [self.layout.root / clock_file.NAME]
+        files += [root / clock_file.NAME, root / RESTORING]
         files += [self.layout.backup_schedule, self.layout.service, self.layout.service_environment]
         files += [self.layout.cluster_file]
         for file in (*files, *root.glob(f".*{UNFINISHED}")):

@@ -1,9 +1,14 @@
 """Finds the processes that still run an earlier version than the installed one."""
 
+import contextlib
 from dataclasses import dataclass
+from http import HTTPStatus
 
+from podling.cluster import cluster_file
 from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.kube.objects.errors import ApiError
 from podling.launcher.forking import fork_client, running_code
 
 FIRST_SHIM_SUFFIX = "-launcher"
@@ -54,3 +59,15 @@ def find(layout: Layout, cluster: Cluster) -> Outdated:
             version = code.version
             restart.append(name)
     return Outdated(version, tuple(restart), tuple(kept))
+
+
+def explain(layout: Layout, error: ApiError) -> str:
+    """Return the message of an error, and its likely remedy if the server runs old code."""
+    with contextlib.suppress(LauncherError, OSError):
+        cluster = cluster_file.load(layout.cluster_file)
+        if error.code == HTTPStatus.NOT_FOUND and (old := find(layout, cluster)):
+            return (
+                f"{error}; the cluster still runs Podling {old.version}, which may lack this "
+                f"command: restart it with: podling {'upgrade' if cluster.machine else 'up'}"
+            )
+    return str(error)

@@ -96,10 +96,30 @@ def stop_service(layout: Layout) -> None:
 
 
 def _control(layout: Layout, verb: str) -> bool:
-    if not layout.service.exists() or misplaced_service(layout):
+    service = _installed(layout)
+    if service is None or misplaced_service(layout) or damaged_service(layout):
         return False
-    *systemctl, _, name = shlex.split(layout.service.read_text())
-    return not subprocess.call([*systemctl, verb, name])
+    systemctl, path = service
+    return not subprocess.call([*systemctl, verb, path.name])
+
+
+def _installed(layout: Layout) -> tuple[list[str], Path] | None:
+    """Return the `systemctl` command and the unit file that `podling install` has recorded."""
+    try:
+        *systemctl, _, name = shlex.split(layout.service.read_text())
+    except (OSError, ValueError):
+        return None
+    return systemctl, unit_directory(user="--user" in systemctl) / name
+
+
+def damaged_service(layout: Layout) -> Path | None:
+    """Return the file of `podling install` that has lost its content, if there is one."""
+    service = _installed(layout)
+    path = layout.service if service is None else service[1]
+    with contextlib.suppress(OSError):
+        if not path.is_symlink() and not path.read_bytes().strip(b"\0"):
+            return path
+    return None
 
 
 def unit(layout: Layout, *, user: bool) -> str:
@@ -160,9 +180,10 @@ def cluster_of(unit_file: Path) -> Path | None:
 
 def misplaced_service(layout: Layout) -> Path | None:
     """Return the unit of `podling install` if the cluster's directory was since moved or copied."""
+    if (service := _installed(layout)) is None:
+        return None
+    _, path = service
     with contextlib.suppress(OSError):
-        *systemctl, _, name = shlex.split(layout.service.read_text())
-        path = unit_directory(user="--user" in systemctl) / name
         other = cluster_of(path)
         if other and not (other.exists() and other.parent.samefile(layout.root)):
             return None if other == layout.cluster_file else path

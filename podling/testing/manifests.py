@@ -1,11 +1,13 @@
 """Reads the objects of manifests: files, directories, YAML or JSON text, and dicts."""
 
+import os
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from podling.kube.encoding import strict_yaml
+from podling.aiokit import user_paths
+from podling.kube.encoding import config_files, strict_yaml
 from podling.kube.objects.meta import Object
 
 Source = str | Path | Mapping[str, Any]
@@ -32,8 +34,8 @@ def _objects(source: Source) -> Iterator[Object]:
     elif isinstance(source, str) and ("\n" in source or source.lstrip().startswith("{")):
         yield from _documents(source, "the text")
     else:
-        for file in _files(Path(source)):
-            yield from _documents(file.read_text(), str(file))
+        for file in _files(user_paths.beside(Path(), os.fspath(source))):
+            yield from _documents(config_files.decode(file.read_bytes()), str(file))
 
 
 def _files(path: Path) -> list[Path]:

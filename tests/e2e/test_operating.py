@@ -60,6 +60,7 @@ def test_resume_leader_resumes_the_replica_that_was_paused(podling: Shell):
     paused = podling("chaos", "pause", "leader").split()[1]
     wait_for_problem(podling, f"podling chaos resume {paused}")
     eventually(lambda: " leader " in podling("status"), 60, lambda: "another leader")
+    assert podling("chaos", "heal").endswith(f"end it with: podling chaos resume {paused}\n")
     assert "nothing to resume" in podling("chaos", "resume", "follower")
     assert podling("chaos", "resume", "leader").split()[:2] == ["resumed", paused]
     assert "nothing to resume" in podling("chaos", "resume", paused)

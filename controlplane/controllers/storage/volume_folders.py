@@ -6,6 +6,7 @@ import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from podling.aiokit import durable_files
 from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object
@@ -23,8 +24,7 @@ class VolumeFolders:
         ValueError.
         """
         folder = self._root / own_volumes.folder(csi)
-        folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        folder.chmod(0o777)  # whichever user the pod runs as
+        await asyncio.get_running_loop().run_in_executor(None, _make, folder)
 
     async def remove(self, csi: Object) -> None:
         """Remove a volume's directory and its contents, however long that takes. Raises OSError,
@@ -35,3 +35,10 @@ class VolumeFolders:
             loop = asyncio.get_running_loop()
             if not await loop.run_in_executor(self._thread, remove_tree, folder):
                 raise OSError(f"cannot remove {folder}: it holds a mount or another user's files")
+
+
+def _make(folder: Path) -> None:
+    """Create a directory that is on disk before the PersistentVolume that refers to it."""
+    durable_files.make_folder(folder, 0o755)
+    folder.chmod(0o777)  # whichever user the pod runs as
+    durable_files.sync_folder(folder)

@@ -8,11 +8,11 @@ everything that needs to be cleaned up. They hold no secrets and no absolute pat
 import hashlib
 import json
 import logging
-import os
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Final
 
+from podling.aiokit import durable_files
 from podling.kube.objects import csi_volumes
 
 log = logging.getLogger(__name__)
@@ -66,16 +66,6 @@ class Records:
         """Replace a volume's file durably, or remove it if `content` is empty."""
         path = self._directory / f"{hashlib.sha256(unique_name.encode()).hexdigest()}.json"
         if not content:
-            path.with_suffix(".new").unlink(missing_ok=True)
             path.unlink(missing_ok=True)
             return
-        with path.with_suffix(".new").open("wb") as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        path.with_suffix(".new").replace(path)
-        directory = os.open(self._directory, os.O_RDONLY)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        durable_files.write(path, content)

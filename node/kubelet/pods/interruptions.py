@@ -8,6 +8,7 @@ import logging
 from collections.abc import Sequence
 from pathlib import Path
 
+from podling.aiokit import durable_files
 from podling.node.kubelet.planning.runtime_status import Container
 
 log = logging.getLogger(__name__)
@@ -27,6 +28,7 @@ class Interruptions:
         self.ids = frozenset(each.id for each in containers if each.running or each.id in self.ids)
         try:
             self._path.parent.mkdir(parents=True, exist_ok=True)
-            self._path.write_text("".join(f"{each}\n" for each in sorted(self.ids)))
+            lines = "".join(f"{each}\n" for each in sorted(self.ids))
+            durable_files.write(self._path, lines.encode())
         except OSError as error:
             log.warning("cannot record which containers are interrupted: %s", error)

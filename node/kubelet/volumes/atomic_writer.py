@@ -5,7 +5,8 @@
     VOLUME/k           -> ..data/k
 
 So a reader sees all files of one version of the object or all of the next, never a mixture. The
-directory's name is a hash of its content, so unchanged content is not written again.
+directory's name is a hash of its content. Unchanged content is not written again, unless the files
+differ from it: they are not synced, so a power cut may have emptied them.
 """
 
 import contextlib
@@ -18,6 +19,8 @@ from podling.aiokit.file_trees import remove_tree
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 
 DATA = "..data"
+MENDED = "-again"
+"""Ends the name of a directory that replaces a damaged one of the same version."""
 
 
 def write_files(
@@ -31,8 +34,12 @@ def write_files(
     version = _version(files)
     link = directory / DATA
     old = os.readlink(link) if link.is_symlink() else ""
-    if old == version:
+    names = {file.path.split("/")[0] for file in files}
+    if old.startswith(version) and all(_holds(directory / old, file) for file in files):
+        _link_names(directory, names)
         return False
+    if old == version:
+        version += MENDED
     staged = directory / version
     remove_tree(staged)
     staged.mkdir(mode=0o755)
@@ -54,10 +61,21 @@ def write_files(
     swapped.unlink(missing_ok=True)
     swapped.symlink_to(version)
     swapped.rename(link)
-    _link_names(directory, {file.path.split("/")[0] for file in files})
+    _link_names(directory, names)
     if old:
         remove_tree(directory / old)
     return True
+
+
+def _holds(directory: Path, file: VolumeFile) -> bool:
+    path = directory / file.path
+    try:
+        if path.stat().st_size != len(file.content):
+            return False
+        # Without root, a file's mode may forbid even its owner to read it.
+        return not os.access(path, os.R_OK) or path.read_bytes() == file.content
+    except OSError:
+        return False
 
 
 def _link_names(directory: Path, names: set[str]) -> None:
@@ -68,7 +86,7 @@ def _link_names(directory: Path, names: set[str]) -> None:
             entry.unlink()
     for name in names:
         entry = directory / name
-        if not entry.is_symlink():
+        if not os.path.lexists(entry):
             entry.symlink_to(f"{DATA}/{name}")
 
 

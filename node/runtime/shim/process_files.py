@@ -7,7 +7,7 @@
 
 Files have mode 0600, and directories 0700. Files are replaced atomically, so each is whole or
 absent whenever the shim is killed. There is no fsync, because no process survives a power loss. A
-file may then be empty, which counts as absent.
+file may then be empty or lack blocks, which counts as absent.
 """
 
 import json
@@ -24,6 +24,8 @@ from podling.node.shim_rules import ShimRules
 log = logging.getLogger(__name__)
 
 VERSION = 1
+BLOCK = 512
+"""The smallest unit in which a disk loses data."""
 
 MARKER = "PODLING_CONTAINER"
 """The environment variable of every process below a shim, set to `<shim's marker>/<process id>`. It
@@ -142,8 +144,13 @@ def write_json(path: Path, values: dict[str, Any]) -> None:
 
 
 def is_written(path: Path) -> bool:
-    """Whether a file written by `write_json` has content; a power loss can leave only its name."""
-    return path.exists() and path.stat().st_size > 0
+    """Whether a file written by `write_json` has all its content.
+
+    A power loss can leave only its name, some of its blocks, or zeros in their place.
+    """
+    content = path.read_bytes() if path.exists() else b""
+    is_cut_off = len(content) % BLOCK == 0 and not content.endswith(b"}")
+    return not is_cut_off and b"\0" not in content
 
 
 def read_json(path: Path) -> dict[str, Any]:

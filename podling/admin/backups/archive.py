@@ -32,13 +32,15 @@ from podling.admin.backups import inheritance, passphrases, schedule, snapshot_d
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
+from podling.aiokit.durable_files import replacing, sync_folder
+from podling.aiokit.file_trees import remove_tree
 from podling.cluster import clock_file, cluster_file, cluster_spec, secret_keys
 from podling.cluster.cluster_file import Cluster, store_of
 from podling.cluster.cluster_network import ClusterNetwork
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
-from podling.cluster.layout import Layout
-from podling.cluster.private_files import replacing, write_private
+from podling.cluster.layout import RESTORING, Layout
+from podling.cluster.private_files import write_private
 from podling.cluster.waiting import reported
 from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
 from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
@@ -203,6 +205,7 @@ def restore(
     Return the old backup schedule, which is not resumed automatically because its directory may be
     gone. Raises LauncherError.
     """
+    _undo_interrupted(layout)
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
             f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
@@ -226,6 +229,7 @@ def restore(
         if new_keys:
             former = dataclasses.replace(former, static_tokens="")
         cluster = inheritance.settings(cluster, former, given)
+        write_private(layout.root / RESTORING, "", durable=True)
         cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
         if (scratch / ENCRYPTION).exists():
             secret_keys.save(layout, (scratch / ENCRYPTION).read_bytes())
@@ -236,7 +240,16 @@ def restore(
         with contextlib.suppress(TypeError, ValueError):
             planned = schedule.load(Layout(scratch))
     cluster_spec.create(layout, cluster, spec)
+    (layout.root / RESTORING).unlink()
+    sync_folder(layout.root)
     return planned
+
+
+def _undo_interrupted(layout: Layout) -> None:
+    """Remove the stores of a restore that did not get as far as `cluster.yaml`."""
+    if (layout.root / RESTORING).exists() and not layout.cluster_file.exists():
+        for folder in layout.root.glob("data/replica-*"):
+            remove_tree(folder)
 
 
 def _extract(path: Path, folder: Path, passphrase: bytes) -> None:

@@ -6,12 +6,15 @@ The key comes from scrypt. A chunk's nonce is its number and a flag for the last
 cannot be reordered, dropped or cut off (the STREAM construction of Hoang and others, 2015).
 """
 
+import codecs
 import contextlib
 import io
 import itertools
-from collections.abc import Iterator
+import json
+import unicodedata
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO
+from typing import TYPE_CHECKING, BinaryIO, Literal
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -30,15 +33,47 @@ SCRYPT = {"n": 1 << 17, "r": 8, "p": 1}
 """The minimum that OWASP recommends. It takes 128 MiB and a fraction of a second."""
 
 
-def read_file(path: Path) -> bytes:
+class Passphrase(bytes):
+    """A passphrase from a file: UTF-8 in Unicode's form NFC, however an editor has saved it."""
+
+    as_written: bytes
+    """The bytes of the file's first line, with which earlier releases encrypted."""
+
+
+def read_file(path: Path, *, for_restore: bool = False) -> Passphrase:
     """Return the first line of a passphrase file. Raises LauncherError."""
     try:
-        passphrase = path.read_bytes().partition(b"\n")[0].removesuffix(b"\r")
+        content = path.read_bytes()
     except OSError as error:
         raise LauncherError(f"cannot read {path}: {error.strerror}") from None
-    if not passphrase:
+    text = content.removeprefix(codecs.BOM_UTF8)
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        with contextlib.suppress(UnicodeError):  # Random bytes may begin like that.
+            text = content.decode(json.detect_encoding(content)).encode()
+    passphrase = Passphrase(_normalized(_first_line(text), "NFC"))
+    passphrase.as_written = _first_line(content)
+    if not (passphrase or (for_restore and passphrase.as_written)):
         raise LauncherError(f"the first line of {path} is empty; it must be the passphrase")
     return passphrase
+
+
+def _first_line(content: bytes) -> bytes:
+    return content.partition(b"\n")[0].removesuffix(b"\r")
+
+
+def _normalized(passphrase: bytes, form: Literal["NFC", "NFD"]) -> bytes:
+    try:
+        return unicodedata.normalize(form, passphrase.decode()).encode()
+    except UnicodeError:
+        return bytes(passphrase)
+
+
+def _spellings(passphrase: bytes) -> list[bytes]:
+    """Return the normal form of a passphrase, then what an earlier release may have used for it."""
+    forms = [_normalized(passphrase, "NFC"), _normalized(passphrase, "NFD")]
+    written = passphrase.as_written if isinstance(passphrase, Passphrase) else passphrase
+    marked = [codecs.BOM_UTF8 + form for form in forms]
+    return list(dict.fromkeys([forms[0], written, *forms, *marked]))
 
 
 def is_encrypted(path: Path) -> bool:
@@ -63,15 +98,19 @@ def decrypt(source: Path, target: Path, passphrase: bytes) -> None:
             raise LauncherError(
                 f"{source} is from a later version of Podling: restore it with that"
             )
-        cipher = _cipher(passphrase, file.read(SALT))
+        salt = file.read(SALT)
+        ciphers: Iterable[AESGCM] = (_cipher(each, salt) for each in _spellings(passphrase))
         for number in itertools.count():
             chunk = file.read(CHUNK + TAG)
             is_last = len(chunk) < CHUNK + TAG
-            try:
-                plain.write(cipher.decrypt(_nonce(number, is_last), chunk, MAGIC))
-            except InvalidTag:
+            for cipher in ciphers:
+                with contextlib.suppress(InvalidTag):
+                    plain.write(cipher.decrypt(_nonce(number, is_last), chunk, MAGIC))
+                    ciphers = [cipher]
+                    break
+            else:
                 why = "it is damaged" if number else "the passphrase is wrong, or it is damaged"
-                raise LauncherError(f"cannot decrypt {source}: {why}") from None
+                raise LauncherError(f"cannot decrypt {source}: {why}")
             if is_last:
                 return
 

@@ -180,6 +180,10 @@ class Chaos:
         own = self._own_faults()
         return (*own, *api_rules.in_force(self._cluster, own))
 
+    def stopped(self) -> Sequence[Fault]:
+        """Return the kills and pauses in force, which `heal` ends only if they are named."""
+        return [each for each in self._own_faults() if each.kind in (faults.KILL, faults.PAUSE)]
+
     def run(
         self,
         seconds: float = 60.0,

@@ -76,4 +76,4 @@ def cached_dataclasses(path: Path) -> Iterator[None]:
         del vars(dataclasses)["exec"]
     if len(compiled) > known:
         with contextlib.suppress(OSError):  # the installation may be read-only
-            write_private(path, marshal.dumps(compiled))
+            write_private(path, marshal.dumps(compiled), durable=True)

@@ -13,7 +13,7 @@ import msgspec
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from podling.aiokit import ids
+from podling.aiokit import durable_files, ids
 from podling.cluster.private_files import write_private
 from podling.controlplane.apiserver.snapshots.plan import Snapshot
 from podling.kube.objects.errors import ApiError
@@ -50,7 +50,7 @@ class SnapshotFiles(MutableMapping[str, Snapshot]):
     def __setitem__(self, name: str, snapshot: Snapshot) -> None:
         nonce = ids.random_bytes(NONCE_BYTES)
         sealed = self._cipher.encrypt(nonce, msgspec.msgpack.encode(snapshot), HEADER)
-        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        durable_files.make_folder(self._folder, 0o700)
         write_private(self._file(name), HEADER + nonce + sealed, durable=True)
 
     def __delitem__(self, name: str) -> None:

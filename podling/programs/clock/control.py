@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import re
 from collections.abc import Iterator
 from http import HTTPStatus
 from typing import Annotated
@@ -16,10 +15,8 @@ from podling.controlplane.apiserver.rest import controls
 from podling.kube.objects import errors, timestamps
 from podling.programs.clock.stepping import Others, Stepper
 
-DAY = 86400.0
 ADVANCE_MAX_DAYS = 366
 OFFSET_MAX_DAYS = 36_600
-_DAYS = re.compile(r"(\d{1,9})d(.*)")
 
 
 class Idle(msgspec.Struct, rename="camel", forbid_unknown_fields=True, kw_only=True):
@@ -34,16 +31,17 @@ def seconds_of(duration: str | float) -> float:
     """Return the seconds of a duration such as `2d12h`. Raises BadRequest if it is out of range."""
     if isinstance(duration, str):
         text = duration.removeprefix("-")
-        days, rest = found.groups() if (found := _DAYS.fullmatch(text)) else ("0", text)
         try:
-            seconds = int(days) * DAY + durations.parse(rest or ("0" if found else ""))
+            # Here, seconds are given as a number. Text without a unit is more likely a mistake.
+            is_bare = text.replace(".", "").isdecimal()
+            seconds = durations.parse(text) if is_bare else durations.parse_option(text)
         except ValueError:
             text = f"{duration[:40]!r} is not a duration such as 90s, 1h30m or 7d"
             raise errors.BadRequest(text) from None
         duration = seconds if text == duration else -seconds
     if duration < 0:
         raise errors.BadRequest("the clock cannot go back: the duration must not be negative")
-    if duration > ADVANCE_MAX_DAYS * DAY:
+    if duration > ADVANCE_MAX_DAYS * durations.DAY:
         raise errors.BadRequest(f"the clock advances by at most {ADVANCE_MAX_DAYS} days at a time")
     return duration
 
@@ -88,7 +86,7 @@ class ClockControl:
         with self._exclusive(), self._stepper() as stepper:
             self._clock.move_to(self._others.stored())
             began = self._clock.offset
-            if began + seconds > OFFSET_MAX_DAYS * DAY:
+            if began + seconds > OFFSET_MAX_DAYS * durations.DAY:
                 text = f"the clock can be at most {OFFSET_MAX_DAYS} days ahead of real time"
                 raise errors.BadRequest(text)
             try:

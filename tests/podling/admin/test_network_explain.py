@@ -113,3 +113,17 @@ def test_both_ends_can_be_named_in_several_ways(source, destination, protocol, a
 def test_what_stands_for_nothing_is_an_error(source, destination, text):
     with pytest.raises(LauncherError, match=text):
         explain(source, destination)
+
+
+def test_a_workload_stands_for_one_of_its_pods():
+    web, db = pod("web-5d9-x", "10.44.65.8"), pod("db-0", "10.44.65.9")
+    web["metadata"]["labels"]["pod-template-hash"] = "5d9"
+    web["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "name": "web-5d9"}]
+    db["metadata"]["ownerReferences"] = [{"kind": "StatefulSet", "name": "db"}]
+    objects = [OBJECTS[0], web, db]
+    snapshot = Snapshot(TOPOLOGY, lambda kind: [one for one in objects if one["kind"] == kind.kind])
+    for source in ("deploy/web", "deployment.apps/default/web", "rs/web-5d9", "pods/web-5d9-x"):
+        line, *_ = snapshot.explain(source, "sts/db:80", "TCP", "default").lines()
+        assert line == "allowed: TCP from pod default/web-5d9-x to pod default/db-0 port 80"
+    with pytest.raises(LauncherError, match="there is no Deployment default/db with a pod"):
+        snapshot.explain("deploy/db", "sts/db:80", "TCP", "default")

@@ -202,3 +202,10 @@ def test_the_front_proxy_ca_follows_from_the_ca_key_and_is_not_that_ca(layout: L
     assert published.public_key() != load("ca").public_key()
     ensure(layout)
     assert load(credentials.FRONT_PROXY_CLIENT) == client
+
+
+def test_a_ca_whose_creation_was_interrupted_is_completed(layout: Layout) -> None:
+    certificate = layout.certificate("ca").read_bytes()
+    layout.certificate("ca").rename(layout.pki / "ca.crt.pending")
+    assert ensure(layout) == []
+    assert layout.certificate("ca").read_bytes() == certificate

@@ -57,3 +57,18 @@ def test_a_mistake_never_weakens_the_policy(tmp_path: Path, text: str, message: 
     (tmp_path / "policy.yaml").write_text(text)
     with pytest.raises(SettingsError, match=message):
         image_policy_file.read(tmp_path / "policy.yaml")
+
+
+def test_an_official_image_may_be_written_without_library(tmp_path: Path) -> None:
+    rules = "{images: docker.io/busybox, local: true}, {images: docker.io/library}"
+    (tmp_path / "policy.yaml").write_text(f"rules: [{rules}]")
+    policy = image_policy_file.load(image_policy_file.read(tmp_path / "policy.yaml"))
+    names = "busybox:1.36", "docker.io/busybox", "busybox/tools", "busyboxes", "nginx"
+    assert [policy.is_local(name) for name in names] == [True, True, True, False, False]
+
+
+def test_a_key_file_may_be_in_the_home_directory(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "cosign.pub").write_text(key := Key().pem)
+    (tmp_path / "policy.yaml").write_text("rules: [{images: ghcr.io, keys: [~/cosign.pub]}]")
+    assert image_policy_file.load(image_policy_file.read("~/policy.yaml")).rules[0].keys == (key,)

@@ -7,6 +7,7 @@ import ipaddress
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.cluster import admission_flags, etcd_urls, flag_values
 from podling.cluster.etcd_urls import Url
 from podling.cluster.flag_values import SettingsError
@@ -113,7 +114,7 @@ def settings(flags: ApiServerFlags) -> ApiServerSettings:
         bind_address=flags.bind_address,
         port=flags.secure_port,
         advertise_address=_advertised(flags),
-        cert_dir=Path(flags.cert_dir).expanduser(),
+        cert_dir=user_paths.expand(flags.cert_dir),
         serving=_serving(flags),
         kubelet_client=_kubelet_client(flags),
         service_range=flags.service_cluster_ip_range,

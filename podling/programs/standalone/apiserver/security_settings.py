@@ -1,7 +1,6 @@
 """Turns the audit and encryption flags into settings. The functions raise SettingsError."""
 
-from pathlib import Path
-
+from podling.aiokit import user_paths
 from podling.cluster import flag_values, security_files
 from podling.cluster.flag_values import SettingsError
 from podling.controlplane.apiserver.audit import policy
@@ -26,7 +25,7 @@ def audit(flags: SecurityFlags) -> AuditConfig:
 
 
 def _log_file(flags: SecurityFlags) -> LogFileConfig:
-    path = Path(flags.audit_log_path).expanduser()
+    path = user_paths.expand(flags.audit_log_path)
     try:
         if path != STANDARD_OUTPUT:
             path.parent.mkdir(parents=True, exist_ok=True)

@@ -4,11 +4,10 @@ As in upstream's loader, a null field counts as absent, a zero value means the d
 cannot tell it from an absent one, and relative paths are resolved against the file's directory.
 """
 
-import os
 from pathlib import Path
 from typing import Any, Final
 
-from podling.aiokit import durations
+from podling.aiokit import durations, user_paths
 from podling.kube.encoding import config_files
 from podling.kube.encoding.config_files import FileError
 
@@ -67,7 +66,7 @@ def read(path: Path) -> tuple[dict[str, str], list[str]]:
         text = _as_flag(name, fields[name])
         if name in _ZERO_IS_DEFAULT and _is_zero(text):
             continue
-        flags[flag] = os.path.join(path.parent, text) if name in _PATHS and text else text
+        flags[flag] = str(user_paths.beside(path.parent, text)) if name in _PATHS and text else text
     return flags, [name for name in fields if name not in (*FIELDS, "apiVersion", "kind")]
 
 
@@ -87,6 +86,6 @@ def _word(key: str, value: Any) -> str:
 
 def _is_zero(text: str) -> bool:
     try:
-        return text in ("", "0") or durations.parse(text) == 0
+        return text in ("", "0") or durations.parse_option(text) == 0
     except ValueError:
         return False

@@ -111,7 +111,7 @@ def _config(flags: Flags, server: str) -> KubeletConfig:
         external_network=True,
         cluster_dns=_addresses("cluster-dns", flags["cluster_dns"]),
         cluster_domain=flags["cluster_domain"],
-        resolv_conf=flags["resolv_conf"],
+        resolv_conf=str(flag_values.path(flags["resolv_conf"]) or ""),
         labels=_labels(flags["node_labels"]),
         provider_id=flags["provider_id"],
         unsafe_sysctls=tuple(flags["allowed_unsafe_sysctls"].split(",")),
@@ -141,7 +141,9 @@ def _eviction(flags: Flags) -> EvictionPolicy:
         return EvictionPolicy(
             hard=EvictionPolicy().hard if hard is None else _by_signal(hard),
             soft=_by_signal(flags["eviction_soft"]),
-            soft_grace_period={signal: durations.parse(text) for signal, text in periods.items()},
+            soft_grace_period={
+                signal: durations.parse_option(text) for signal, text in periods.items()
+            },
             minimum_reclaim=_by_signal(flags["eviction_minimum_reclaim"]),
             max_pod_grace_period=flags["eviction_max_pod_grace_period"],
             pressure_transition_period=flags["eviction_pressure_transition_period"],

@@ -37,13 +37,13 @@ def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate:
     )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     with locked(folder / LOCK):
-        if made.certificate.exists() and made.key.exists():
+        if all(path.exists() and path.stat().st_size for path in (made.certificate, made.key)):
             return made
         signer = Authority.create(f"podling-store-{settings.name}", clock)
         urls = (*settings.listen_clients, *settings.advertised_clients)
         # Write the CA first, because the other two files mark the generation as complete.
-        write_private(folder / "client-ca.crt", signer.pem)
-        signer.issue(_subject(settings.name, urls), made.certificate, made.key)
+        write_private(folder / "client-ca.crt", signer.pem, durable=True)
+        signer.issue(_subject(settings.name, urls), made.certificate, made.key, durable=True)
     return made
 
 

@@ -8,6 +8,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.cluster import etcd_urls, flag_values
 from podling.cluster.etcd_urls import Url
 from podling.cluster.flag_values import SettingsError
@@ -125,7 +126,7 @@ def settings(flags: StoreFlags, given: Collection[str]) -> StoreSettings:
     peer_tls = _peer_tls(flags, peers, own, members)
     return StoreSettings(
         name=name,
-        data_dir=Path(flags.data_dir or f"{name}.podling").expanduser(),
+        data_dir=user_paths.expand(flags.data_dir or f"{name}.podling"),
         listen_clients=clients,
         listen_peers=peers,
         listen_metrics=metrics,

@@ -1,4 +1,5 @@
 import re
+import sys
 from typing import Any
 
 import orjson
@@ -129,3 +130,10 @@ def test_documents_of_other_groups_survive_a_change() -> None:
     catalogue.replace((), [CATALOGUE.of(kinds.REPLICA_SET)])
     assert documents.answer("/openapi/v3/api/v1") is pods
     assert documents.answer("/openapi/v3") != index
+
+
+def test_types_name_the_extra_where_the_words_are_missing(monkeypatch) -> None:
+    monkeypatch.setitem(sys.modules, schema_descriptions.PACKAGE, None)
+    document = OpenApi(CATALOGUE, "v1.37.0", schema_descriptions.load).answer("/openapi/v3/api/v1")
+    pod = orjson.loads(document.body)["components"]["schemas"]["io.k8s.api.core.v1.Pod"]
+    assert "podling[explain]" in pod["description"]

@@ -125,6 +125,26 @@ def test_unchanged_content_is_not_written_again(tmp_path: Path) -> None:
     assert atomic_writer.write_files(tmp_path, [VolumeFile("a", b"1", 0o600)])
 
 
+@pytest.mark.parametrize("left", [b"", b"\0\0\0", None])
+def test_files_that_a_power_cut_has_damaged_are_written_again(tmp_path, left) -> None:
+    files = [VolumeFile("a", b"one", 0o644), VolumeFile("b/c", b"two", 0o644)]
+    for _ in range(3):
+        atomic_writer.write_files(tmp_path, files)
+        assert (tmp_path / "b/c").read_bytes() == b"two"
+        assert not atomic_writer.write_files(tmp_path, files)
+        (tmp_path / "b/c").unlink() if left is None else (tmp_path / "b/c").write_bytes(left)
+        (tmp_path / "a").unlink()
+    assert len([*tmp_path.glob("..*")]) == 2
+
+
+def test_a_name_that_a_power_cut_has_lost_is_linked_again(tmp_path) -> None:
+    files = [VolumeFile("a", b"one", 0o644)]
+    atomic_writer.write_files(tmp_path, files)
+    (tmp_path / "a").unlink()
+    atomic_writer.write_files(tmp_path, files)
+    assert (tmp_path / "a").read_bytes() == b"one"
+
+
 def test_host_paths_are_checked(tmp_path: Path) -> None:
     there = str(tmp_path / "there")
     (tmp_path / "there").mkdir()

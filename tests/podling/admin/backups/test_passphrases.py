@@ -35,3 +35,31 @@ def test_the_passphrase_is_the_first_line_of_its_file(tmp_path):
     file.write_text("\n")
     with pytest.raises(LauncherError, match="is empty"):
         passphrases.read_file(file)
+
+
+COMPOSED, DECOMPOSED = "b\u00e4r \u4e0a", "ba\u0308r \u4e0a"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
+@pytest.mark.parametrize("text", [COMPOSED, DECOMPOSED])
+def test_the_passphrase_does_not_depend_on_the_editor(tmp_path, text, encoding):
+    (file := tmp_path / "passphrase").write_bytes(f"{text}\r\n".encode(encoding))
+    assert passphrases.read_file(file) == COMPOSED.encode()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("then", "now"),
+    [
+        (DECOMPOSED.encode("utf-8-sig"), COMPOSED.encode()),
+        ("secret".encode("utf-16"), "secret".encode("utf-16")),
+        (b"\xff\xfe\x00 no text", b"\xff\xfe\x00 no text"),
+    ],
+)
+def test_a_backup_whose_passphrase_was_taken_byte_for_byte_still_opens(tmp_path, then, now):
+    with (tmp_path / "backup").open("wb") as file, passphrases.encrypting(file, then) as stream:
+        stream.write(bytes(CHUNK + 1))
+    (tmp_path / "passphrase").write_bytes(now)
+    passphrase = passphrases.read_file(tmp_path / "passphrase", for_restore=True)
+    passphrases.decrypt(tmp_path / "backup", tmp_path / "plain", passphrase)
+    assert (tmp_path / "plain").read_bytes() == bytes(CHUNK + 1)

@@ -1,0 +1,118 @@
+"""The unpacked layers of an image store.
+
+    layers/<name>/    a layer, ready for overlayfs
+    seals/<name>      the fingerprint of the names and sizes in it
+
+A seal is written once the layer is on disk, and removed before the layer is. So a layer without one
+may be incomplete: a power cut has interrupted the work on it, or it is from an earlier release,
+which synced nothing. Such a layer is compared with its archive before it is sealed.
+"""
+
+import contextlib
+import hashlib
+import os
+import stat
+import tempfile
+from collections.abc import Callable, Sequence, Set
+from pathlib import Path
+from typing import Final
+
+from podling.aiokit import durable_files, file_trees
+from podling.node.images import descriptors
+
+FOLDER_NAME: Final = 16
+"""The length of the chain ID prefix that names a layer's directory. It is short because the options
+of an overlay mount are limited to 4 KiB.
+"""
+SEAL_FORMAT: Final = 1
+
+
+class LayerFolders:
+    """Creates, checks and removes the layers of the store in `store`. All methods block."""
+
+    def __init__(self, store: Path) -> None:
+        self._layers = store / "layers"
+        self._seals = store / "seals"
+
+    def of(self, diff_ids: Sequence[str]) -> list[Path]:
+        """Return the directories of an image's layers, the lowest first."""
+        return [
+            self._layers / chain_id.removeprefix("sha256:")[:FOLDER_NAME]
+            for chain_id in descriptors.chain_ids(diff_ids)
+        ]
+
+    def is_sealed(self, folder: Path) -> bool:
+        return (self._seals / folder.name).exists()
+
+    def matches_seal(self, folder: Path) -> bool:
+        """Return whether a layer has the files and sizes that it was sealed with."""
+        try:
+            return (self._seals / folder.name).read_bytes() == _seal(folder)
+        except OSError:
+            return False
+
+    def make(self, folder: Path, unpack: Callable[[Path], None]) -> None:
+        """Have `unpack` fill a new directory, which becomes the sealed layer `folder`.
+
+        A layer that is there with the same content stays, because containers may be using it.
+        """
+        # Closed to other users: layers hold setuid programs and devices.
+        self._layers.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._seals.mkdir(mode=0o755, exist_ok=True)
+        new = Path(tempfile.mkdtemp(prefix=".new-", dir=self._layers))
+        try:
+            new.chmod(0o755)
+            unpack(new)
+            seal = _seal(new)
+            if folder.exists() and _fingerprint(folder, read=True) != _fingerprint(new, read=True):
+                self._remove(folder)
+            # Before the rename, so that a layer that has its name is complete.
+            durable_files.sync_file_system(self._layers)
+            try:
+                if not folder.exists():
+                    new.rename(folder)
+            except OSError:
+                if not folder.exists():  # Otherwise another process was faster.
+                    raise
+            durable_files.sync_folder(self._layers)
+            durable_files.write(self._seals / folder.name, seal, 0o644)
+        finally:
+            file_trees.remove_tree(new)
+
+    def collect(self, kept: Set[Path]) -> None:
+        """Remove all other layers. No process may be making one."""
+        for path in self._layers.glob("[!.]*"):
+            if path not in kept:
+                self._remove(path)
+
+    def _remove(self, folder: Path) -> None:
+        if self.is_sealed(folder):
+            (self._seals / folder.name).unlink(missing_ok=True)
+            durable_files.sync_folder(self._seals)
+        # Under another name, so that no half of a layer is ever taken for the whole.
+        doomed = Path(tempfile.mkdtemp(prefix=".old-", dir=self._layers))
+        with contextlib.suppress(FileNotFoundError):
+            folder.rename(doomed)
+        file_trees.remove_tree(doomed)
+
+
+def _seal(folder: Path) -> bytes:
+    return f"{SEAL_FORMAT} {_fingerprint(folder, read=False):x}\n".encode()
+
+
+def _fingerprint(folder: Path, *, read: bool) -> int:
+    """Hash the names, types and sizes in a tree, and with `read` the contents, in any order."""
+    total = 0
+    for parent, name, is_directory in file_trees.walk(folder):
+        status = os.lstat(name, dir_fd=parent)
+        facts = stat.S_IFMT(status.st_mode), 0 if is_directory else status.st_size
+        digest = hashlib.sha256(os.fsencode(f"{name}\0{facts}"))
+        if read and stat.S_ISREG(status.st_mode):
+            # Without root, a file such as /etc/shadow may be closed even to its owner.
+            with (
+                contextlib.suppress(PermissionError),
+                open(os.open(name, os.O_RDONLY, dir_fd=parent), "rb") as file,
+            ):
+                digest.update(hashlib.file_digest(file, "sha256").digest())
+        total = (total + int.from_bytes(digest.digest())) % (1 << 256)
+    return total

@@ -1,0 +1,191 @@
+"""Finds the objects that wait for something which will not come by itself, for `podling status`.
+
+A pod that crashes is its owner's business, and no problem of the cluster.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import cache, partial
+from itertools import islice
+
+from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.cluster_file import Cluster
+from podling.cluster.layout import Layout
+from podling.kube import kinds
+from podling.kube.kinds import Kind
+from podling.kube.objects import meta, timestamps
+from podling.kube.objects.meta import Object
+from podling.launcher import blocking_webhooks, missing_volumes
+
+ASK_SECONDS = 10.0
+PATIENCE = 300.0
+"""Seconds after which a wait that is normal for a while counts as a problem."""
+LISTED_MAX = 20
+"""The most problems of one sort that are named."""
+WEBHOOKS = kinds.MUTATING_WEBHOOK_CONFIGURATION, kinds.VALIDATING_WEBHOOK_CONFIGURATION
+KUBECTL = "podling kubectl"
+
+Lister = Callable[[Kind], list[Object]]
+
+
+def problems(layout: Layout, cluster: Cluster, now: float) -> list[str]:
+    """Return the problems with their remedies. What cannot be checked is a problem too.
+
+    `now` is the cluster's time.
+    """
+    found: list[str] = []
+    with ApiProbe.of(layout).session(ASK_SECONDS) as session:
+        get = partial(session.get_json, cluster.api_address, cluster.api_port)
+        listed = cache(lambda kind: get(f"{kind.path()}?resourceVersion=0")["items"])
+        checks: dict[str, Callable[[], Iterable[str]]] = {
+            "webhooks": lambda: blocking_webhooks.find(get),
+            "webhooks' Services": lambda: webhooks(listed),
+            "aggregated APIs": lambda: api_services(listed, now),
+            "namespaces": lambda: namespaces(listed, now),
+            "Ingresses": lambda: ingresses(listed),
+            "claims": lambda: claims(listed),
+            "volumes": lambda: missing_volumes.problems(
+                layout, cluster, listed(kinds.PERSISTENT_VOLUME)
+            ),
+        }
+        for subject, check in checks.items():
+            try:
+                found += _first(check(), subject)
+            except ProbeError as error:
+                found.append(f"the {subject} could not be checked: {error}; see: podling logs")
+                if not error.status:  # The other checks would wait just as long.
+                    break
+    return found
+
+
+def _first(found: Iterable[str], subject: str) -> list[str]:
+    rest = iter(found)
+    named = list(islice(rest, LISTED_MAX))
+    more = sum(1 for _ in rest)
+    return named + ([f"there are {more} more such problems of {subject}"] if more else [])
+
+
+def webhooks(listed: Lister) -> Iterator[str]:
+    """Yield the webhooks that refuse every request because their Service is gone."""
+    for kind in WEBHOOKS:
+        for configuration in listed(kind):
+            for hook in configuration.get("webhooks") or ():
+                service = _absent_service(listed, hook["clientConfig"])
+                if service and hook.get("rules") and hook.get("failurePolicy") != "Ignore":
+                    yield (
+                        f'the webhook "{hook["name"]}" refuses every request that it matches, '
+                        f"because its Service {service} does not exist. Install that again, or "
+                        f"run: {KUBECTL} delete {kind.kind.lower()} {meta.name(configuration)}"
+                    )
+
+
+def api_services(listed: Lister, now: float) -> Iterator[str]:
+    for service in listed(kinds.API_SERVICE):
+        for condition in _conditions(service, "False", "Available"):
+            is_gone = condition.get("reason") == "ServiceNotFound"
+            if is_gone or _is_overdue(condition.get("lastTransitionTime"), now):
+                yield (
+                    f"the API {meta.name(service)} is unavailable ({_message(condition)}), so no "
+                    "namespace can finish deleting. Start its server, or run: "
+                    f"{KUBECTL} delete apiservice {meta.name(service)}"
+                )
+
+
+def namespaces(listed: Lister, now: float) -> Iterator[str]:
+    for namespace in filter(meta.is_deleting, listed(kinds.NAMESPACE)):
+        name = meta.name(namespace)
+        causes = ["NamespaceDeletionContentFailure", "NamespaceDeletionDiscoveryFailure"]
+        if is_overdue := _is_overdue(namespace["metadata"]["deletionTimestamp"], now):
+            causes.append("NamespaceFinalizersRemaining")
+        why = "; ".join(map(_message, _conditions(namespace, "True", *causes)))
+        if why or is_overdue:
+            yield (
+                f"the namespace {name} cannot finish deleting{f' ({why})' if why else ''}. "
+                + _way_out(listed, name, why)
+            )
+
+
+def _way_out(listed: Lister, namespace: str, why: str) -> str:
+    for kind in WEBHOOKS:
+        for configuration in listed(kind):
+            if any(f'"{hook["name"]}"' in why for hook in configuration.get("webhooks") or ()):
+                command = f"{KUBECTL} delete {kind.kind.lower()} {meta.name(configuration)}"
+                return f"If that webhook is no longer needed, run: {command}"
+    return (
+        "Start the server or controller that it waits for, or remove that one's APIService or "
+        f"finalizers; see: {KUBECTL} describe namespace {namespace}"
+    )
+
+
+def ingresses(listed: Lister) -> Iterator[str]:
+    for ingress in listed(kinds.INGRESS):
+        classes = sorted(map(meta.name, listed(kinds.INGRESS_CLASS)))
+        wanted = meta.annotations(ingress).get("kubernetes.io/ingress.class")
+        wanted = wanted or ingress["spec"].get("ingressClassName")
+        # Some controllers serve a class without an object, and then publish an address.
+        address = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress")
+        if wanted and wanted not in classes and not address:
+            yield (
+                f"the Ingress {meta.key(ingress)} is not served, because its class {wanted} does "
+                f"not exist (there is {', '.join(classes) or 'none'}). Install a controller for "
+                f"it, or change the class: {KUBECTL} edit ingress -n {meta.namespace(ingress)} "
+                + meta.name(ingress)
+            )
+
+
+def claims(listed: Lister) -> Iterator[str]:
+    for claim in listed(kinds.PERSISTENT_VOLUME_CLAIM):
+        phase = (claim.get("status") or {}).get("phase")
+        wanted = claim["spec"].get("storageClassName")
+        if phase == "Lost":
+            volume = claim["spec"].get("volumeName")
+            yield (
+                f"the claim {meta.key(claim)} has lost its volume {volume}. "
+                "Create that PersistentVolume again, or delete the claim"
+            )
+        elif phase == "Pending" and wanted:
+            classes = sorted(map(meta.name, listed(kinds.STORAGE_CLASS)))
+            # A class needs no object if its volumes are made by hand.
+            by_hand = {
+                each["spec"].get("storageClassName") for each in listed(kinds.PERSISTENT_VOLUME)
+            }
+            if wanted not in (*classes, *by_hand):
+                yield (
+                    f"the claim {meta.key(claim)} gets no volume, because its StorageClass "
+                    f"{wanted} does not exist (there is {', '.join(classes) or 'none'}). Create "
+                    "that class, or create the claim again with another"
+                )
+
+
+def _absent_service(listed: Lister, client_config: Object) -> str:
+    """Return the key of the Service that a client configuration names, if it does not exist."""
+    reference = client_config.get("service")
+    key = meta.join_key(reference["namespace"], reference["name"]) if reference else ""
+    return key if key and key not in map(meta.key, listed(kinds.SERVICE)) else ""
+
+
+def _conditions(obj: Object, status: str, *types: str) -> list[Object]:
+    listed = (obj.get("status") or {}).get("conditions") or ()
+    return [each for each in listed if each["type"] in types and each["status"] == status]
+
+
+def _message(condition: Object) -> str:
+    """Return a condition's message as one harmless line: a webhook may have written it."""
+    text = "".join(each if each.isprintable() else " " for each in condition.get("message", ""))
+    return text[:600]
+
+
+def _is_overdue(since: str | None, now: float) -> bool:
+    return bool(since and now - timestamps.parse_time(since) > PATIENCE)
+
+
+def notes(layout: Layout, cluster: Cluster) -> list[str]:
+    """Return a line about the pods that have not started, so that nobody takes them for well."""
+    path = f"{kinds.POD.path()}?fieldSelector=status.phase%3DPending&limit={LISTED_MAX}"
+    try:
+        pods = ApiProbe.of(layout).get_json(
+            cluster.api_address, cluster.api_port, path, ASK_SECONDS
+        )
+    except ProbeError:
+        return []
+    count = f"{'at least ' if pods['metadata'].get('continue') else ''}{len(pods['items'])}"
+    return [f"{count} pod(s) are pending; see: {KUBECTL} get pods -A"] if pods["items"] else []

@@ -1,0 +1,94 @@
+"""The problems that `podling status` finds among the cluster's objects."""
+
+import pytest
+
+from podling.cluster.layout import Layout
+from podling.kube import kinds
+from podling.kube.objects import own_volumes, timestamps
+from podling.launcher import missing_volumes, stuck_objects
+from tests.podling.cluster.test_cluster_file import CLUSTER
+
+NOW = 1_800_000_000.0
+
+
+def named(name, namespace="shop", **fields):
+    return {"metadata": {"name": name, "namespace": namespace}, **fields}
+
+
+def lister(objects):
+    return lambda kind: objects.get(kind, [])
+
+
+def condition(kind, status, message, ago=0, reason=""):
+    since = timestamps.format_time(NOW - ago)
+    fields = {"type": kind, "status": status, "message": message, "reason": reason}
+    return {"conditions": [fields | {"lastTransitionTime": since}]}
+
+
+def test_an_ingress_of_a_class_that_nobody_serves_is_named():
+    published = {"loadBalancer": {"ingress": [{"ip": "10.0.0.1"}]}}
+    annotated = named("old", spec={})
+    annotated["metadata"]["annotations"] = {"kubernetes.io/ingress.class": "traefik"}
+    ingresses = [
+        named("web", spec={"ingressClassName": "nginx"}),
+        annotated,
+        named("good", spec={"ingressClassName": "podling"}),
+        named("foreign", spec={"ingressClassName": "alb"}, status=published),
+    ]
+    listed = lister({kinds.INGRESS: ingresses, kinds.INGRESS_CLASS: [named("podling", "")]})
+    web, old = stuck_objects.ingresses(listed)
+    assert (
+        "shop/web is not served, because its class nginx does not exist (there is podling)" in web
+    )
+    assert web.endswith("podling kubectl edit ingress -n shop web")
+    assert "class traefik" in old
+
+
+def test_a_claim_without_a_class_or_with_a_lost_volume_is_named():
+    claims = [
+        named("typo", spec={"storageClassName": "gp2"}, status={"phase": "Pending"}),
+        named("by-hand", spec={"storageClassName": "manual"}, status={"phase": "Pending"}),
+        named("lost", spec={"volumeName": "disk"}, status={"phase": "Lost"}),
+    ]
+    volumes = [named("one", "", spec={"storageClassName": "manual"})]
+    listed = lister({kinds.PERSISTENT_VOLUME_CLAIM: claims, kinds.PERSISTENT_VOLUME: volumes})
+    typo, lost = stuck_objects.claims(listed)
+    assert "StorageClass gp2 does not exist" in typo
+    assert "shop/lost has lost its volume disk" in lost
+
+
+@pytest.mark.parametrize(("ago", "count"), [(10, 0), (600, 1)])
+def test_finalizers_get_five_minutes(ago, count):
+    namespace = named("shop", "", status=condition("NamespaceFinalizersRemaining", "True", "a\nb"))
+    namespace["metadata"]["deletionTimestamp"] = timestamps.format_time(NOW - ago)
+    found = list(stuck_objects.namespaces(lister({kinds.NAMESPACE: [namespace]}), NOW))
+    assert ["shop cannot finish deleting (a b)" in each for each in found] == [True] * count
+
+
+@pytest.mark.parametrize(
+    ("reason", "ago", "count"),
+    [("MissingEndpoints", 10, 0), ("MissingEndpoints", 600, 1), ("ServiceNotFound", 0, 1)],
+)
+def test_an_aggregated_api_gets_time_to_start(reason, ago, count):
+    service = named("v1.shop.test", "", status=condition("Available", "False", "", ago, reason))
+    assert len([*stuck_objects.api_services(lister({kinds.API_SERVICE: [service]}), NOW)]) == count
+
+
+def test_a_bound_volume_without_its_directory_is_named_until_that_exists(tmp_path):
+    layout = Layout.at(tmp_path)
+    node = CLUSTER.nodes[0].name
+    sources = [
+        own_volumes.source(own_volumes.LOCAL, "pvc-1", node),
+        own_volumes.source(own_volumes.SHARED, "pvc-2", node),
+        {"driver": "other.test", "volumeHandle": "pvc-3"},
+    ]
+    claim = {"namespace": "shop", "name": "data"}
+    volumes = [
+        named("pv", "", spec={"csi": csi, "claimRef": claim}, status={"phase": "Bound"})
+        for csi in sources
+    ]
+    local, shared = missing_volumes.problems(layout, CLUSTER, volumes)
+    assert "(claim shop/data) is missing" in local
+    assert local.endswith(f"mkdir -p -m 777 {layout.volumes}/local.podling.io/{node}/pvc-1")
+    (layout.volumes / own_volumes.folder(sources[0])).mkdir(parents=True)
+    assert list(missing_volumes.problems(layout, CLUSTER, volumes)) == [shared]
