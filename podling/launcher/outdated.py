@@ -65,7 +65,8 @@ def explain(layout: Layout, error: ApiError) -> str:
     """Return the message of an error, and its likely remedy if the server runs old code."""
     with contextlib.suppress(LauncherError, OSError):
         cluster = cluster_file.load(layout.cluster_file)
-        if error.code == HTTPStatus.NOT_FOUND and (old := find(layout, cluster)):
+        is_unknown = error.code in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED)
+        if is_unknown and (old := find(layout, cluster)):
             return (
                 f"{error}; the cluster still runs Podling {old.version}, which may lack this "
                 f"command: restart it with: podling {'upgrade' if cluster.machine else 'up'}"

@@ -5,6 +5,7 @@ A pod that crashes is its owner's business, and no problem of the cluster.
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
+from http import HTTPStatus
 from itertools import islice
 
 from podling.cluster.api_client import ApiProbe, ProbeError
@@ -22,6 +23,7 @@ PATIENCE = 300.0
 LISTED_MAX = 20
 """The most problems of one sort that are named."""
 WEBHOOKS = kinds.MUTATING_WEBHOOK_CONFIGURATION, kinds.VALIDATING_WEBHOOK_CONFIGURATION
+GATEWAY_API = "/apis/gateway.networking.k8s.io/v1"
 KUBECTL = "podling kubectl"
 
 Lister = Callable[[Kind], list[Object]]
@@ -42,6 +44,7 @@ def problems(layout: Layout, cluster: Cluster, now: float) -> list[str]:
             "aggregated APIs": lambda: api_services(listed, now),
             "namespaces": lambda: namespaces(listed, now),
             "Ingresses": lambda: ingresses(listed),
+            "Gateways": lambda: gateways(get),
             "claims": lambda: claims(listed),
             "volumes": lambda: missing_volumes.problems(
                 layout, cluster, listed(kinds.PERSISTENT_VOLUME)
@@ -129,6 +132,23 @@ def ingresses(listed: Lister) -> Iterator[str]:
                 f"not exist (there is {', '.join(classes) or 'none'}). Install a controller for "
                 f"it, or change the class: {KUBECTL} edit ingress -n {meta.namespace(ingress)} "
                 + meta.name(ingress)
+            )
+
+
+def gateways(get: blocking_webhooks.Get) -> Iterator[str]:
+    try:
+        found = get(f"{GATEWAY_API}/gateways")["items"]
+    except ProbeError as error:
+        if error.status == HTTPStatus.NOT_FOUND:  # Its CRDs are optional.
+            return
+        raise
+    classes = sorted(map(meta.name, get(f"{GATEWAY_API}/gatewayclasses")["items"])) if found else []
+    for gateway in found:
+        if (wanted := (gateway.get("spec") or {}).get("gatewayClassName")) not in classes:
+            yield (
+                f"the Gateway {meta.key(gateway)} is not served, because its class {wanted} does "
+                f"not exist (there is {', '.join(classes) or 'none'}). Install a controller for "
+                "it, or change its gatewayClassName"
             )
 
 

@@ -44,6 +44,13 @@ def test_an_ingress_of_a_class_that_nobody_serves_is_named():
     assert "class traefik" in old
 
 
+def test_a_gateway_of_a_class_that_does_not_exist_is_named():
+    gateways = [named(name, spec={"gatewayClassName": name}) for name in ("podling", "istio")]
+    lists = {"gateways": gateways, "gatewayclasses": [named("podling", "")]}
+    (problem,) = stuck_objects.gateways(lambda path: {"items": lists[path.rpartition("/")[2]]})
+    assert "shop/istio is not served, because its class istio does not exist" in problem
+
+
 def test_a_claim_without_a_class_or_with_a_lost_volume_is_named():
     claims = [
         named("typo", spec={"storageClassName": "gp2"}, status={"phase": "Pending"}),
