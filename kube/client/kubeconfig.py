@@ -17,6 +17,7 @@ from typing import Any, Final, TypeVar
 
 from msgspec import Struct, to_builtins
 
+from podling.aiokit import pem_files
 from podling.aiokit.tls import verifying_context
 from podling.kube.client import exec_credentials
 from podling.kube.client.http_transport import HttpTransport, HttpTransportConfig
@@ -200,7 +201,7 @@ class _Reader:
         try:
             if data or not file:
                 return base64.b64decode("".join(data.split()), validate=True)
-            content: bytes = (Path(self._path).parent / file).read_bytes()
+            content = pem_files.read(Path(self._path).parent / file)
         except (OSError, ValueError) as error:
             cause = f"{key}-data: not valid base 64" if data else f"{key}: {error}"
             raise config_files.FileError(cause) from None

@@ -176,3 +176,19 @@ def test_probes_are_answered_where_metrics_are(tmp_path: Path, pki: Pki) -> None
         secure_url = f"https://127.0.0.1:{secure}/readyz"
         with urllib.request.urlopen(secure_url, timeout=30, context=context) as answer:
             assert answer.status == 200
+
+
+@pytest.mark.slow
+def test_certificates_and_keys_may_begin_with_a_byte_order_mark(pki: Pki, tmp_path: Path) -> None:
+    def marked(flag: str) -> str:
+        name, _, path = flag.partition("=")
+        Path(f"{path}.marked").write_text(Path(path).read_text(), encoding="utf-8-sig")
+        return f"{name}={path}.marked"
+
+    with StoreCluster(tmp_path, 2, "https") as cluster:
+        cluster.flags = tuple(
+            map(marked, (*pki.flags("", "server"), *pki.flags("peer-", "member")))
+        )
+        cluster.client_flags = pki.client_flags("client")
+        cluster.start().etcdctl("put", "a", "1")
+        assert cluster.etcdctl("get", "a") == "a\n1\n"

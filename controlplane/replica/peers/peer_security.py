@@ -21,6 +21,7 @@ from urllib.parse import urlsplit
 import grpc
 import grpc.aio
 
+from podling.aiokit import pem_files
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers import wire
 
@@ -80,7 +81,7 @@ class PeerTls:
         allowed_names: Iterable[str] = (),
     ) -> "PeerTls":
         """Read the CA, certificate and key from files. Raises OSError."""
-        texts = ca.read_bytes(), certificate.read_bytes(), key.read_bytes()
+        texts = pem_files.read(ca), pem_files.read(certificate), pem_files.read(key)
         return cls(*texts, by_host, frozenset(allowed_names))
 
     def server_credentials(self) -> grpc.ServerCredentials:

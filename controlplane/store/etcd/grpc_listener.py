@@ -15,7 +15,7 @@ import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_health.v1.health import aio as health
 
-from podling.aiokit import addresses
+from podling.aiokit import addresses, pem_files
 from podling.aiokit.tasks import TaskSet
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.store.client_calls import ClientCalls
@@ -161,6 +161,6 @@ def _credentials(tls: ServerCertificate) -> grpc.ServerCredentials:
 
 def _certificates(tls: ServerCertificate) -> grpc.ServerCertificateConfiguration:
     return grpc.ssl_server_certificate_configuration(
-        [(tls.key.read_bytes(), tls.certificate.read_bytes())],
-        None if tls.client_ca is None else tls.client_ca.read_bytes(),
+        [(pem_files.read(tls.key), pem_files.read(tls.certificate))],
+        None if tls.client_ca is None else pem_files.read(tls.client_ca),
     )

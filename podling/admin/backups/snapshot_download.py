@@ -10,6 +10,7 @@ from pathlib import Path
 import grpc
 import grpc.aio
 
+from podling.aiokit import pem_files
 from podling.cluster.errors import LauncherError
 from podling.controlplane.etcdpb import auth_pb2, auth_pb2_grpc, rpc_pb2, rpc_pb2_grpc
 from podling.controlplane.store.offline.errors import OfflineError
@@ -84,7 +85,7 @@ def _channel(endpoint: Endpoint) -> grpc.aio.Channel:
     if not endpoint.secure:
         return grpc.aio.insecure_channel(endpoint.address, _OPTIONS)
     authority, key, certificate = (
-        path.read_bytes() if path is not None else None
+        pem_files.read(path) if path is not None else None
         for path in (endpoint.authority, endpoint.key, endpoint.certificate)
     )
     credentials = grpc.ssl_channel_credentials(authority, key, certificate)

@@ -2,6 +2,7 @@
 
 import hashlib
 
+from podling.aiokit import pem_files
 from podling.cluster import etcd_urls
 from podling.cluster.layout import ETCD_FILES, Layout
 from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
@@ -22,7 +23,7 @@ class ExternalEtcd(EtcdStorage):
     def __init__(self, layout: Layout, urls: str) -> None:
         addresses = [url.address for url in etcd_urls.parse("etcd_servers", urls)]
         files = (layout.pki / each for each in ETCD_FILES)
-        authority, certificate, key = (f.read_bytes() if f.exists() else None for f in files)
+        authority, certificate, key = (pem_files.read(f) if f.exists() else None for f in files)
         super().__init__(EtcdConfig(addresses, "https:" in urls, authority, certificate, key))
         self._owner = hashlib.sha256(layout.certificate("ca").read_bytes()).hexdigest().encode()
 

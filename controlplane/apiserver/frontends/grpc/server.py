@@ -10,6 +10,7 @@ import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
+from podling.aiokit import pem_files
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.frontends.grpc import status_codes
@@ -193,8 +194,8 @@ def _bind(server: grpc.aio.Server, address: str, tls: TlsFiles | None) -> int:
             return server.add_insecure_port(address)
         key, certificate = Path(tls.key), Path(tls.certificate)
         credentials = grpc.ssl_server_credentials(
-            [(key.read_bytes(), certificate.read_bytes())],
-            root_certificates=Path(tls.client_ca).read_bytes(),
+            [(pem_files.read(key), pem_files.read(certificate))],
+            root_certificates=pem_files.read(tls.client_ca),
             require_client_auth=True,
         )
         return server.add_secure_port(address, credentials)

@@ -4,6 +4,7 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.aiokit import pem_files
 from podling.cluster import flag_values
 from podling.cluster.flag_values import SettingsError
 from podling.controlplane.apiserver.aggregation import front_proxy
@@ -55,6 +56,6 @@ def _authority(path: Path | None) -> str:
         return ""
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
-        return path.read_text(errors="replace")
+        return pem_files.read(path).decode(errors="replace")
     except OSError as error:
         raise SettingsError(f"--requestheader-client-ca-file: cannot use {path}: {error}") from None

@@ -1,8 +1,7 @@
 """The configuration of a standalone API server, whatever its storage."""
 
-from pathlib import Path
-
 from podling import __version__
+from podling.aiokit import pem_files
 from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.api_server import (
@@ -30,7 +29,7 @@ def read(settings: ApiServerSettings) -> ApiServerConfig:
             service_range=settings.service_range,
             aggregation=settings.aggregated.aggregation,
             front_proxy=settings.aggregated.read(),
-            client_ca=Path(tls.client_ca).read_text(errors="replace"),
+            client_ca=pem_files.read(tls.client_ca).decode(errors="replace"),
             authentication=callers,
             disabled_plugins=settings.disabled_plugins,
             enabled_plugins=settings.enabled_plugins,

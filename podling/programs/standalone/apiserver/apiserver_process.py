@@ -2,7 +2,7 @@
 
 from prometheus_client import CollectorRegistry, ProcessCollector
 
-from podling.aiokit import components, ids, logs
+from podling.aiokit import components, ids, logs, pem_files
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
@@ -58,7 +58,7 @@ def _etcd_config(settings: ApiServerSettings) -> EtcdConfig:
     tls = settings.etcd_tls
     try:
         authority, certificate, key = (
-            None if path is None else path.read_bytes()
+            None if path is None else pem_files.read(path)
             for path in (tls.authority, tls.certificate, tls.key)
         )
     except OSError as error:

@@ -5,7 +5,7 @@ CERT-DIR/sa.key     signs the tokens of service accounts; all servers of a clust
 
 from pathlib import Path
 
-from podling.aiokit import user_paths
+from podling.aiokit import pem_files, user_paths
 from podling.cluster.certificates import CredentialsError, ensure_token_key
 from podling.cluster.private_files import locked
 from podling.cluster.user_flags import read_token_file
@@ -55,6 +55,6 @@ def _service_accounts(flags: AuthenticationFlags, cert_dir: Path) -> ServiceAcco
 
 def _read(flag: str, path: str) -> bytes:
     try:
-        return user_paths.expand(path).read_bytes()
+        return pem_files.read(user_paths.expand(path))
     except OSError as error:
         raise CredentialsError(f"--{flag}: {error}") from None
