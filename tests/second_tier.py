@@ -26,7 +26,8 @@ machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxl
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines
 machines/test_systemd.py::the_service_has_the_cluster_also_after_down_and_a_reboot[root]
 
-# Storage
+# Power cuts and storage
+e2e/test_power_cuts.py
 e2e/test_csi.py::a_volume_follows_its_pod_past_a_driver_that_hangs
 
 # The store under faults, its membership and its TLS
@@ -65,6 +66,7 @@ e2e/test_mesh.py::there_is_no_way_around_the_allowed_callers[auto]
 e2e/test_network_policy.py::policies_stay_in_force_without_the_node_process_and_can_be_turned_off[a
 
 # Upgrades, the page, and the tests themselves
+e2e/test_status_problems.py
 e2e/test_operating.py::up_restarts_old_code_and_keeps_the_pods
 releases/test_stored_clusters.py::a_backup_with_a_passphrase_is_restored
 ui/test_without_quorum.py

@@ -32,8 +32,10 @@ def reason(layout: Layout, name: str, since: int = 0) -> str:
 
 
 def refused_registration(layout: Layout, node: str) -> str:
-    """Return why the API server last refused to create the node's Node, or "" if it did not."""
+    """Return why the API server refuses to create the node's Node, or "" if it does not."""
     for line in reversed(_last_lines(layout.log(node), 0)):
+        if line.endswith(f"node {node} is ready"):
+            break
         if found := _REFUSED_REGISTRATION.search(line):
             return f"its registration is refused: {found[1]}"
     return ""
