@@ -17,7 +17,9 @@ def with_headers(headers: Headers, policy: Cors, request: Request) -> Headers:
     result = [header for header in headers if not header[0].startswith(b"access-control-")]
     result.append((b"vary", b"Origin"))
     origin = request.header(b"origin")
-    if origin is None or not any(_matches(one, origin.lower()) for one in policy.origins):
+    if origin is None or not any(
+        _matches(one, origin.lower(), policy.one_label) for one in policy.origins
+    ):
         return result
     anyone = "*" in policy.origins and not policy.credentials and not request.header(b"cookie")
     values = {
@@ -38,9 +40,10 @@ def _listed(values: Sequence[str], for_wildcard: bytes | None) -> bytes:
     return (for_wildcard or b"") if "*" in values else ", ".join(values).encode()
 
 
-def _matches(pattern: str, origin: bytes) -> bool:
+def _matches(pattern: str, origin: bytes, one_label: bool) -> bool:
     before, wildcard, after = pattern.lower().encode().partition(b"*")
     if not wildcard:
         return origin == before
-    fits = len(origin) > len(before) + len(after)
+    labels = origin[len(before) : max(0, len(origin) - len(after))]
+    fits = bool(labels) and not (one_label and before and b"." in labels)
     return fits and origin.startswith(before) and origin.endswith(after)

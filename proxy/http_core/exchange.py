@@ -163,8 +163,13 @@ class Exchange:
         if rule.status or backend is None or backend.target is None:
             self.failed(Reply(rule.status or 500, "the route or its backend is invalid"))
             return
+        if backend.fallback and not forwarding.balancers.get(backend.target).endpoints.addresses:
+            backend = backend.fallback
+        site = self._router.site
+        if not site.transparent:
+            rewriting.add_request_id(self._request.headers, forwarding.rng)
         try:
-            request = rewriting.forwarded(self._request, self.peer, rule, self._router.site)
+            request = rewriting.forwarded(self._request, self.peer, rule, site)
         except Refused as refusal:
             self.failed(Reply(refusal.status, str(refusal)))
             return

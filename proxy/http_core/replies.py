@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from podling.proxy.http_core import cors, rewriting
 from podling.proxy.http_core.messages import Header, Headers, Peer, Request
+from podling.proxy.http_core.routing import by_host, split_authority
 from podling.proxy.http_core.table import BasicAuth, Redirect, Rule, Site
 
 _GRPC_CODES = {400: 13, 401: 16, 403: 7, 404: 12, 408: 4, 413: 8, 429: 8, 504: 4}
@@ -45,7 +46,7 @@ def before_authentication(rule: Rule, request: Request, peer: Peer, site: Site) 
         if not allowed or any(client in one for one in rule.denied_sources):
             return Reply(403, "this address may not use this route")
     redirect = rule.redirect
-    if rule.requires_tls and not peer.tls:
+    if not peer.tls and (rule.requires_tls or (rule.prefers_tls and _has_tls(request, site))):
         redirect = Redirect(308, "https", port=site.https_port)
     elif rule.cors is not None and cors.is_preflight(request):
         return Reply(204)
@@ -53,6 +54,11 @@ def before_authentication(rule: Rule, request: Request, peer: Peer, site: Site) 
         url = rewriting.location(redirect, rule.match, request, peer, site.port)
         return Reply(redirect.status, headers=((b"location", url),))
     return TOO_LARGE if 0 < rule.body_limit < request.length else None
+
+
+def _has_tls(request: Request, site: Site) -> bool:
+    host, _ = split_authority(request.authority)
+    return any(by_host(site.certificates, host, site.one_label_wildcards))
 
 
 def unauthenticated(status: int, auth: BasicAuth) -> Reply:

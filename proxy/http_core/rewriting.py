@@ -2,6 +2,7 @@
 
 import itertools
 import re
+from random import Random
 
 from podling.proxy.http_core import limits, paths
 from podling.proxy.http_core.messages import Headers, Peer, Request
@@ -21,10 +22,10 @@ _DEFAULT_PORTS = {"http": 80, "https": 443}
 _HOP = (b"cdn-loop", b"podling")
 """The header by which the proxy recognizes a request that it has forwarded before (RFC 8586)."""
 _CLAIMS = ("x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto")
-# CGI and WSGI servers read an underscore as a dash.
+# CGI and WSGI servers read an underscore as a dash, and turn `Proxy` into the variable HTTP_PROXY.
 _UNTRUSTED = frozenset(
     "".join(letters).encode()
-    for name in (*_CLAIMS, "x-real-ip", "forwarded")
+    for name in (*_CLAIMS, "x-forwarded-scheme", "x-scheme", "x-real-ip", "forwarded", "proxy")
     for letters in itertools.product(*("-_" if letter == "-" else letter for letter in name))
 )
 
@@ -53,6 +54,12 @@ def _at_edge(request: Request, peer: Peer, port: int) -> Headers:
         _HOP,
     )
     return headers
+
+
+def add_request_id(headers: Headers, rng: Random) -> None:
+    """Add `X-Request-ID`, unless the client has sent one."""
+    if b"x-request-id" not in dict(headers):
+        headers.append((b"x-request-id", b"%032x" % rng.getrandbits(128)))
 
 
 def edited_request(request: Request, edits: HeaderEdits) -> Request:
@@ -110,6 +117,8 @@ def _target(target: bytes, match: Match, change: PathChange | None) -> bytes:
         paths.lenient(new)
     except ValueError as error:
         raise Refused(400, str(error)) from None
+    if change.kind is PathType.REGEX and change.value.endswith("?"):
+        new_query, query = new_query.removesuffix(b"?"), b""
     query = b"&".join(filter(None, (new_query, query)))
     return new + b"?" + query if query else new
 

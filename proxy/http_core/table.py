@@ -90,6 +90,7 @@ class PathChange:
 
     `kind` says what `value` replaces: EXACT the whole path, PREFIX the prefix that matched, and
     REGEX the whole path too, with `$1` to `$9` standing for the groups of the rule's expression.
+    With REGEX, a final `?` drops the request's query.
     """
 
     kind: PathType
@@ -137,7 +138,7 @@ class ServicePort(NamedTuple):
 
 
 class Certificate(NamedTuple):
-    """A certificate chain and its private key, in PEM. `certificates.check` validates one."""
+    """A certificate chain and its private key, in PEM. `certificates.read` validates one."""
 
     chain: bytes
     key: bytes
@@ -168,6 +169,8 @@ class Backend:
     tls: BackendTls | None = None
     request_headers: HeaderEdits | None = None
     response_headers: HeaderEdits | None = None
+    fallback: "Backend | None" = None
+    """The backend that takes this one's requests while it has no endpoints."""
 
 
 class Mirror(NamedTuple):
@@ -187,6 +190,8 @@ class Cors:
     expose: tuple[str, ...] = ()
     credentials: bool = False
     max_age: int = 5
+    one_label: bool = False
+    """Whether `*` within an origin stands for exactly one label."""
 
     def __post_init__(self) -> None:
         for text in (*self.origins, *self.methods, *self.headers, *self.expose):
@@ -275,6 +280,8 @@ class Rule:
     denied_sources: tuple[Network, ...] = ()
     requires_tls: bool = False
     """Whether a request without TLS is redirected to `Site.https_port`."""
+    prefers_tls: bool = False
+    """The same, but only if the site has a certificate for the request's host."""
     cors: Cors | None = None
     redirect: Redirect | None = None
     basic_auth: BasicAuth | None = None

@@ -6,6 +6,7 @@ import os
 import ssl
 import tempfile
 
+from podling.aiokit import pem
 from podling.proxy.http_core.table import BackendTls, Certificate, ClientVerification
 
 log = logging.getLogger(__name__)
@@ -63,6 +64,6 @@ def load(context: ssl.SSLContext, certificate: Certificate) -> None:
 def _trust(context: ssl.SSLContext, bundle: bytes) -> None:
     """Load a CA bundle, whose comments need not be ASCII. If it is unusable, nobody is trusted."""
     try:
-        context.load_verify_locations(cadata=bundle.decode("ascii", errors="ignore"))
+        context.load_verify_locations(cadata=pem.only(bundle, pem.CERTIFICATE).decode())
     except (ssl.SSLError, ValueError) as error:
         log.warning("a CA bundle cannot be used: %s", error)

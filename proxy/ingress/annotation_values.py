@@ -98,4 +98,6 @@ def listed(text: str) -> tuple[str, ...]:
 
 
 def networks(text: str) -> tuple[Network, ...]:
+    if not listed(text):
+        raise ValueError("it lists no address")
     return tuple(ip_network(one, strict=False) for one in listed(text))

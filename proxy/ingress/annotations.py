@@ -29,6 +29,7 @@ from podling.proxy.http_core.table import (
     ValueMatch,
 )
 from podling.proxy.ingress import annotation_values as parse
+from podling.proxy.ingress import restrictions
 from podling.proxy.ingress.annotation_values import PREFIX, Problem, Values
 
 IDLE_SECONDS = 60
@@ -41,12 +42,15 @@ _BACKENDS = {
 }
 _GUARDS = frozenset(
     {"allowlist-source-range", "whitelist-source-range", "denylist-source-range"}
-    | {"auth-type", "auth-secret", "auth-secret-type", "auth-realm", "auth-url", "auth-tls-secret"}
+    | {"auth-type", "auth-secret", "auth-secret-type", "auth-realm"}
 )
 _CORS_METHODS = "GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"
 _CORS_HEADERS = parse.listed(
     "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,"
     "Range,Authorization"
+)
+_ORIGIN = re.compile(
+    r"[a-z][-+.a-z0-9]*://((\*\.)?[-.\w]+|\[[0-9a-f:]+\])(:[0-9]+)?|\*|null", re.ASCII
 )
 _SAME_SITE = {"strict": "Strict", "lax": "Lax", "none": "None"}
 _SECRET_NAME = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
@@ -78,12 +82,17 @@ class Options:
     """What the annotations of one Ingress ask for."""
 
     rule: Rule
-    """The template of its rules, without their name, match and backend."""
+    """The template of its rules, without their name, match, backend and `rewrite_target`."""
+    rewrite_target: PathChange | Redirect | None
+    forwarded_prefix: HeaderEdits | None
+    """The header that a request gets if its path is rewritten."""
     backend: Backend
     regex: bool
     app_root: Redirect | None
     authentication: Authentication | None
     canary: Canary | None
+    closes_hosts: bool
+    """Whether a restriction that cannot be enforced also covers other Ingresses of its hosts."""
     problems: tuple[Problem, ...]
 
     @property
@@ -103,44 +112,64 @@ def read(annotations: Mapping[str, str], namespace: str) -> Options:
     backend = values.get("backend-protocol", parse.one_of(_BACKENDS), Backend(None))
     regex = values.flag("use-regex")
     app_root = values.get("app-root", _app_root, None)
+    target = values.get("rewrite-target", _rewrite_target, None)
+    prefix = values.get(
+        "x-forwarded-prefix",
+        lambda text: HeaderEdits((("x-forwarded-prefix", _literal(text)),)),
+        None,
+    )
     problems = values.problems
     if values.unread:
         names = ", ".join(PREFIX + name for name in sorted(values.unread))
         problems.append(Problem("UnsupportedAnnotation", f"Podling ignores {names}"[:1024]))
-    if guards := sorted(_GUARDS & (values.unread | values.invalid)):
-        message = f"requests get status 503, because {PREFIX}{guards[0]} cannot be enforced"
+    guards = [PREFIX + name for name in sorted(_GUARDS & values.invalid)]
+    guards += restrictions.unenforced(annotations)
+    if guards:
+        message = f"requests get status 503, because {guards[0]} cannot be enforced"
         problems.append(Problem("NotServed", message))
         rule = replace(rule, status=503)
-    return Options(rule, backend, regex, app_root, authentication, canary, tuple(problems))
+    return Options(
+        rule=rule,
+        rewrite_target=target,
+        forwarded_prefix=prefix,
+        backend=backend,
+        regex=regex,
+        app_root=app_root,
+        authentication=authentication,
+        canary=canary,
+        closes_hosts=not restrictions.HOST_WIDE.isdisjoint(guards),
+        problems=tuple(problems),
+    )
 
 
 def _rule(values: Values) -> Rule:
-    allowed: tuple[Network, ...] = values.get("whitelist-source-range", parse.networks, ())
-    forced = values.flag("force-ssl-redirect")
     idle = [values.get(f"proxy-{way}-timeout", parse.seconds, 0) for way in ("read", "send")]
     connect = values.get("proxy-connect-timeout", parse.seconds, Timeouts().connect)
-    path = values.get("rewrite-target", _rewrite_target, None)
     host = values.get("upstream-vhost", lambda text: Rewrite(_literal(text)).host, "")
     return Rule(
         name="",
-        allowed_sources=values.get("allowlist-source-range", parse.networks, allowed),
+        allowed_sources=_allowed_sources(values),
         denied_sources=values.get("denylist-source-range", parse.networks, ()),
-        requires_tls=values.flag("ssl-redirect") or forced,
+        requires_tls=values.flag("force-ssl-redirect"),
+        prefers_tls=values.flag("ssl-redirect"),
         cors=_cors(values),
         redirect=next(
             filter(None, [_redirect(values, "temporal", 302), _redirect(values, "permanent", 301)]),
             None,
         ),
         body_limit=values.get("proxy-body-size", parse.size, 0),
-        rewrite=Rewrite(host, path) if host or path else None,
-        request_headers=values.get(
-            "x-forwarded-prefix",
-            lambda text: HeaderEdits((("x-forwarded-prefix", _literal(text)),)),
-            None,
-        ),
+        rewrite=Rewrite(host) if host else None,
         affinity=_affinity(values),
         timeouts=Timeouts(connect=connect, idle=max(idle) or IDLE_SECONDS),
     )
+
+
+def _allowed_sources(values: Values) -> tuple[Network, ...]:
+    """Read the allowlist. Its former name applies if the new one is absent or empty."""
+    new, former = "allowlist-source-range", "whitelist-source-range"
+    has_new, has_former = bool(values.text(new)), bool(values.text(former))
+    name = new if has_new or (new in values and not has_former) else former
+    return values.get(name, parse.networks, ())
 
 
 def _literal(text: str) -> str:
@@ -149,11 +178,16 @@ def _literal(text: str) -> str:
     return text
 
 
-def _rewrite_target(text: str) -> PathChange:
+def _rewrite_target(text: str) -> PathChange | Redirect | None:
     _literal(re.sub(r"\$[1-9]", "", text))
-    if "://" in text.partition("?")[0]:
-        raise ValueError(f"{text!r} is not a path")
-    return PathChange(PathType.REGEX, text)
+    if "://" not in text.partition("?")[0]:
+        return PathChange(PathType.REGEX, text) if text else None
+    syntax.check_url_text(text)
+    url = urlsplit(text)
+    if url.scheme not in ("http", "https") or not url.hostname or "$" in url.netloc:
+        raise ValueError(f"{text!r} is neither a path nor an http or https URL")
+    path = PathChange(PathType.REGEX, text.partition(url.netloc)[2])
+    return Redirect(302, url.scheme, url.hostname, url.port or 0, path)
 
 
 def _app_root(text: str) -> Redirect:
@@ -181,15 +215,30 @@ def _redirect(values: Values, kind: str, default_status: int) -> Redirect | None
 
 def _cors(values: Values) -> Cors | None:
     enabled = values.flag("enable-cors")
-    origins: tuple[str, ...] = values.get("cors-allow-origin", parse.listed, ("*",))
+    origins = _origins(values)
     methods: tuple[str, ...] = values.get("cors-allow-methods", parse.listed, _CORS_METHODS)
     headers = values.get("cors-allow-headers", parse.listed, _CORS_HEADERS)
     expose: tuple[str, ...] = values.get("cors-expose-headers", parse.listed, ())
     # With `*`, ingress-nginx allows credentials in a way that browsers refuse, so they stay off.
     credentials = values.flag("cors-allow-credentials", default=True) and "*" not in origins
     max_age = values.get("cors-max-age", parse.seconds, 1728000)
-    policy = partial(Cors, origins, methods, headers, expose, credentials, max_age)
+    policy = partial(Cors, origins, methods, headers, expose, credentials, max_age, one_label=True)
     return values.build("enable-cors", policy, None) if enabled else None
+
+
+def _origins(values: Values) -> tuple[str, ...]:
+    """Return the allowed origins as browsers write them. An invalid one is left out."""
+    origins = []
+    for text in parse.listed(values.text("cors-allow-origin")) or ("*",):
+        origin = text.lower().removesuffix("/")
+        origin = origin.removesuffix(":443" if origin.startswith("https:") else ":80")
+        if _ORIGIN.fullmatch(origin):
+            origins.append(origin)
+        else:
+            values.reject(
+                "cors-allow-origin", f"{text!r} is not an origin such as https://a.example"
+            )
+    return tuple(origins)
 
 
 def _affinity(values: Values) -> Affinity | None:

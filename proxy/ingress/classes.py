@@ -22,6 +22,17 @@ def served(classes: Sequence[Object]) -> frozenset[str]:
     return frozenset([*classless, *(meta.name(one) for one in classes if is_ours(one))])
 
 
+def why_unserved(name: str, classes: Sequence[Object]) -> str:
+    """Return the problem and its remedy if no IngressClass covers this class name."""
+    remedy = f"set ingressClassName to {names.CLASS}"
+    if not name and not any(map(is_default, classes)):
+        return f"the Ingress has no class, and no IngressClass is the default; {remedy}"
+    if name and name not in map(meta.name, classes):
+        other = f"create an IngressClass {name} with the controller {names.CONTROLLER}"
+        return f"there is no IngressClass {name}; {remedy}, or {other}"
+    return ""
+
+
 def built_in(*, default: bool) -> Object:
     """Return the IngressClass `podling`."""
     return {

@@ -1,7 +1,7 @@
 """Writes the statuses and Events of Ingresses, and keeps the objects that their proxy needs."""
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from podling.aiokit import cluster_clock
@@ -136,7 +136,7 @@ class IngressController:
             ):
                 self._write_later(one.key, ())
         self._reconciler.enqueue(_ENTRANCE)
-        problems = {*merged.problems, *self._own_problems()}
+        problems = {*merged.problems, *self._own_problems(), *self._class_problems(every)}
         for key, problem in sorted(problems - self._reported):
             self._events.event(self._ingresses.view(key) or {}, WARNING, *problem)
         self._reported = problems
@@ -161,6 +161,14 @@ class IngressController:
                 entry = ingress, [*ingress.problems, *self._check_backends(ingress)]
             self._backend_problems[key] = entry
             yield from ((key, problem) for problem in entry[1])
+
+    def _class_problems(self, every: Iterable[Ingress]) -> Iterator[tuple[str, Problem]]:
+        """Report the Ingresses that belong to no controller. One with an address has found one."""
+        existing = self._classes.objects()
+        if self._config.enabled and self._classes.view(names.CLASS):
+            for one in every:
+                if not one.addresses and (text := classes.why_unserved(one.class_name, existing)):
+                    yield one.key, Problem("IngressClassNotFound", text)
 
     def _check_backends(self, ingress: Ingress) -> Iterator[Problem]:
         rules = filter(None, (ingress.default, *(path.rule for path in ingress.paths)))

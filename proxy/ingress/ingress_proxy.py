@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
+from dataclasses import replace
 
 from podling.aiokit.low_ports import listening_port
 from podling.aiokit.tasks import TaskSet
@@ -92,7 +93,7 @@ class IngressProxy:
         )
         for address, (http, https) in places.items():
             optional = address == IPV6_LOCALHOST
-            plain = Site(listeners=listeners, https_port=https, one_label_wildcards=True)
+            plain = replace(secure, tls=False, https_port=https)
             yield Frontend(address, http), Published(plain, entrance, optional)
             if merged.certificates:
                 yield Frontend(address, https), Published(secure, entrance, optional)

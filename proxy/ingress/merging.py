@@ -10,11 +10,19 @@ from dataclasses import dataclass, field, replace
 from operator import attrgetter
 
 from podling.kube.objects.meta import Object
-from podling.proxy.http_core import htpasswd
-from podling.proxy.http_core.table import BasicAuth, Certificate, Rule
+from podling.proxy.http_core import certificates, htpasswd
+from podling.proxy.http_core.routing import by_host
+from podling.proxy.http_core.table import BasicAuth, Certificate, HeaderEdits, PathType, Rule
 from podling.proxy.ingress.annotation_values import Problem
 from podling.proxy.ingress.annotations import Authentication, Canary
-from podling.proxy.ingress.reading import SHARE_ANNOTATION, Ingress, Precedence
+from podling.proxy.ingress.reading import (
+    ACME_CHALLENGES,
+    SHARE_ANNOTATION,
+    Ingress,
+    Path,
+    Precedence,
+    rank,
+)
 from podling.proxy.routes import tls_secrets
 
 Secrets = Callable[[str], Object | None]
@@ -38,13 +46,27 @@ def merge(ingresses: Iterable[Ingress], secrets: Secrets) -> Merged:
 
 
 @dataclass(slots=True)
+class _Served:
+    """One path of a host, or its default backend."""
+
+    ingress: Ingress
+    written: str
+    rules: Sequence[Rule]
+    canary: Ingress | None = None
+
+
+@dataclass(slots=True)
 class _Host:
-    """The paths of one host, each with its Ingress and its rules."""
+    """The paths of one host."""
 
     owner: Ingress
     guests: frozenset[str] = frozenset()
-    paths: dict[Precedence, tuple[Ingress, Sequence[Rule]]] = field(default_factory=dict)
-    default: Rule | None = None
+    paths: dict[Precedence, _Served] = field(default_factory=dict)
+    default: _Served | None = None
+
+    def in_order(self) -> list[_Served]:
+        paths = [self.paths[key] for key in sorted(self.paths)]
+        return paths if self.default is None else [*paths, self.default]
 
 
 class _Merger:
@@ -52,7 +74,7 @@ class _Merger:
         self._secrets = secrets
         self._result = Merged()
         self._hosts: dict[str, _Host] = {}
-        self._users: dict[Authentication, BasicAuth] = {}
+        self._users: dict[Authentication, tuple[BasicAuth, str]] = {}
 
     def merge(self, oldest_first: Sequence[Ingress]) -> Merged:
         main = [one for one in oldest_first if one.options.canary is None]
@@ -60,15 +82,18 @@ class _Merger:
             self._claim_hosts(ingress)
         for ingress in main:
             self._add(ingress)
-        for ingress in oldest_first:
-            if ingress.options.canary is not None:
-                self._add_canary(ingress, ingress.options.canary)
         defaults = [one for one in main if one.default is not None]
         if general := min(defaults, key=lambda one: bool(one.hosts), default=None):
             self._add_default(general, [self._hosts.setdefault("", _Host(general))])
+        for ingress in oldest_first:
+            if ingress.options.canary is not None:
+                self._add_canary(ingress, ingress.options.canary)
+        for ingress in main:
+            if ingress.options.closes_hosts:
+                self._close_hosts(ingress)
+            self._report_missing_certificates(ingress)
         for name, host in self._hosts.items():
-            rules = [rule for key in sorted(host.paths) for rule in host.paths[key][1]]
-            self._result.hosts[name] = rules if host.default is None else [*rules, host.default]
+            self._result.hosts[name] = [rule for one in host.in_order() for rule in one.rules]
         return self._result
 
     def _claim_hosts(self, ingress: Ingress) -> None:
@@ -94,13 +119,17 @@ class _Merger:
         return None
 
     def _add(self, ingress: Ingress) -> None:
-        for name, precedence, rule in ingress.paths:
+        for name, precedence, rule, written in ingress.paths:
             host = self._host_for(ingress, name)
             if host is not None and precedence in host.paths:
-                text = f"{name}{precedence[2] or '/'} is served by {host.paths[precedence][0].key}"
+                older = host.paths[precedence].ingress
+                text = f"{name}{precedence[2] or '/'} is served by {older.key}"
                 self._report(ingress, "PathConflict", text)
             elif host is not None:
-                host.paths[precedence] = ingress, (self._guarded(ingress, rule),)
+                guarded = (
+                    rule if written.startswith(ACME_CHALLENGES) else self._guarded(ingress, rule)
+                )
+                host.paths[precedence] = _Served(ingress, written, (guarded,))
         if ingress.default is not None:
             hosts = (self._host_for(ingress, name) for name in ingress.hosts if name)
             self._add_default(ingress, filter(None, hosts))
@@ -111,21 +140,53 @@ class _Merger:
     def _add_default(self, ingress: Ingress, hosts: Iterable[_Host]) -> None:
         for host in hosts:
             if host.default is None and ingress.default is not None:
-                host.default = self._guarded(ingress, ingress.default)
+                host.default = _Served(ingress, "", (self._guarded(ingress, ingress.default),))
 
     def _add_canary(self, ingress: Ingress, canary: Canary) -> None:
-        for name, precedence, rule in ingress.paths:
-            paths = self._hosts[name].paths if name in self._hosts else {}
-            main, rules = paths.get(precedence, (None, ()))
-            path = f"{name}{precedence[2] or '/'}"
-            if main is None or main.namespace != ingress.namespace:
-                self._report(
-                    ingress, "NoMainIngress", f"no Ingress of this namespace serves {path}"
+        for path in ingress.paths:
+            if path.written:
+                self._pair(
+                    ingress, canary, path.rule, self._main_of(path), path.host + path.written
                 )
-            elif main.options.canary is not None:
-                self._report(ingress, "PathConflict", f"{path} already has the canary {main.key}")
-            elif not rule.status:
-                paths[precedence] = ingress, tuple(_with_canary(rules[0], rule, canary))
+        if ingress.default is not None:
+            for name in ingress.hosts or ("",):
+                main = self._hosts[name].default if name in self._hosts else None
+                label = f"the default backend of {name or 'all hosts'}"
+                self._pair(ingress, canary, ingress.default, main, label)
+
+    def _main_of(self, path: Path) -> _Served | None:
+        """Find a canary's path by its text, since only the main Ingress says how that is read."""
+        paths = self._hosts[path.host].paths if path.host in self._hosts else {}
+        exact = path.rule.match.path_type is PathType.EXACT
+        kinds = (PathType.EXACT,) if exact else (PathType.REGEX, PathType.PREFIX)
+        return next(filter(None, (paths.get(rank(path.written, kind)) for kind in kinds)), None)
+
+    def _pair(
+        self, ingress: Ingress, canary: Canary, rule: Rule, main: _Served | None, label: str
+    ) -> None:
+        if main is None or main.ingress.namespace != ingress.namespace:
+            self._report(ingress, "NoMainIngress", f"no Ingress of this namespace serves {label}")
+        elif main.canary is not None:
+            text = f"{label} already has the canary {main.canary.key}"
+            self._report(ingress, "PathConflict", text)
+        elif not rule.status and main.rules[0].backends:
+            main.canary = ingress
+            main.rules = tuple(_with_canary(main.rules[0], rule, canary))
+
+    def _close_hosts(self, ingress: Ingress) -> None:
+        """Close the other paths that a restriction of the whole host was meant to cover."""
+        for name in ingress.hosts:
+            host = self._hosts[name]
+            for one in host.in_order():
+                # A namespace that merely names a host must not close the paths of another.
+                owns = name and host.owner.namespace == ingress.namespace
+                if one.ingress is not ingress and (
+                    owns or one.ingress.namespace == ingress.namespace
+                ):
+                    one.rules = [replace(rule, status=503) for rule in one.rules]
+                    text = f"a restriction that {ingress.key} puts on {name or 'all hosts'}"
+                    text = f"requests get status 503, because {text} cannot be enforced"
+                    self._report(one.ingress, "NotServed", text)
 
     def _guarded(self, ingress: Ingress, rule: Rule) -> Rule:
         wanted = ingress.options.authentication
@@ -138,14 +199,30 @@ class _Merger:
             text = f"requests get status 503, because Secret {wanted.secret} is unusable: {error}"
             self._report(ingress, "InvalidSecret", text)
             return replace(rule, status=503)
-        return replace(rule, basic_auth=self._users[wanted])
+        users, problem = self._users[wanted]
+        if problem:
+            text = f"a user of Secret {wanted.secret} cannot log in: {problem}"
+            self._report(ingress, "InvalidSecret", text)
+        edits = replace(rule.request_headers or HeaderEdits(), remove=("authorization",))
+        return replace(rule, basic_auth=users, request_headers=edits)
 
     def _certificate(self, ingress: Ingress, key: str) -> Certificate | None:
         try:
-            return tls_secrets.certificate(self._secret(key))
+            secret = self._secret(key)
+            certificate = tls_secrets.certificate(secret)
         except ValueError as error:
             self._report(ingress, "InvalidSecret", f"Secret {key} cannot serve TLS: {error}")
             return None
+        if certificates.is_incomplete(certificate, base64.b64decode(secret["data"]["tls.crt"])):
+            text = f"Secret {key} is served without a damaged certificate of its chain"
+            self._report(ingress, "InvalidSecret", text)
+        return certificate
+
+    def _report_missing_certificates(self, ingress: Ingress) -> None:
+        for name in ingress.tls_without_secret:
+            if not any(by_host(self._result.certificates, name, one_label=True)):
+                text = f"spec.tls needs a secretName for {name or 'its hosts'}"
+                self._report(ingress, "InvalidSecret", f"{text}; there is no default certificate")
 
     def _secret(self, key: str) -> Object:
         self._result.secrets.add(key)
@@ -158,18 +235,25 @@ class _Merger:
         self._result.problems.append((ingress.key, Problem(reason, message)))
 
 
-def _users(secret: Object, wanted: Authentication) -> BasicAuth:
+def _users(secret: Object, wanted: Authentication) -> tuple[BasicAuth, str]:
+    """Return the users, and why one of them is left out. Raises ValueError if all are."""
     encoded = secret.get("data") or {}
-    data = {key: base64.b64decode(value).decode(errors="replace") for key, value in encoded.items()}
+    data = {
+        key: base64.b64decode(value).decode("utf-8-sig", errors="replace")
+        for key, value in encoded.items()
+    }
     if wanted.by_key:
         text = "\n".join(f"{name}:{hashed}" for name, hashed in data.items())
     elif (text := data.get("auth", "")) == "":
         raise ValueError("it has no key auth")
-    return BasicAuth(wanted.realm, htpasswd.read(text))
+    return BasicAuth(wanted.realm, htpasswd.read(text)), htpasswd.problem(text)
 
 
 def _with_canary(main: Rule, other: Rule, canary: Canary) -> Iterator[Rule]:
-    """Yield the rules of a path with a canary. All but the backend comes from `main`."""
+    """Yield the rules of a path with a canary. All but the Service comes from `main`."""
+    stable = main.backends[0]
+    trial = replace(stable, target=other.backends[0].target, fallback=stable)
+    other = replace(other, backends=(trial,))
     for condition, selects in canary.conditions:
         match = replace(main.match, headers=condition.headers, cookies=condition.cookies)
         chosen = other if selects else main

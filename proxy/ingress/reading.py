@@ -8,7 +8,15 @@ from typing import NamedTuple
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.proxy.http_core.table import Match, PathType, Rule, ServicePort
+from podling.proxy.http_core.table import (
+    Match,
+    PathChange,
+    PathType,
+    Redirect,
+    Rewrite,
+    Rule,
+    ServicePort,
+)
 from podling.proxy.ingress import annotation_values, annotations
 from podling.proxy.ingress.annotation_values import Problem
 from podling.proxy.ingress.annotations import Options
@@ -16,6 +24,8 @@ from podling.proxy.ingress.annotations import Options
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 SHARE_ANNOTATION = "podling.io/share-hosts-with"
 """Lists the namespaces whose Ingresses may add paths to this one's hosts, or is `*`."""
+ACME_CHALLENGES = "/.well-known/acme-challenge"
+"""Paths that begin with this need neither TLS nor a password: they serve to get a certificate."""
 _REGEX_SIGNS = frozenset("()[]{}*+?|^$\\")
 
 Precedence = tuple[int, int, str]
@@ -28,6 +38,8 @@ class Path(NamedTuple):
     host: str
     precedence: Precedence
     rule: Rule
+    written: str = ""
+    """The path's text, by which a canary finds it. It is empty if the rule has no backend."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +57,8 @@ class Ingress:
     default: Rule | None
     tls: tuple[tuple[str, str], ...]
     """Each host of `spec.tls`, with the key of its Secret."""
+    tls_without_secret: tuple[str, ...]
+    """The hosts of the entries of `spec.tls` that name no Secret."""
     shared_with: frozenset[str]
     options: Options
     problems: tuple[Problem, ...]
@@ -63,6 +77,8 @@ def read(ingress: Object) -> Ingress:
         for path in reader.paths(rule.get("host") or "", listed)
     ]
     default = spec.get("defaultBackend") and reader.rule("default", Match(), spec["defaultBackend"])
+    if default and rules:  # In ingress-nginx, it is then the path / of the hosts.
+        default = reader.rewritten(default, "/")
     hosts = tuple(dict.fromkeys(rule.get("host") or "" for rule in rules))
     points = ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     return Ingress(
@@ -74,6 +90,14 @@ def read(ingress: Object) -> Ingress:
         hosts=hosts,
         default=default or None,
         tls=tuple(_tls(spec.get("tls") or (), hosts, namespace)),
+        tls_without_secret=tuple(
+            dict.fromkeys(
+                host
+                for entry in spec.get("tls") or ()
+                if not entry.get("secretName")
+                for host in entry.get("hosts") or hosts[:1] or ("",)
+            )
+        ),
         shared_with=frozenset(annotation_values.listed(notes.get(SHARE_ANNOTATION, ""))),
         options=reader.options,
         problems=tuple(reader.problems),
@@ -109,14 +133,15 @@ class _Reader:
                 Problem("InvalidPath", f"path {text} is not served: {error}"[:512])
             )
             return self._closed(host, text) if self.options.is_guarded else []
-        found = [
-            Path(host, _precedence(text, match), self.rule(host + text, match, listed["backend"]))
-        ]
+        rule = self.rewritten(self.rule(host + text, match, listed["backend"]), text)
+        if text.startswith(ACME_CHALLENGES):
+            rule = replace(rule, requires_tls=False, prefers_tls=False)
+        found = [Path(host, rank(text, match.path_type), rule, text)]
         if self.options.app_root is not None:
             root = Match("/", PathType.EXACT)
             name = f"ingress/{self._key}:{host}/"
             rule = replace(self.options.rule, name=name, match=root, redirect=self.options.app_root)
-            found.append(Path(host, _precedence("/", root), rule))
+            found.append(Path(host, rank("/", root.path_type), rule))
         return found
 
     def rule(self, label: str, match: Match, backend: Object) -> Rule:
@@ -130,6 +155,21 @@ class _Reader:
         target = ServicePort(meta.join_key(meta.split_key(self._key)[0], service["name"]), port)
         return replace(rule, backends=(replace(self.options.backend, target=target),))
 
+    def rewritten(self, rule: Rule, path: str) -> Rule:
+        """Return the rule of a path with `rewrite-target` applied."""
+        target = self._target(path)
+        if target is None:
+            return rule
+        if isinstance(target, Redirect):
+            return replace(rule, redirect=rule.redirect or target)
+        rewrite = replace(rule.rewrite or Rewrite(), path=target)
+        return replace(rule, rewrite=rewrite, request_headers=self.options.forwarded_prefix)
+
+    def _target(self, path: str) -> PathChange | Redirect | None:
+        """Return what a path is rewritten to. A target that equals the path means no rewrite."""
+        target = self.options.rewrite_target
+        return None if isinstance(target, PathChange) and target.value == path else target
+
     def _closed(self, host: str, text: str) -> list[Path]:
         """Refuse all that an invalid expression might match, which an open path would get."""
         start = "".join(itertools.takewhile(lambda sign: sign not in _REGEX_SIGNS, text[:256]))
@@ -137,20 +177,19 @@ class _Reader:
             start = start[:-1]
         match = Match(f"(?i){re.escape(start)}.*", PathType.REGEX)
         rule = Rule(name=f"ingress/{self._key}:{host}{start}", match=match, status=503)
-        return [Path(host, _precedence(text, match), rule)]
+        return [Path(host, rank(text, match.path_type), rule)]
 
     def _match(self, text: str, path_type: str | None) -> Match:
         if path_type == "Exact":
             return Match(text, PathType.EXACT)
         # In ingress-nginx, a rewrite also turns the paths into expressions that ignore case.
-        rewrite = self.options.rule.rewrite
-        implied = rewrite is not None and rewrite.path and not _REGEX_SIGNS.isdisjoint(text)
+        implied = self._target(text) and not _REGEX_SIGNS.isdisjoint(text)
         if self.options.regex or implied:
             return Match(f"(?i)(?:{text}).*", PathType.REGEX)
         return Match(text)
 
 
-def _precedence(text: str, match: Match) -> Precedence:
-    if match.path_type is PathType.PREFIX:
+def rank(text: str, path_type: PathType) -> Precedence:
+    if path_type is PathType.PREFIX:
         text = text.rstrip("/")
-    return -len(text), match.path_type.value, text
+    return -len(text), path_type.value, text

@@ -10,6 +10,5 @@ from podling.proxy.http_core.table import Certificate
 def certificate(secret: Object) -> Certificate:
     """Return the Secret's certificate and key. Raises ValueError, with the reason, if unusable."""
     data = secret.get("data") or {}
-    found = Certificate(*(base64.b64decode(data.get(key) or "") for key in ("tls.crt", "tls.key")))
-    certificates.check(found)
-    return found
+    chain, key = (base64.b64decode(data.get(name) or "") for name in ("tls.crt", "tls.key"))
+    return certificates.read(chain, key)

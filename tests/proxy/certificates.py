@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from podling.proxy.http_core.table import Certificate
 
 
-def self_signed(*hosts):
-    key = ec.generate_private_key(ec.SECP256R1())
+def self_signed(*hosts, key=None):
+    key = key or ec.generate_private_key(ec.SECP256R1())
     name = x509.Name.from_rfc4514_string(f"CN={hosts[0]}")
     since, until = datetime.datetime(2020, 1, 1), datetime.datetime(2100, 1, 1)  # noqa: DTZ001
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, since, until)

@@ -11,6 +11,10 @@ from podling.proxy.http_core import htpasswd
     [
         "$apr1$abcdefgh$h9FWgUz3n9YxylKLlR5SQ/",
         "$1$abc$iCQ2D3nhptRYi27fDYv2s1",
+        "$5$abcdefgh$gruCpC7VkOTspMQTTSAR8mtlO9Upms.fwqE5y16JVM.",
+        "$6$rounds=1000$abc$MqEcPZUYRGGcOeq7PhMpfjfu/F0HrVEI0OlZBijWvO8mSG77iNUDP5MqFceKpJTBc8iITVtNyLiNTRNCxv6oh0",
+        "{SSHA}gVK8WC9YyFT1gMsQHTGCgT3sSv5zYWx0",
+        "{PLAIN}secret",
         "{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=",
         bcrypt.hashpw(b"secret", b"$2b$04$abcdefghijklmnopqrstuu").decode().replace("2b", "2y", 1),
     ],

@@ -42,7 +42,7 @@ async def test_rewrites_and_redirects(world):
             302,
             "https://new.test/a?b",
         ),
-        "secure/a?b": ({"ssl-redirect": "true"}, 308, f"https://secure:{HTTPS}/a?b"),
+        "secure/a?b": ({"force-ssl-redirect": "true"}, 308, f"https://secure:{HTTPS}/a?b"),
         "root/": ({"app-root": "/app"}, 302, "http://root/app"),
     }
     for url, (nginx, _, _) in redirects.items():
