@@ -11,6 +11,10 @@ from typing import NamedTuple
 
 CERTIFICATE = "CERTIFICATE"
 _BLOCK = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----([A-Za-z0-9+/=\s]*)-----END \1-----")
+_STRICT_BLOCK = re.compile(
+    rb"^-----BEGIN ([A-Z0-9 ]+)-----[ \t\r]*(\n[A-Za-z0-9+/=\s]*)^-----END \1-----[ \t\r]*$",
+    re.MULTILINE,
+)
 
 
 class Block(NamedTuple):
@@ -26,10 +30,13 @@ class Block(NamedTuple):
         return b"-----BEGIN %b-----\n%b-----END %b-----\n" % (label, lines, label)
 
 
-def blocks(data: bytes, kind: str) -> list[Block]:
-    """Return the undamaged blocks whose label ends with `kind`, such as `PRIVATE KEY`."""
+def blocks(data: bytes, kind: str, *, strict: bool = False) -> list[Block]:
+    """Return the undamaged blocks whose label ends with `kind`, such as `PRIVATE KEY`.
+
+    With `strict`, the BEGIN and END of a block must have their lines to themselves, as in Go.
+    """
     found = []
-    for label, text in _BLOCK.findall(data):
+    for label, text in (_STRICT_BLOCK if strict else _BLOCK).findall(data):
         if label.endswith(kind.encode()):
             with contextlib.suppress(ValueError):
                 found.append(Block(label.decode(), base64.b64decode(text)))

@@ -1,10 +1,10 @@
 """Client TLS for servers with third-party certificates: webhooks, identity providers, clusters.
 
-Those certificates were made for Go clients, so they are verified by the rules of crypto/x509,
-whatever this Python's defaults are. From 3.13 on, Python refuses certificates without key
-identifiers or key usage; before that, a chain had to end in a self-signed root.
+Those certificates were made for Go clients, so they are verified by the rules of crypto/x509, which
+differ from OpenSSL's in both directions.
 """
 
+import importlib
 import ssl
 from pathlib import Path
 
@@ -14,13 +14,17 @@ keep a peer without a certificate, and about 64 KiB for it, for two minutes.
 """
 
 
-def verifying_context(*, cafile: Path | str = "", cadata: str = "") -> ssl.SSLContext:
+def verifying_context(*, cafile: Path | str = "", cadata: bytes | str = "") -> ssl.SSLContext:
     """Return a TLS context that trusts these PEM certificates (default: the system's trust store).
 
     The chain, validity period and host name are checked. Raises OSError if the certificates cannot
     be read or parsed.
     """
-    context = ssl.create_default_context(cafile=cafile or None, cadata=cadata or None)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    # It imports `cryptography`, which a process that only names this function does not need.
+    module = importlib.import_module("podling.aiokit.verifying_tls")
+    context: ssl.SSLContext = module.VerifyingContext(ssl.PROTOCOL_TLS_CLIENT)
+    if cafile or cadata:
+        context.load_verify_locations(cafile=cafile, cadata=cadata)
+    else:
+        context.load_default_certs()
     return context

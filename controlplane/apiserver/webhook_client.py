@@ -41,8 +41,6 @@ _STATUS_TEXTS = {
     405: "the server does not allow this method on the requested resource",
     503: "the server is currently unable to handle the request",
 }
-_UNKNOWN_AUTHORITY = (2, 18, 19, 20, 21)
-"""OpenSSL's verification codes for a certificate that no trusted authority has signed."""
 
 #: Namespace and name of a Service -> its cluster IP; empty if it has none.
 ClusterIp = Callable[[str, str], str]
@@ -199,7 +197,7 @@ def _target(address: str, seconds: int) -> _Target:
 @lru_cache(maxsize=64)
 def _context(bundle: str) -> ssl.SSLContext:
     """Return a TLS context that trusts only the `caBundle`, or the system's CAs if it is empty."""
-    return verifying_context(cadata=base64.b64decode(bundle).decode())
+    return verifying_context(cadata=base64.b64decode(bundle))
 
 
 def _status_error(status: int, body: bytes) -> WebhookError:
@@ -219,9 +217,7 @@ def _cause(error: Exception) -> str:
         case TimeoutError():
             return "context deadline exceeded"
         case ConnectError(cause=ssl.SSLCertVerificationError() as wrong):
-            is_unknown = wrong.verify_code in _UNKNOWN_AUTHORITY
-            why = "certificate signed by unknown authority" if is_unknown else wrong.verify_message
-            return f"tls: failed to verify certificate: x509: {why}"
+            return f"tls: failed to verify certificate: x509: {wrong.verify_message}"
         case ConnectError(cause=ConnectionRefusedError(), peer=peer):
             return f"dial tcp {peer.host}:{peer.port}: connect: connection refused"
     return str(error) or "EOF"

@@ -58,7 +58,7 @@ class Kubeconfig:
         if not self.server.startswith("https:"):
             return None
         try:
-            context = verifying_context(cadata=self.ca.decode())
+            context = verifying_context(cadata=self.ca)
             if self.insecure:
                 context.check_hostname = False
                 context.verify_mode = ssl.CERT_NONE

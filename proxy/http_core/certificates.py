@@ -6,6 +6,7 @@ import ssl
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from podling.aiokit import pem
@@ -42,7 +43,8 @@ def _read(chain: bytes, key: bytes) -> tuple[Certificate, str]:
 
 def _problem(certificate: Certificate) -> str:
     try:
-        public = x509.load_pem_x509_certificates(certificate.chain)[0].public_key()
+        chain = x509.load_pem_x509_certificates(certificate.chain)
+        public = chain[0].public_key()
     except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):
         return "tls.crt has no valid PEM certificate"
     try:
@@ -53,12 +55,26 @@ def _problem(certificate: Certificate) -> str:
     if key.public_key() != public:
         return "tls.key does not match tls.crt"
     try:
-        _shake_hands(certificate)
+        if not all(map(_is_ordinary, chain)):
+            _shake_hands(certificate)
     except ssl.SSLError as error:
         reason = str(error.reason).lower().replace("_", " ")
         advice = "use an RSA key of 2048 bits or more, P-256 or P-384, and SHA-256 signatures"
         return f"OpenSSL refuses it ({reason}); {advice}"
     return ""
+
+
+def _is_ordinary(certificate: x509.Certificate) -> bool:
+    """Whether every OpenSSL accepts it. A trial takes milliseconds, too long for thousands."""
+    try:
+        key, digest = certificate.public_key(), certificate.signature_hash_algorithm
+    except (ValueError, UnsupportedAlgorithm):
+        return False
+    if isinstance(key, ec.EllipticCurvePublicKey):
+        is_strong = key.curve.name in ("secp256r1", "secp384r1")
+    else:
+        is_strong = isinstance(key, rsa.RSAPublicKey) and key.key_size >= 2048
+    return is_strong and digest is not None and digest.digest_size >= 32
 
 
 def _shake_hands(certificate: Certificate) -> None:

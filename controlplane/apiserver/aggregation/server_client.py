@@ -79,8 +79,8 @@ class ServerClient:
                 server_hostname=self._server_name,
             )
         except aiohttp.ClientConnectorCertificateError as error:
-            text = f"tls: failed to verify certificate: {error.certificate_error}"
-            raise NotConnected(text) from error
+            reason = getattr(error.certificate_error, "verify_message", error.certificate_error)
+            raise NotConnected(f"tls: failed to verify certificate: x509: {reason}") from error
         except aiohttp.ClientConnectorError as error:
             raise NotConnected(f"cannot connect to {address.url}: {error.os_error}") from error
         except aiohttp.ConnectionTimeoutError as error:
@@ -129,7 +129,7 @@ class ServerClient:
                 context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
             else:
                 try:
-                    bundle = base64.b64decode(self._spec.get("caBundle") or "").decode("ascii")
+                    bundle = base64.b64decode(self._spec.get("caBundle") or "")
                     context = verifying_context(cadata=bundle)
                 except (OSError, ValueError):
                     raise OSError("spec.caBundle has no PEM certificate") from None

@@ -1,0 +1,217 @@
+"""Servers' certificates and CA bundles, each with the error that Go has for it, if any."""
+
+import datetime
+import functools
+import ipaddress
+import ssl
+from typing import NamedTuple
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
+from cryptography.x509.oid import ExtendedKeyUsageOID as Usage
+
+from podling.aiokit import certificate_fields
+
+HOST = "hook.default.svc"
+UNKNOWN = "certificate signed by unknown authority"
+PEM = serialization.Encoding.PEM
+
+
+class Made(NamedTuple):
+    der: bytes
+    key: object
+    name: x509.Name
+
+    @property
+    def pem(self):
+        return ssl.DER_cert_to_PEM_cert(self.der).encode()
+
+
+class Case(NamedTuple):
+    chain: list[Made]
+    bundle: bytes
+    error: str = ""
+    host: str = HOST
+
+    def server(self, folder):
+        form = serialization.PrivateFormat.PKCS8
+        key = self.chain[0].key.private_bytes(PEM, form, serialization.NoEncryption())
+        (folder / "server.pem").write_bytes(key + b"".join(one.pem for one in self.chain))
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.set_ciphers("DEFAULT:@SECLEVEL=0")
+        context.load_cert_chain(folder / "server.pem")
+        return context
+
+
+def make(name, issuer, *extensions, key=None, years=(2020, 2100), **signing):
+    """Every extension is critical. `issuer` is None for a certificate that signs itself."""
+    key = key or ec.generate_private_key(ec.SECP256R1())
+    subject = x509.Name.from_rfc4514_string(f"CN={name}")
+    signer = issuer or Made(b"", key, subject)
+    period = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in years)
+    builder = x509.CertificateBuilder(signer.name, subject, key.public_key(), 0x55AA55, *period)
+    for extension in extensions:
+        builder = builder.add_extension(extension, critical=True)
+    digest = None if isinstance(signer.key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
+    signed = builder.sign(signer.key, digest, **signing)
+    return Made(signed.public_bytes(serialization.Encoding.DER), key, subject)
+
+
+def edited(made, old, new, signer, digest=None):
+    """Change bytes that `cryptography` would not write, and sign again with an RSA key."""
+    before = certificate_fields.parse(made.der)
+    assert old in before.signed
+    signed = before.signed.replace(old, new)
+    signature = signer.key.sign(signed, padding.PKCS1v15(), digest or hashes.SHA256())
+    return made._replace(der=made.der.replace(old, new).replace(before.signature, signature))
+
+
+def authority(name="ca", issuer=None, *extensions, length=None, **options):
+    return make(name, issuer, x509.BasicConstraints(True, length), *extensions, **options)
+
+
+def names(*hosts):
+    return x509.SubjectAlternativeName(
+        x509.IPAddress(ipaddress.ip_address(host)) if host[0].isdigit() else x509.DNSName(host)
+        for host in hosts
+    )
+
+
+def leaf(issuer, *extensions, hosts=(HOST,), name="leaf", **options):
+    return make(name, issuer, names(*hosts), *extensions, **options)
+
+
+def key_usage(*, signs_certificates):
+    flags = [False] * 9
+    flags[5 if signs_certificates else 0] = True
+    return x509.KeyUsage(*flags)
+
+
+def usages(*identifiers):
+    return x509.ExtendedKeyUsage(identifiers)
+
+
+def under(root, error="", *extensions, host=HOST, **options):
+    return Case([leaf(root, *extensions, **options)], root.pem, error, host)
+
+
+def through(root, middle, error=""):
+    return Case([leaf(middle), middle], root.pem, error)
+
+
+def alone(made, error=""):
+    return Case([made], made.pem, error)
+
+
+def _chains(ca):
+    rotated, old, short = authority(), authority(years=(2020, 2021)), authority(length=0)
+    renewed, middle, pinned = authority(key=old.key), authority("middle", ca), leaf(ca)
+    return {
+        "ordinary": under(ca),
+        "CA and leaf have one subject": under(ca, name="ca"),
+        "as Knative makes them": under(authority(HOST, None, names(HOST)), name=HOST),
+        "another CA of that name": Case([leaf(rotated)], ca.pem, UNKNOWN),
+        "a forged leaf with the CA's subject": Case([leaf(None, name="ca")], ca.pem, UNKNOWN),
+        "the server brings its own root": Case([leaf(rotated), rotated], ca.pem, UNKNOWN),
+        "the second of two CAs of one name": Case([leaf(rotated)], ca.pem + rotated.pem),
+        "an expired CA": under(old, UNKNOWN),
+        "an expired CA and its renewal": Case([leaf(old)], old.pem + renewed.pem),
+        "an intermediate": through(ca, middle),
+        "an intermediate as the root": under(middle),
+        "a missing intermediate": Case([leaf(middle)], ca.pem, UNKNOWN),
+        "a chain out of order": Case([leaf(middle), ca, rotated, middle], ca.pem),
+        "a leaf as an intermediate": through(ca, leaf(ca, name="other"), UNKNOWN),
+        "a root that is no CA": under(make("ca", None), UNKNOWN),
+        "too long a path": through(short, authority("middle", short), UNKNOWN),
+        "the leaf as the root": alone(pinned),
+        "a self-signed leaf": alone(leaf(None)),
+        "an expired leaf": under(ca, "has expired", years=(2020, 2021)),
+        "a future leaf": under(ca, "is before 2090", years=(2090, 2100)),
+        "an expired leaf as the root": alone(leaf(None, years=(2020, 2021)), "has expired"),
+    }
+
+
+def _hosts(ca):
+    def constrained(permitted=None, excluded=None):
+        return authority("ca", None, x509.NameConstraints(permitted, excluded))
+
+    svc, refused = [x509.DNSName("svc")], "not authorized to sign for this name"
+    tens = constrained([x509.IPAddress(ipaddress.ip_network("10.0.0.0/8"))])
+    return {
+        "Common Name only": Case([make(HOST, ca)], ca.pem, "legacy Common Name"),
+        "Common Name and an address": under(ca, "not valid for any", name=HOST, hosts=["10.0.0.1"]),
+        "another name": under(ca, f"valid for a, b, not {HOST}", hosts=["a", "b"]),
+        "capitals": under(ca, hosts=[HOST.upper()]),
+        "a final dot in the host": under(ca, host=HOST + "."),
+        "a wildcard": under(ca, hosts=["*.default.svc"]),
+        "a wildcard below one label": under(ca, hosts=["*.svc"], host="hook.svc"),
+        "a wildcard for two labels": under(ca, "valid for", hosts=["*.svc"]),
+        "a partial wildcard": under(ca, "valid for", hosts=["h*.default.svc"]),
+        "a bare wildcard": under(ca, "valid for", hosts=["*"], host="hook"),
+        "an address": under(ca, hosts=["10.0.0.1"], host="10.0.0.1"),
+        "an address in IPv6": under(ca, hosts=["0::ffff:10.0.0.1"], host="10.0.0.1"),
+        "no address": under(ca, "any IP SANs", host="10.0.0.1"),
+        "a permitted name": under(constrained(svc)),
+        "a name outside the constraint": under(constrained(svc), refused, hosts=[HOST, "asvc"]),
+        "an excluded name": under(constrained(None, svc), refused),
+        "an excluded wildcard": under(
+            constrained(None, [x509.DNSName(HOST)]), refused, hosts=["*.default.svc"]
+        ),
+        "a permitted address": under(tens, hosts=[HOST, "10.1.2.3"]),
+        "an address outside the constraint": under(tens, refused, hosts=[HOST, "11.0.0.1"]),
+    }
+
+
+def _usages_and_keys(ca):
+    signs, wrong = key_usage(signs_certificates=True), "incompatible key usage"
+    unknown = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3.4"), b"\5\0")
+    small = rsa.generate_private_key(65537, 1024)
+    weak = authority(key=small)
+    pss = padding.PSS(padding.MGF1(hashes.SHA256()), 32)
+    with_rsa = bytes.fromhex("2a864886f70d0101")
+    sha1 = edited(leaf(weak), with_rsa + b"\x0b", with_rsa + b"\5", weak, hashes.SHA1())
+    default = edited(leaf(weak), b"\1\1\xff", b"\1\1\0", weak)
+    negative = edited(leaf(weak), b"\2\3\x55\xaa\x55", b"\2\3\xaa\xaa\x55", weak)
+    return {
+        "extended usage any": under(ca, "", usages(Usage.ANY_EXTENDED_KEY_USAGE)),
+        "a client's certificate": under(ca, wrong, usages(Usage.CLIENT_AUTH)),
+        "a CA for clients": under(authority("ca", None, usages(Usage.CLIENT_AUTH)), wrong),
+        "a sign-only CA serves itself": alone(authority("ca", None, signs, names(HOST))),
+        "a CA that may not sign": under(
+            authority("ca", None, key_usage(signs_certificates=False)), UNKNOWN
+        ),
+        "an unknown critical extension": under(ca, "unhandled critical", unknown),
+        "RSA 1024": under(weak, key=small),
+        "RSA-PSS": under(weak, rsa_padding=pss),
+        "Ed25519": under(authority(key=ed25519.Ed25519PrivateKey.generate())),
+        "a curve that Go lacks": under(
+            authority(key=ec.generate_private_key(ec.SECP256K1())), UNKNOWN
+        ),
+        "SHA-1": Case([sha1], weak.pem, "insecure"),
+        "a default that is spelled out": Case([default], weak.pem),
+        "a negative serial number": Case([negative], weak.pem, "negative serial"),
+    }
+
+
+def _bundles(ca):
+    chain, unusable = [leaf(ca)], "unable to parse bytes as PEM block"
+    garbage = b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+    return {
+        "a comment that is not ASCII": Case(chain, "# größe\n".encode() + b"\xff\n" + ca.pem),
+        "Windows line ends": Case(chain, ca.pem.replace(b"\n", b"\r\n")),
+        "no last line end": Case(chain, ca.pem.strip()),
+        "a damaged certificate first": Case(chain, garbage + ca.pem),
+        "a cut-off certificate last": Case(chain, ca.pem + ca.pem[:100]),
+        "a byte order mark before a comment": Case(chain, b"\xef\xbb\xbf# CA\n" + ca.pem),
+        "a byte order mark": Case(chain, b"\xef\xbb\xbf" + ca.pem, unusable),
+        "an indented bundle": Case(chain, b" " + ca.pem.replace(b"\n", b"\n "), unusable),
+        "DER": Case(chain, ca.der, unusable),
+        "only a line end": Case(chain, b"\n", unusable),
+    }
+
+
+@functools.cache
+def cases():
+    ca = authority()
+    return _chains(ca) | _hosts(ca) | _usages_and_keys(ca) | _bundles(ca)
