@@ -1,13 +1,14 @@
 """Sends one request to a backend: chooses an endpoint, connects, and retries where it may."""
 
 import asyncio
+import math
 from collections.abc import Sequence
 from typing import Protocol
 
 from podling.proxy.http_core import limits, replies, table
 from podling.proxy.http_core.balancing import Address, Balancer
 from podling.proxy.http_core.forwarding import Forwarding
-from podling.proxy.http_core.messages import Header, Headers, Peer, Request, Stream
+from podling.proxy.http_core.messages import Header, Headers, Peer, Request, Upstream
 from podling.proxy.http_core.pools import Connection, Destination
 from podling.proxy.http_core.replies import Reply
 from podling.proxy.http_core.routing import Refused
@@ -25,6 +26,8 @@ class Caller(Protocol):
     peer: Peer
     rule: Rule
 
+    def informed(self, status: int, headers: Headers) -> None: ...
+
     def responded(self, status: int, headers: Headers, length: int) -> None: ...
 
     def response_data(self, data: bytes) -> None: ...
@@ -32,6 +35,11 @@ class Caller(Protocol):
     def response_end(self, trailers: Sequence[Header]) -> None: ...
 
     def failed(self, reply: Reply) -> None: ...
+
+    def endpoint_half_closed(self) -> bool: ...
+
+    def client_failed(self, status: int) -> None:
+        """Learn that the client's half-close has ended the request. The status is 0."""
 
     def backlog(self, full: bool) -> None:
         """Learn that the call cannot take more of the request's body, or can again."""
@@ -43,7 +51,7 @@ class Call:
     endpoint: Address | None = None
     attempts = 0
     http2 = False
-    _stream: Stream | None = None
+    _stream: Upstream | None = None
     _waiting: asyncio.Task[None] | asyncio.TimerHandle | None = None
     """The dial or the back-off that is in progress, or the timeout of the attempt."""
     _tried: tuple[Address, ...] = ()
@@ -51,7 +59,7 @@ class Call:
     _body_size = _retries = 0
     _repeatable = True
     """Whether the whole body is kept, and no response has been passed on."""
-    _held = _grpc_failed = False
+    _held = _half_closed = _grpc_failed = False
 
     def __init__(
         self, forwarding: Forwarding, caller: Caller, backend: Backend, request: Request
@@ -96,10 +104,20 @@ class Call:
         if self._stream is not None:
             self._stream.hold(held)
 
+    def half_close(self) -> bool:
+        self._half_closed = True
+        return self._stream is None or self._stream.half_close()
+
+    def stalled_seconds(self) -> float:
+        return math.inf if self._stream is None else self._stream.stalled_seconds()
+
     def timed_out(self) -> None:
         """Give up on the endpoint, which counts as its failure."""
         self.abort()
         self._record(failed=True)
+
+    def interim_response(self, status: int, headers: Headers) -> None:
+        self._caller.informed(status, headers)
 
     def response(self, status: int, headers: Headers, length: int) -> None:
         if self._request.grpc:
@@ -129,8 +147,14 @@ class Call:
     def endpoint_full(self, full: bool) -> None:
         self._caller.backlog(full)
 
+    def endpoint_half_closed(self) -> bool:
+        return self._caller.endpoint_half_closed()
+
     def endpoint_failed(self, reason: str, *, processed: bool = True) -> None:
         self._detach()
+        if self._half_closed:
+            self._caller.client_failed(0)
+            return
         self._record(failed=processed)
         reply = Reply(502, reason)
         most = BROKEN_ATTEMPTS if processed else UNSENT_ATTEMPTS
@@ -225,6 +249,8 @@ class Call:
             self._limit_kept_body()
             if self._trailers is not None:
                 stream.end(self._trailers)
+        if self._half_closed and not stream.half_close():
+            self._caller.client_failed(0)
 
     def _limit_kept_body(self) -> None:
         if self._body_size > limits.BUFFER_BYTES:
@@ -264,7 +290,7 @@ class Call:
             for observer in forwarding.ejected:
                 observer(self._target, endpoint)
 
-    def _detach(self) -> Stream | None:
+    def _detach(self) -> Upstream | None:
         if self._waiting is not None:
             self._waiting.cancel()
         stream, self._stream, self._waiting = self._stream, None, None

@@ -2,10 +2,11 @@
 
 import asyncio
 import math
+import socket
 from typing import Protocol, cast
 
 from podling.aiokit.relay.tcp import reset
-from podling.proxy.http_core import limits
+from podling.proxy.http_core import limits, tcp
 from podling.proxy.http_core.limits import Limits
 from podling.proxy.http_core.messages import Downstream, Handler, Peer, Request
 
@@ -21,6 +22,9 @@ class Codec(Protocol):
         """Whether a request is in progress."""
 
     def data_received(self, data: bytes) -> None: ...
+
+    def eof_received(self) -> bool:
+        """Return whether the connection stays open for what is still to be sent."""
 
     def writable(self, writable: bool) -> None: ...
 
@@ -60,6 +64,8 @@ class ClientConnection(asyncio.Protocol):
         self.handshake: asyncio.Task[None] | None = None
         """The task that sets the connection up, until it has done so."""
         self._unread_until = NEVER
+        """While data waits for the client, the time at which its progress is checked."""
+        self._socket: socket.socket | None = None
         self._codec: Codec | None = None
         self._first = b""
 
@@ -70,6 +76,7 @@ class ClientConnection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport, self.handshake = cast(asyncio.Transport, transport), None
         self.transport.set_write_buffer_limits(limits.BUFFER_BYTES)
+        self._socket = self.transport.get_extra_info("socket")
         self.peer = self.service.peer(self.transport)
 
     def data_received(self, data: bytes) -> None:
@@ -80,6 +87,9 @@ class ClientConnection(asyncio.Protocol):
             self._first = b""
             self._codec = self.service.codec(self, http2=data.startswith(HTTP2_PREFACE))
         self._codec.data_received(data)
+
+    def eof_received(self) -> bool:
+        return self._codec is not None and self._codec.eof_received()
 
     def pause_writing(self) -> None:
         self._unread_until = self.now() + self.service.limits.stall
@@ -100,8 +110,12 @@ class ClientConnection(asyncio.Protocol):
     def check_deadline(self, now: float) -> None:
         if now < self.deadline and now < self._unread_until:
             return
-        if self._codec is None or now >= self._unread_until or self.transport.is_closing():
+        if self._codec is None:
             self.abort()
+        elif now >= self._unread_until or self.transport.is_closing():
+            self._unread_until = now + self.service.limits.stall - tcp.stalled_seconds(self._socket)
+            if self._unread_until <= now:
+                self.abort()
         else:
             self._codec.timed_out()
 
@@ -112,7 +126,7 @@ class ClientConnection(asyncio.Protocol):
             self._codec.drain()
 
     def close(self) -> None:
-        """Close the connection after sending what is buffered, if the client reads it in time."""
+        """Close the connection after sending what is buffered, while the client goes on reading."""
         self.deadline = self.now() + self.service.limits.stall
         self.transport.close()
 

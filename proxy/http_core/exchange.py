@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 
-from podling.proxy.http_core import balancing, limits, replies, rewriting
+from podling.proxy.http_core import balancing, limits, replies, rewriting, uploads
 from podling.proxy.http_core.call import Call
 from podling.proxy.http_core.forwarding import CLIENT_LEFT, Finished, Forwarding
-from podling.proxy.http_core.messages import Downstream, Header, Headers, Peer, Request
+from podling.proxy.http_core.messages import UNKNOWN, Downstream, Header, Headers, Peer, Request
 from podling.proxy.http_core.mirroring import MirrorCall
 from podling.proxy.http_core.replies import Reply
 from podling.proxy.http_core.routing import Refused, Router
@@ -23,9 +24,12 @@ class Exchange:
     _call: Call | None = None
     _mirrors: Sequence[MirrorCall] = ()
     _timer: asyncio.TimerHandle | None = None
+    _leaving: asyncio.TimerHandle | None = None
+    """Ends the request of a client that has closed its side, if no response begins."""
+    _upload: uploads.HeldUpload | None = None
     _checks: asyncio.Task[None] | None = None
     _trailers: Sequence[Header] | None = None
-    _status = _received = _sent = 0
+    _status = _received = _sent = _interim_responses = 0
     _client_full = _counted = _over = False
 
     def __init__(
@@ -41,8 +45,8 @@ class Exchange:
         self._router = router
         self._request = request
         self._downstream = downstream
-        self._early: list[bytes] = []
-        """The body that arrives while a password is checked or a delay is injected."""
+        self._early = bytearray()
+        """The body that arrives during a password check or a delay, or while an upload is held."""
         self._began = self._active = forwarding.loop.time()
 
     def start(self) -> None:
@@ -71,30 +75,58 @@ class Exchange:
         elif self._call is not None:
             self._pass_on(self._call, data)
         elif not self._over:
-            self._early.append(data)
-            self.backlog(self._received > limits.BUFFER_BYTES)
+            self._early += data
+            if self._upload is not None:
+                self._upload.grew(len(data))
+            else:
+                self.backlog(self._received > limits.BUFFER_BYTES)
 
     def request_end(self, trailers: Sequence[Header]) -> None:
         self._trailers = trailers
+        if self._upload is not None and self._upload.holding:
+            self._upload.release()
+            return
         if self._call is not None:
             self._call.end(trailers)
         for mirror in self._mirrors:
             mirror.end(trailers)
 
     def client_full(self, full: bool) -> None:
-        self._client_full = full
+        self._client_full, self._active = full, self._forwarding.loop.time()
         if self._call is not None:
             self._call.hold(full)
+
+    def client_half_closed(self) -> bool:
+        # At the edge, a client that closes its side has left, as for nginx. Between services, the
+        # endpoint decides that, as it does without the mesh.
+        forwarding = self._forwarding
+        if self._call is None or not (self._request.upgrade or self._router.site.transparent):
+            return False
+        if not self._status and self._leaving is None:
+            seconds = forwarding.limits.half_closed
+            self._leaving = forwarding.loop.call_later(seconds, self.client_failed, 0)
+        return self._call.half_close()
+
+    def endpoint_half_closed(self) -> bool:
+        return self._downstream.half_close()
 
     def client_failed(self, status: int) -> None:
         if status:
             self.failed(Reply(status, "the request body is malformed or took too long to arrive"))
-        else:
+        elif not self._over:
             self._status = self._status or CLIENT_LEFT
             self._finish("the client closed the connection")
+            self._downstream.abort()
 
     def backlog(self, full: bool) -> None:
+        self._active = self._forwarding.loop.time()
         self._downstream.hold(full)
+
+    def informed(self, status: int, headers: Headers) -> None:
+        self._active = self._forwarding.loop.time()
+        self._interim_responses += 1
+        if status != 100 and self._interim_responses <= limits.INTERIM_RESPONSES:
+            self._downstream.inform(status, headers)
 
     def responded(self, status: int, headers: Headers, length: int) -> None:
         backend, call, affinity = self._backend, self._call, self.rule.affinity
@@ -134,6 +166,8 @@ class Exchange:
     def _respond(self, status: int, headers: Headers, length: int) -> None:
         forwarding = self._forwarding
         self._status, self._active = status, forwarding.loop.time()
+        if self._leaving is not None:
+            self._leaving.cancel()
         date = None if self._router.site.transparent else forwarding.date()
         headers = replies.completed(headers, self.rule, self._request, date)
         self._downstream.respond(status, headers, length)
@@ -173,6 +207,32 @@ class Exchange:
         except Refused as refusal:
             self.failed(Reply(refusal.status, str(refusal)))
             return
+        if (
+            request.length == UNKNOWN
+            and not rule.streams_uploads
+            and uploads.needs_length(forwarding, request, backend, transparent=site.transparent)
+        ):
+            self._hold_upload(backend, request)
+        else:
+            self._call_backend(backend, request)
+
+    def _hold_upload(self, backend: Backend, request: Request) -> None:
+        release = partial(self._call_backend, backend, request)
+        transparent = self._router.site.transparent
+        upload = self._upload = uploads.HeldUpload(
+            self._forwarding, release, transparent=transparent
+        )
+        self._downstream.proceed()
+        self.backlog(False)
+        upload.grew(len(self._early))
+        if self._trailers is not None:
+            upload.release()
+
+    def _call_backend(self, backend: Backend, request: Request) -> None:
+        forwarding, rule = self._forwarding, self.rule
+        # Only a chunked body can have trailers.
+        if self._upload is not None and self._trailers is not None and not self._trailers:
+            request.length = self._received
         if rule.mirrors and not request.upgrade:
             self._mirrors = [
                 MirrorCall(forwarding, self.peer, mirror.backend, request)
@@ -189,9 +249,9 @@ class Exchange:
             call.hold(True)
         if self._request.length:
             self._downstream.proceed()
-            early, self._early = self._early, []
-            for data in early:
-                self._pass_on(call, data)
+            if self._early:
+                self._pass_on(call, bytes(self._early))
+                self._early.clear()
             if self._trailers is not None:
                 self.request_end(self._trailers)
         call.start()
@@ -212,15 +272,22 @@ class Exchange:
         streams = self._request.grpc and self._call is not None and self._call.http2
         if self._status == 101 or (streams and not self.rule.timeouts.request):
             return
-        left = (
-            0.0 if self.rule.timeouts.request else self._active + self._idle_timeout() - loop.time()
-        )
+        left = 0.0 if self.rule.timeouts.request else self._idle_timeout() - self._quiet_seconds()
         if left > 0:
             self._timer = loop.call_later(max(left, 0.001), self._check_timeout)
             return
         if self._call is not None and not self._status:
             self._call.timed_out()
         self.failed(Reply(504, "the endpoint did not respond in time"))
+
+    def _quiet_seconds(self) -> float:
+        """Return the length of the silence. A client that reads slowly has a limit of its own."""
+        if self._client_full:
+            return 0.0
+        quiet = self._forwarding.loop.time() - self._active
+        if self._call is not None and self._request.length:
+            return min(quiet, self._call.stalled_seconds())
+        return quiet
 
     def _finish(self, problem: str) -> None:
         if self._over:
@@ -231,6 +298,10 @@ class Exchange:
             forwarding.leave(self.rule.name)
         if self._timer is not None:
             self._timer.cancel()
+        if self._leaving is not None:
+            self._leaving.cancel()
+        if self._upload is not None:
+            self._upload.close()
         if self._checks is not None:
             self._checks.cancel()
         if call is not None:

@@ -74,6 +74,8 @@ class Forwarding:
     tasks: TaskSet = field(default_factory=lambda: TaskSet("http-requests"))
     loop: asyncio.AbstractEventLoop = field(default_factory=asyncio.get_running_loop)
     in_progress: int = 0
+    held_bytes: int = 0
+    """The size of the uploads that are, or have been, collected for the requests in progress."""
     _by_route: dict[str, int] = field(default_factory=dict)
     _date: tuple[int, bytes] = (-1, b"")
 

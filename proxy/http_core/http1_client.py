@@ -6,9 +6,9 @@ from typing import cast
 
 import httptools
 
-from podling.proxy.http_core import http1, limits
+from podling.proxy.http_core import http1, limits, tcp
 from podling.proxy.http_core.http1 import Fields
-from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Stream
+from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Upstream
 from podling.proxy.http_core.routing import Refused
 
 _USUALLY_WITH_BODY = frozenset({b"POST", b"PUT", b"PATCH"})
@@ -29,18 +29,19 @@ class Http1Client(asyncio.Protocol):
         self.closed = False
         self.used = 0.0
         self._changed = changed
-        self._parser = httptools.HttpResponseParser(self)
+        self._parser = self._new_parser()
         self._fields = Fields()
         self._receiver: ResponseReceiver | None = None
         self._undelivered = 0
         self._sent = self._responded = self._until_eof = self._raw = False
         self._reusable = self._held = False
+        self._eof_sent = self._eof_received = False
 
     @property
     def idle(self) -> bool:
         return self.available
 
-    def begin(self, request: Request, receiver: ResponseReceiver) -> Stream:
+    def begin(self, request: Request, receiver: ResponseReceiver) -> Upstream:
         self._request, self._receiver = request, receiver
         self.available = self._responded = self._until_eof = self._reusable = False
         self._sent = not (request.length or request.upgrade)
@@ -77,6 +78,16 @@ class Http1Client(asyncio.Protocol):
                 self.transport.pause_reading()
             else:
                 self.transport.resume_reading()
+
+    def half_close(self) -> bool:
+        if self._eof_received:
+            self.close()
+            return True
+        self._eof_sent = self._eof_sent or tcp.half_close(self.transport)
+        return self._eof_sent
+
+    def stalled_seconds(self) -> float:
+        return tcp.stalled_seconds(self.transport.get_extra_info("socket"))
 
     def close(self) -> None:
         self.available = False
@@ -119,15 +130,16 @@ class Http1Client(asyncio.Protocol):
             return
         self._fields, self._undelivered = Fields(), 0
         length = fields.finish()
-        if not 100 <= status <= 599:
+        if status < 100:
             raise Refused(502, f"the status {status} is not valid")
         if status < 200:
+            self._receiver.interim_response(status, fields.headers)
             return
         self._responded, self._until_eof = True, length is None
         self._receiver.response(status, fields.headers, UNKNOWN if length is None else length)
         if self._request.method == b"HEAD":  # The parser cannot know that no body follows.
             self.on_message_complete()
-            self._parser = httptools.HttpResponseParser(self)
+            self._parser = self._new_parser()
 
     def on_body(self, data: bytes) -> None:
         self._undelivered = 0
@@ -143,7 +155,7 @@ class Http1Client(asyncio.Protocol):
                 self._fields = Fields()
                 trailers.finish()
             self._receiver, self._undelivered = None, 0
-            self._reusable = self._sent and self._parser.should_keep_alive()
+            self._reusable = self._sent and not self._eof_sent and self._parser.should_keep_alive()
             receiver.response_end(trailers.headers)
 
     def pause_writing(self) -> None:
@@ -154,8 +166,10 @@ class Http1Client(asyncio.Protocol):
         if self._receiver is not None:
             self._receiver.endpoint_full(False)
 
-    def eof_received(self) -> None:
-        self.available = False
+    def eof_received(self) -> bool:
+        self.available, self._eof_received = False, True
+        is_open = self._raw and not self._eof_sent and self.transport.can_write_eof()
+        return is_open and self._receiver is not None and self._receiver.endpoint_half_closed()
 
     def connection_lost(self, exc: Exception | None) -> None:
         receiver, self._receiver = self._receiver, None
@@ -166,8 +180,16 @@ class Http1Client(asyncio.Protocol):
         elif receiver is not None:
             receiver.endpoint_failed("the endpoint closed the connection")
 
+    def _new_parser(self) -> httptools.HttpResponseParser:
+        parser = httptools.HttpResponseParser(self)
+        # The client never sees these forms, since every response is framed anew.
+        parser.set_dangerous_leniencies(
+            lenient_optional_cr_before_lf=True, lenient_spaces_after_chunk_size=True
+        )
+        return parser
+
     def _send(self, data: bytes) -> None:
-        if self._receiver is not None and not self.transport.is_closing():
+        if self._receiver is not None and not (self._eof_sent or self.transport.is_closing()):
             self.transport.write(data)
 
     def _switch(self, rest: bytes) -> None:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Protocol
 
-from podling.proxy.http_core import http1
+from podling.proxy.http_core import http1, tcp
 from podling.proxy.http_core.client_connection import ClientConnection
 from podling.proxy.http_core.messages import UNKNOWN, Handler, Header, Headers, Request
 
@@ -76,6 +76,10 @@ class Http1Downstream:
             self._expects_continue = False
             self._send(b"HTTP/1.1 100 Continue\r\n\r\n")
 
+    def inform(self, status: int, headers: Headers) -> None:
+        if self.request.version == "1.1":
+            self._send(http1.head(http1.status_line(status), headers, b""))
+
     def respond(self, status: int, headers: Headers, length: int) -> None:
         self._expects_continue = False
         if status == 101:
@@ -116,6 +120,9 @@ class Http1Downstream:
         if held != self.held and not self._done:
             self.held = held
             self._server.update()
+
+    def half_close(self) -> bool:
+        return tcp.half_close(self._transport)
 
     def _send_head(self) -> None:
         if self._head:

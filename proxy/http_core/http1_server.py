@@ -1,6 +1,7 @@
 """Serves HTTP/1.1 to a client: one request at a time, while pipelined ones wait."""
 
 import asyncio
+import re
 from collections import deque
 from collections.abc import Sequence
 
@@ -10,23 +11,25 @@ from podling.proxy.http_core import http1, limits
 from podling.proxy.http_core.client_connection import NEVER, ClientConnection
 from podling.proxy.http_core.http1 import Fields
 from podling.proxy.http_core.http1_downstream import Http1Downstream
+from podling.proxy.http_core.http1_heads import Heads
 from podling.proxy.http_core.messages import UNKNOWN, Header, Request
 from podling.proxy.http_core.routing import Refused
 
+_URL = re.compile(rb"https?://([^/?]*)/?(.*)", re.IGNORECASE)
 
-def _request(parser: httptools.HttpRequestParser, target: bytes, fields: Fields) -> Request:
+
+def _request(method: bytes, target: bytes, version: str, fields: Fields) -> Request:
     """Return the request that the parser has just read the headers of. Raises Refused."""
     length, noted = fields.finish() or 0, fields.noted
-    method, version, authority = parser.get_method(), parser.get_http_version(), noted.get(b"host")
+    authority = noted.get(b"host")
     if version != "1.1" and (version != "1.0" or length == UNKNOWN):
         raise Refused(400, "the version of HTTP is not supported, or has no chunks")
     if method == b"CONNECT":
         raise Refused(405, "CONNECT is not supported")
     if version == "1.1" and authority is None:
         raise Refused(400, "the Host header is missing")
-    if target[:1] != b"/" and target.lower().startswith((b"http://", b"https://")):
-        authority, _, path = target.partition(b"//")[2].partition(b"/")
-        target = b"/" + path
+    if target[:1] != b"/" and (url := _URL.fullmatch(target)):
+        authority, target = url[1], b"/" + url[2]
     return Request(method, target, authority or b"", fields.headers, length, b"", version)
 
 
@@ -38,7 +41,8 @@ class Http1Server:
         self.closing = False
         """Whether no request after those in the queue will be served."""
         self.full = False
-        self._parser = httptools.HttpRequestParser(self)
+        self._parser = self._new_parser()
+        self._heads = Heads()
         self._target = b""
         self._fields = Fields()
         self._in_head = False
@@ -57,14 +61,36 @@ class Http1Server:
         return bool(self._queue)
 
     def data_received(self, data: bytes) -> None:
-        while data := self._feed(data):
-            pass
+        start = 0
+        while start < len(data):
+            if self._raw or (self.closing and self._reading is None):
+                self.on_body(data[start:])
+                return
+            try:
+                piece, start = self._heads.cut(data, start)
+            except Refused as refusal:
+                self._refuse(refusal)
+                return
+            if rest := self._feed(piece):
+                data, start = rest + data[start:], 0
+        if self._heads.held:
+            self._begin_head()
+
+    def eof_received(self) -> bool:
+        complete = len(self._queue) == 1 and (self._raw or self._reading is None)
+        handler = self._queue[0].handler if complete else None
+        if handler is None or not self.connection.transport.can_write_eof():
+            return False
+        self.closing = True
+        return handler.client_half_closed()
+
+    def _new_parser(self) -> httptools.HttpRequestParser:
+        parser = httptools.HttpRequestParser(self)
+        parser.set_dangerous_leniencies(lenient_spaces_after_chunk_size=True)
+        return parser
 
     def _feed(self, data: bytes) -> bytes:
         """Parse bytes, and return those that must be fed again."""
-        if self._raw or (self.closing and self._reading is None):
-            self.on_body(data)
-            return b""
         self._undelivered += len(data)
         try:
             self._parser.feed_data(data)
@@ -82,9 +108,13 @@ class Http1Server:
         return b""
 
     def on_message_begin(self) -> None:
-        self._in_head = True
-        if not self._queue:
+        self._heads.between = False
+        self._begin_head()
+
+    def _begin_head(self) -> None:
+        if not (self._in_head or self._queue):
             self.connection.deadline = self.connection.now() + self.connection.service.limits.head
+        self._in_head = True
 
     def on_url(self, part: bytes) -> None:
         self._target += part
@@ -97,23 +127,29 @@ class Http1Server:
         self._fields, self._target, self._in_head, self._undelivered = Fields(), b"", False, 0
         if self.closing or len(self._queue) >= limits.PIPELINED:
             raise Refused(429, "too many requests are waiting on this connection")
+        heads = self._heads
+        method, target = heads.replaced or (parser.get_method(), target)
+        heads.replaced = None
         fields.size += len(target)
-        request = _request(parser, target, fields)
+        request = _request(method, target, parser.get_http_version(), fields)
         if parser.should_upgrade():
             request.upgrade = fields.noted.get(b"upgrade", b"")
             self._upgrade = request
             return
+        heads.body_left = request.length
         self.closing = request.version != "1.1" or not parser.should_keep_alive()
         expects = request.version == "1.1" and b"expect" in fields.noted
         self._enqueue(Http1Downstream(self, request, expects_continue=expects))
 
     def on_body(self, data: bytes) -> None:
         self._undelivered = 0
+        self._heads.body_left -= len(data)
         if self._reading is not None:
             self._reading.receive(data)
             self.update()
 
     def on_message_complete(self) -> None:
+        self._heads.between = True
         if self._reading is not None:
             fields, self._fields = self._fields, Fields()
             fields.finish()
@@ -202,7 +238,7 @@ class Http1Server:
             # The parser has skipped the body, so a new one reads the request without its upgrade.
             line = b"%b %b HTTP/%b" % (request.method, request.target, request.version.encode())
             headers: Sequence[Header] = [(b"host", request.authority), *request.headers]
-            self._parser = httptools.HttpRequestParser(self)
+            self._parser, self._heads = self._new_parser(), Heads()
             return http1.head(line, headers, http1.framing(request.length)) + rest
         self._raw = self.closing = True
         self._enqueue(Http1Downstream(self, request))

@@ -55,6 +55,12 @@ class Http2Stream:
         if not held and self.unacknowledged:
             self.session.acknowledge(self)
 
+    def half_close(self) -> bool:
+        return False
+
+    def on_interim_response(self, headers: Sequence[Header]) -> None:
+        """Receive a response with a status below 200."""
+
     def on_response(self, headers: Sequence[Header], *, last: bool) -> None:
         """Receive the head of a response; `last` says that it ends the stream."""
 
@@ -135,8 +141,15 @@ class Http2Session:
         stream.ended = last
         self._send(self._engine.send_response, stream.number, headers, end_stream=last)
 
-    def send_continue(self, stream: Http2Stream) -> None:
-        self._send(self._engine.send_informational_response, stream.number, [(b":status", b"100")])
+    def send_interim(
+        self, stream: Http2Stream, status: int, headers: Sequence[Header] = ()
+    ) -> None:
+        fields = [(b":status", b"%d" % status), *headers]
+        self._send(self._engine.send_informational_response, stream.number, fields)
+
+    def blocked_bytes(self, stream: Http2Stream) -> int | None:
+        """Return the bytes that wait for a stream's window; None if the connection is full."""
+        return self._engine.queued_body_size(stream.number) if self._writable else None
 
     def send_data(self, stream: Http2Stream, data: bytes) -> None:
         number = stream.number
@@ -210,10 +223,13 @@ class Http2Session:
                 if stream := self.streams.get(event.stream_id):
                     stream.on_end(event.headers)
             else:
-                self._on_connection_event(event)
+                self._on_rare_event(event)
 
-    def _on_connection_event(self, event: ngh2.Event) -> None:
-        if isinstance(event, ngh2.SettingsReceived) and self.capacity:
+    def _on_rare_event(self, event: ngh2.Event) -> None:
+        if isinstance(event, ngh2.InformationalResponseReceived):
+            if stream := self.streams.get(event.stream_id):
+                stream.on_interim_response(event.headers)
+        elif isinstance(event, ngh2.SettingsReceived) and self.capacity:
             offered = event.settings.get(ngh2.Setting.MAX_CONCURRENT_STREAMS, self.capacity)
             self.capacity = min(offered, limits.STREAMS)
         elif isinstance(event, ngh2.GoAwayReceived):

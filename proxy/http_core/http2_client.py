@@ -1,12 +1,13 @@
 """A kept HTTP/2 connection to an endpoint, which carries many requests at once."""
 
 import asyncio
+import math
 from collections.abc import Callable, Sequence
 from typing import cast
 
 from podling.proxy.http_core import http2, limits
 from podling.proxy.http_core.http2 import Http2Session, Http2Stream
-from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Stream
+from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Upstream
 
 
 class Http2Client(asyncio.Protocol):
@@ -29,7 +30,7 @@ class Http2Client(asyncio.Protocol):
     def idle(self) -> bool:
         return not self._session.streams
 
-    def begin(self, request: Request, receiver: ResponseReceiver) -> Stream:
+    def begin(self, request: Request, receiver: ResponseReceiver) -> Upstream:
         fields = [
             (b":method", request.method),
             (b":scheme", self._scheme),
@@ -92,6 +93,13 @@ class _Upstream(Http2Stream):
         if self._receiver is not None:
             self._receiver = None
             self.session.reset(self, http2.CANCEL)
+
+    def stalled_seconds(self) -> float:
+        return math.inf  # The stream's window shows its progress, and the socket is shared.
+
+    def on_interim_response(self, headers: Sequence[Header]) -> None:
+        if self._receiver is not None:
+            self._receiver.interim_response(int(headers[0][1]), list(headers[1:]))
 
     def on_response(self, headers: Sequence[Header], *, last: bool) -> None:
         if self._receiver is not None:

@@ -1,5 +1,6 @@
 """Serves HTTP/2 to a client, with TLS or by prior knowledge."""
 
+import asyncio
 from collections.abc import Sequence
 
 from podling.proxy.http_core import http2
@@ -41,8 +42,10 @@ class Http2Server:
     def __init__(self, connection: ClientConnection) -> None:
         self._connection = connection
         self._session = Http2Session(connection.transport, self, server=True)
+        self.limits = connection.service.limits
         self._active = 0
         self._leaving = False
+        self._blocked: list[int | None] = []
 
     @property
     def busy(self) -> bool:
@@ -51,6 +54,9 @@ class Http2Server:
     def data_received(self, data: bytes) -> None:
         self._session.data_received(data)
 
+    def eof_received(self) -> bool:
+        return False
+
     def writable(self, writable: bool) -> None:
         self._session.writable(writable)
 
@@ -58,12 +64,15 @@ class Http2Server:
         self._session.go_away()
 
     def timed_out(self) -> None:
-        if not self._leaving:
+        session, before = self._session, self._blocked
+        self._blocked = [session.blocked_bytes(stream) for stream in session.streams.values()]
+        if None in self._blocked or (any(self._blocked) and self._blocked != before):
+            # The client is still reading the ends of its responses.
+            self._connection.deadline = self._connection.now() + self.limits.stall
+        elif not self._leaving:
             self._leaving = True
             self._session.go_away()
-            self._connection.deadline = (
-                self._connection.now() + self._connection.service.limits.linger
-            )
+            self._connection.deadline = self._connection.now() + self.limits.linger
         else:
             self._connection.close()
 
@@ -87,9 +96,7 @@ class Http2Server:
         """Note that a stream needs nothing more from its handler."""
         self._active -= 1
         if not self._active:
-            self._connection.deadline = (
-                self._connection.now() + self._connection.service.limits.keep_alive
-            )
+            self._connection.deadline = self._connection.now() + self.limits.keep_alive
 
 
 class _Downstream(Http2Stream):
@@ -97,6 +104,7 @@ class _Downstream(Http2Stream):
 
     handler: Handler | None = None
     expects_continue = False
+    _stall: asyncio.TimerHandle | None = None
 
     def __init__(self, server: Http2Server, session: Http2Session, request: Request) -> None:
         self.session = session
@@ -106,7 +114,10 @@ class _Downstream(Http2Stream):
     def proceed(self) -> None:
         if self.expects_continue:
             self.expects_continue = False
-            self.session.send_continue(self)
+            self.session.send_interim(self, 100)
+
+    def inform(self, status: int, headers: Headers) -> None:
+        self.session.send_interim(self, status, headers)
 
     def respond(self, status: int, headers: Headers, length: int) -> None:
         self.expects_continue = False
@@ -134,8 +145,21 @@ class _Downstream(Http2Stream):
             self.handler.request_end(trailers)
 
     def on_full(self, full: bool) -> None:
+        if self._stall is not None:
+            self._stall.cancel()
         if self.handler is not None:
+            if full and not self._request.grpc:
+                self._watch_window(None)
             self.handler.client_full(full)
+
+    def _watch_window(self, before: int | None) -> None:
+        """Break off if the client has taken nothing of this stream since the last look."""
+        blocked = self.session.blocked_bytes(self)
+        if blocked is None or blocked != before:
+            loop = asyncio.get_running_loop()
+            self._stall = loop.call_later(self._server.limits.stall, self._watch_window, blocked)
+        else:
+            self.session.reset(self, http2.CANCEL)
 
     def on_closed(self, error_code: int) -> None:
         if (handler := self.handler) is not None:
@@ -143,6 +167,8 @@ class _Downstream(Http2Stream):
             handler.client_failed(0)
 
     def _finish(self) -> None:
+        if self._stall is not None:
+            self._stall.cancel()
         if self.handler is not None:
             self.handler = None
             self._server.finished()

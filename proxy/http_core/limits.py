@@ -10,6 +10,12 @@ BUFFER_BYTES = 64 << 10
 """The unsent bytes of a body beyond which its sender is paused. A body up to this size can be sent
 again.
 """
+UPLOAD_BYTES = 8 << 20
+"""The size up to which a body without a length is collected, and sent with one."""
+UPLOADS_BYTES = 64 << 20
+"""The same for all such bodies together."""
+INTERIM_RESPONSES = 16
+"""The responses with a status below 200 that are passed on for one request."""
 PIPELINED = 32
 """The HTTP/1.1 requests that may wait on one connection."""
 STREAMS = 100
@@ -33,6 +39,12 @@ class Limits:
     """For the TLS handshake, and for the headers of a request."""
     stall: float = 60.0
     """For which a client may pause in an HTTP/1.1 request body, or not read its response."""
+    upload: float = 10.0
+    """For which a body without a length may pause before it is streamed."""
+    mesh_upload: float = 0.25
+    """After which such a body is streamed in the mesh, whether it pauses or not."""
+    half_closed: float = 60.0
+    """For which a client that has closed its side may wait for a response to begin."""
     keep_alive: float = 75.0
     """For which a client's connection is kept without a request."""
     linger: float = 2.0

@@ -74,12 +74,25 @@ class Stream(Protocol):
     def hold(self, held: bool) -> None:
         """Stop or resume receiving. Data that has already been read still arrives."""
 
+    def half_close(self) -> bool:
+        """Close the sending side of the connection, and return whether that is possible."""
+
+
+class Upstream(Stream, Protocol):
+    """A request to an endpoint."""
+
+    def stalled_seconds(self) -> float:
+        """Return for how long the endpoint has read nothing of what was written to it."""
+
 
 class Downstream(Stream, Protocol):
     """A request from a client."""
 
     def respond(self, status: int, headers: Headers, length: int) -> None:
         """Send the head of the response. After status 101, the bodies are the new protocol."""
+
+    def inform(self, status: int, headers: Headers) -> None:
+        """Send an interim response, such as 103 Early Hints."""
 
     def proceed(self) -> None:
         """Ask for the body, if the client has sent `Expect: 100-continue`."""
@@ -95,12 +108,17 @@ class RequestReceiver(Protocol):
     def client_full(self, full: bool) -> None:
         """Report that the client's buffer has filled up, or has drained."""
 
+    def client_half_closed(self) -> bool:
+        """Report that the client sends no more, and return whether the request goes on."""
+
     def client_failed(self, status: int) -> None:
         """Report that the client has left (status 0), or has broken a rule in its body."""
 
 
 class ResponseReceiver(Protocol):
     """Receives the response of an endpoint."""
+
+    def interim_response(self, status: int, headers: Headers) -> None: ...
 
     def response(self, status: int, headers: Headers, length: int) -> None: ...
 
@@ -110,6 +128,9 @@ class ResponseReceiver(Protocol):
 
     def endpoint_full(self, full: bool) -> None:
         """Report that the endpoint's buffer has filled up, or has drained."""
+
+    def endpoint_half_closed(self) -> bool:
+        """Report that an upgraded endpoint sends no more, and return whether the client may."""
 
     def endpoint_failed(self, reason: str, *, processed: bool = True) -> None:
         """Report that no complete response comes, and whether the request may have had effect."""

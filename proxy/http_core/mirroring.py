@@ -51,6 +51,15 @@ class MirrorCall:
             self._timer.cancel()
             call.abort()
 
+    def informed(self, status: int, headers: Headers) -> None:
+        """Do nothing."""
+
+    def endpoint_half_closed(self) -> bool:
+        return False
+
+    def client_failed(self, status: int) -> None:
+        self.abort()
+
     def responded(self, status: int, headers: Headers, length: int) -> None:
         """Do nothing."""
 

@@ -24,6 +24,8 @@ ACCEPTS_AT_ONCE = 8
 """The connections that are accepted before other work gets a turn."""
 ACCEPT_PAUSE = 0.1
 """Seconds to wait when accepting fails, usually for lack of file descriptors."""
+CLOSING_SECONDS = 3600.0
+"""For which a closing TLS connection may send to a slow client. `Limits.stall` ends it earlier."""
 KEEPALIVE_SECONDS = 300
 EVICTION_SEARCH = 64
 """The connections among which one without a request is sought, to make room for a new one."""
@@ -79,7 +81,9 @@ class Servers:
     ) -> None:
         loop = asyncio.get_running_loop()
         try:
-            await loop.connect_accepted_socket(lambda: connection, accepted, ssl=tls)
+            await loop.connect_accepted_socket(
+                lambda: connection, accepted, ssl=tls, ssl_shutdown_timeout=tls and CLOSING_SECONDS
+            )
         except (OSError, EOFError) as error:
             log.debug("a connection failed before its first request: %r", error)
 

@@ -287,6 +287,8 @@ class Rule:
     basic_auth: BasicAuth | None = None
     body_limit: int = 0
     """The largest request body in bytes, beyond which the status is 413; 0 means no limit."""
+    streams_uploads: bool = False
+    """Whether a body without a length is passed on at once, and not collected first."""
     fault: Fault | None = None
     status: int = 0
     """If set, the proxy responds with this status, as for a route that is invalid."""

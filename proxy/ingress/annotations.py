@@ -52,6 +52,7 @@ _CORS_HEADERS = parse.listed(
 _ORIGIN = re.compile(
     r"[a-z][-+.a-z0-9]*://((\*\.)?[-.\w]+|\[[0-9a-f:]+\])(:[0-9]+)?|\*|null", re.ASCII
 )
+_SWITCH = {"on": True, "off": False}
 _SAME_SITE = {"strict": "Strict", "lax": "Lax", "none": "None"}
 _SECRET_NAME = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
 
@@ -158,6 +159,7 @@ def _rule(values: Values) -> Rule:
             None,
         ),
         body_limit=values.get("proxy-body-size", parse.size, 0),
+        streams_uploads=not values.get("proxy-request-buffering", parse.one_of(_SWITCH), True),
         rewrite=Rewrite(host) if host else None,
         affinity=_affinity(values),
         timeouts=Timeouts(connect=connect, idle=max(idle) or IDLE_SECONDS),

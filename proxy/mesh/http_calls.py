@@ -27,7 +27,7 @@ from podling.proxy.mesh.steering import Caller, MeshSteering
 from podling.proxy.mesh.traces import Tracer
 
 HOUR = 3600.0
-LIMITS = replace(for_this_process(), stall=HOUR, keep_alive=HOUR)
+LIMITS = replace(for_this_process(), head=HOUR, stall=HOUR, keep_alive=HOUR)
 """Applications expect only their own timeouts, so these merely collect what was abandoned."""
 SERIES_MAX = 10_000
 

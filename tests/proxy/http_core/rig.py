@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import socket
+from dataclasses import replace
 from random import Random
 
 import aiohttp
@@ -83,6 +84,9 @@ class Rig(contextlib.AsyncExitStack):
             self.servers = Servers(self.forwarding)
             self.port = self.servers.serve(listener, served)
         self.port.replace(served)
+
+    def set_limits(self, **changes):
+        self.forwarding.limits = replace(self.forwarding.limits, **changes)
 
     def set_endpoints(self, service, endpoints):
         self.services[service] = tuple(endpoints)

@@ -10,6 +10,7 @@ from random import Random
 import aiohttp
 import pytest
 from aiohttp import web
+from aiohttp.http_parser import HttpRequestParserPy
 
 from podling.proxy.http_core import limits
 from podling.proxy.http_core.table import Match
@@ -117,6 +118,13 @@ async def test_a_body_is_asked_for_only_if_it_is_wanted(rig):
         (GET + b"A: b\0\r\n\r\n", 400),
         (GET + b"Host: b\r\n" + CLOSE, 400),
         (b"GET / HTTP/1.1\r\n\r\n", 400),
+        (b"LIST / HTTP/1.1\r\nHost: a\r\nA: b\nB: c\r\n\r\n", 400),
+        (b"LIST /a\rb HTTP/1.1\r\nHost: a\r\n\r\n", 400),
+        (b"LIST / HTTP/1.1\nHost: a\nA: b\rContent-Length: 1\n\na", 400),
+        (b"LIST / HTTP/1.1\nHost: a\nContent-Length: 5\nTransfer-Encoding: chunked\n\n", 400),
+        (b"head / HTTP/1.1\r\nHost: a\r\n\r\n", 400),
+        (b"CONNECT / HTTP/1.1\r\nHost: a\r\n\r\n", 405),
+        pytest.param(b"LIST /" + b"a" * 700_000, 431, id="endless target"),
         (b"CONNECT a:80 HTTP/1.1\r\nHost: a\r\n\r\n", 405),
         (b"OPTIONS * HTTP/1.1\r\nHost: a\r\n" + CLOSE, 400),
         (b"\x16\x03\x01\x02\0\1", 400),
@@ -206,7 +214,7 @@ async def test_a_response_arrives_whole_however_it_is_delimited(rig, response):
         b"nonsense\r\n\r\n",
         b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
         b"HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: a\r\n\r\n",
-        b"HTTP/1.1 999 OK\r\n\r\n",
+        b"HTTP/1.1 099 OK\r\n\r\n",
         pytest.param(b"HTTP/1.1 200 OK\r\nA: " + b"a" * 700_000, id="endless header"),
     ],
 )
@@ -326,8 +334,12 @@ async def test_a_route_that_hangs_leaves_room_for_the_others(rig):
     assert [(await rig.fetch(path)).status for path in ("/", "/other")] == [503, 200]
 
 
-async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_endpoint(rig):
+async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_endpoint(
+    rig, monkeypatch
+):
     """The endpoint is strict, and logs an error for each request that it cannot parse."""
+    # Unlike its default, this parser of aiohttp takes any method, and UTF-8 in a path.
+    monkeypatch.setattr("aiohttp.web_protocol.HttpRequestParser", HttpRequestParserPy)
     targets = []
 
     async def note(request):
@@ -343,6 +355,7 @@ async def test_no_mutation_of_a_request_reaches_a_closed_path_or_confuses_the_en
         CHUNKED + b"%x\r\n%b\r\n0\r\nA: b\r\n\r\n" % (len(inner), inner),
         GET + b"Connection: upgrade\r\nUpgrade: h2c\r\n\r\n" + inner,
         b"GET /a/..x/admin/ HTTP/1.1\r\nHost: a\r\n\r\n",
+        b"LIST /\xc3\xa9 HTTP/1.1\nHost: a\nContent-Length: %d\n\n%b" % (len(inner), inner),
     ]
     pieces = [
         b"",
