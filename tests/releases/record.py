@@ -99,6 +99,7 @@ def _use_other_formats(podling: Release, target: Path, scratch: Path) -> None:
     podling("image", "map", "manager:1", "--user=65532", "--path=/manager", "--", "true")
     podling("kubectl", "apply", "--namespace=kept", "-f", HERE / "network-policy.yaml")
     wait_for(lambda: any(scratch.glob("cluster/data/*/shim/packet-rules-*")), 60, lambda: "rules")
+    podling("encryption", "rotate")  # `_make` has removed the first key.
     podling("snapshot", "save", "kept")
     podling("chaos", "api", "add", "fail", "--code=503", "--user=unlucky")
     podling("clock", "advance", "1h")
