@@ -146,8 +146,12 @@ class Environment:
         params: Declared | None = None,
         objects: Declared = ANYTHING,
         mutates: bool = False,
+        is_new: bool = False,
     ) -> None:
-        """`params` is None without parameters. `mutates` allows `Object{}` and `JSONPatch{}`."""
+        """`params` is None without parameters. `mutates` allows `Object{}` and `JSONPatch{}`.
+
+        `is_new` adds the checks of `new_expressions`, for the validation of a write.
+        """
         self._inputs: dict[str, Variable] = {
             "object": objects,
             "oldObject": objects,
@@ -156,6 +160,7 @@ class Environment:
             **({"params": params} if params else {}),
         }
         self._mutates = mutates
+        self._is_new = is_new
         self._types: dict[str, Declared] = {}
         self._trees: dict[str, CheckedExpr] = {}
         self._needs: dict[str, set[str]] = {}
@@ -187,8 +192,11 @@ class Environment:
         known[engine.composition.VARIABLES] = object_type(self._types)
         if self._mutates:
             text = engine.initializers.as_maps(text)
-            return engine.program.check(text, known, (json_patches.NAME,), mixed=True)
-        return engine.program.check(text, known)
+        macros = (json_patches.NAME,) if self._mutates else ()
+        checked = engine.program.check(text, known, macros, mixed=self._mutates)
+        if self._is_new:
+            engine.new_expressions.check(text, checked, mixed=self._mutates)
+        return checked
 
     def _finish(self, checked: CheckedExpr, tree: CheckedExpr) -> tuple[Expression, set[str]]:
         """Return the expression for a tree, and all variables that it needs."""

@@ -92,7 +92,8 @@ def _check(schema: Schema, context: _Context) -> Iterator[FieldError]:
         wrong = list(_written_wrongly(rule, schema, where))
         yield from wrong
         if not wrong and declared is not None:
-            yield from _check_expressions(Rule(rule, declared, schema), where, context, declared)
+            new = Rule(rule, declared, schema, is_new=True)
+            yield from _check_expressions(new, where, context, declared)
 
 
 def _written_wrongly(rule: Mapping[str, Any], schema: Schema, where: str) -> Iterator[FieldError]:

@@ -31,6 +31,13 @@ def compile_selector(expression: str) -> Program:
     return engine.program.compile_rule(expression, {"device": "dyn"}, extensions=("bindings",))
 
 
+def compile_new_selector(expression: str) -> Program:
+    """Like `compile_selector`, with the checks for an expression that is being written."""
+    program = compile_selector(expression)
+    engine.new_expressions.check(expression, program.checked)
+    return program
+
+
 def selects(expression: str, driver: str, device: Object) -> bool:
     """Whether the selector matches a device listed in a ResourceSlice.
 

@@ -20,6 +20,7 @@ from podling.kube.cel.errors import (
 )  # fmt: skip
 from podling.kube.cel.functions import (
     authorizers,
+    conversions,
     formats,
     json_patches,
     lists,
@@ -28,12 +29,13 @@ from podling.kube.cel.functions import (
     regexes,
     semantic_versions,
     stand_ins,
+    string_format,
     unordered_lists,
     urls,
 )  # fmt: skip
 
 _SHIPPED = ("strings", "lists", "math", "sets", "optional")
-"""The CEL library's own extensions that Kubernetes also enables."""
+"""The library's own extensions that Kubernetes enables too, and `math` for stored expressions."""
 
 
 @cache
@@ -69,12 +71,16 @@ class Library:
             *formats.FUNCTIONS, *networks.FUNCTIONS, *authorizers.FUNCTIONS, *lists.FUNCTIONS,
             *regexes.functions(self._replace_all),
         )  # fmt: skip
-        self._optional = [each for each in functions if bindings.returns_optional(each)]
-        self.returning_optional = frozenset(function.name for function in self._optional)
+        optional = [each for each in functions if bindings.returns_optional(each)]
+        self.returning_optional = frozenset(function.name for function in optional)
+        self._described = (*optional, *stand_ins.UNWRAPPING)
         plain = [each for each in functions if not bindings.returns_optional(each)]
         self._declared = bindings.declarations(cel, plain)
         self._patching = bindings.declarations(cel, (*plain, *json_patches.FUNCTIONS))
-        hidden = (*unordered_lists.FUNCTIONS, *stand_ins.FUNCTIONS, *json_patches.FUNCTIONS)
+        hidden = (
+            *unordered_lists.FUNCTIONS, *stand_ins.FUNCTIONS, *json_patches.FUNCTIONS,
+            *conversions.FUNCTIONS, *string_format.FUNCTIONS,
+        )  # fmt: skip
         self._running = cel.NewEnv(
             config=bindings.configuration(cel, _SHIPPED),
             extensions=[bindings.implementations(cel, (*functions, *hidden))],
@@ -95,7 +101,7 @@ class Library:
         extensions = (*_SHIPPED, "two-var-comprehensions", *set(macros) - {json_patches.NAME})
         environment = self._cel.NewEnv(
             descriptor_pool=names.finish(), extensions=[declared],
-            config=bindings.configuration(self._cel, extensions, self._optional, variables),
+            config=bindings.configuration(self._cel, extensions, self._described, variables),
         )  # fmt: skip
         try:
             checked: bytes = environment.compile(expression).serialize()
@@ -107,6 +113,8 @@ class Library:
         """Try a constant as a `duration`, `timestamp` or `matches` pattern; return the error or
         None.
         """
+        if function in conversions.READ and isinstance(argument, str):
+            argument = conversions.respelled(function, argument) or argument
         try:
             self._result(self._trials[function].eval(data={"it": argument}))
         except CelEvaluationError as error:

@@ -6,7 +6,7 @@ These are invalid constant durations, timestamps and patterns, and lists or maps
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from podling.kube.cel import syntax
-from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr, SourceInfo
+from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.errors import CelCompileError
 
 Problem = tuple[int, str]
@@ -22,10 +22,11 @@ Try = Callable[[str, str | int], str | None]
 
 def check(source: str, checked: CheckedExpr, attempt: Try, *, mixed: bool = False) -> None:
     """Raise CelCompileError for an invalid constant or, unless `mixed`, a mixed-type literal."""
-    mixtures = () if mixed else _mixtures(checked, checked.expr)
-    problems = (*_constants(checked.expr, attempt), *mixtures)
+    problems = list(_constants(checked.expr, attempt))
+    if not mixed:
+        problems += mixtures(checked, checked.expr, lambda _: False)
     if problems:
-        raise CelCompileError("\n".join(_show(source, checked.source_info, *p) for p in problems))
+        raise CelCompileError(show_all(source, checked, problems))
     for expression in syntax.walk(checked.expr):
         if expression.call_expr.function in _PATTERNS:
             constant = expression.call_expr.args[0].const_expr
@@ -52,23 +53,33 @@ def _constants(root: Expr, attempt: Try) -> Iterator[Problem]:
                 yield call.args[0].id, f"invalid {call.function} argument"
 
 
-def _mixtures(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
-    """Yield the list and map literals with mixed types. Arguments of `format` are exempt."""
+def mixtures(
+    checked: CheckedExpr, expression: Expr, counts: Callable[[Expr], bool]
+) -> Iterator[Problem]:
+    """Yield the list and map literals with mixed types. Arguments of `format` are exempt.
+
+    An entry of type `dyn` goes with any other, unless it `counts`.
+    """
     if expression.call_expr.function == "format":
         return
+    groups: list[list[tuple[Expr, bool]]] = []
     if expression.HasField("list_expr"):
         optional = expression.list_expr.optional_indices
         items = enumerate(expression.list_expr.elements)
-        yield from _different(checked, [(item, index in optional) for index, item in items])
+        groups.append([(item, index in optional) for index, item in items])
     if expression.HasField("struct_expr") and not expression.struct_expr.message_name:
         entries = expression.struct_expr.entries
-        yield from _different(checked, [(entry.map_key, False) for entry in entries])
-        yield from _different(checked, [(entry.value, entry.optional_entry) for entry in entries])
+        groups.append([(entry.map_key, False) for entry in entries])
+        groups.append([(entry.value, entry.optional_entry) for entry in entries])
+    for group in groups:
+        yield from _different(checked, group, counts)
     for child in syntax.children(expression):
-        yield from _mixtures(checked, child)
+        yield from mixtures(checked, child, counts)
 
 
-def _different(checked: CheckedExpr, entries: Sequence[tuple[Expr, bool]]) -> Iterable[Problem]:
+def _different(
+    checked: CheckedExpr, entries: Sequence[tuple[Expr, bool]], counts: Callable[[Expr], bool]
+) -> Iterable[Problem]:
     """Report the first entry whose type differs from the first entry's.
 
     Each entry is paired with whether it is optional (`?x`).
@@ -78,15 +89,23 @@ def _different(checked: CheckedExpr, entries: Sequence[tuple[Expr, bool]]) -> It
         type_ = syntax.type_name(checked.type_map.get(entry.id))
         if optional:
             type_ = type_.removeprefix("optional_type(").removesuffix(")")
+        if "dyn" in type_ and not (type_ == "dyn" and counts(entry)):
+            if not first:
+                break
+            continue
         first = first or type_
-        if type_ != first and "dyn" not in first + type_:
+        if type_ != first:
             return [(entry.id, f"expected type '{first}' but found '{type_}'")]
     return []
 
 
-def _show(source: str, info: SourceInfo, where: int, text: str) -> str:
+def show_all(source: str, checked: CheckedExpr, problems: Iterable[Problem]) -> str:
+    positions = checked.source_info.positions
+    return "\n".join(show(source, positions.get(where, 0), text) for where, text in problems)
+
+
+def show(source: str, offset: int, text: str) -> str:
     """Format an error with its source position, like the type checker's own errors."""
-    offset = info.positions.get(where, 0)
     line = source.count("\n", 0, offset)
     column = offset - (source.rfind("\n", 0, offset) + 1)
     shown = source.split("\n")[line]

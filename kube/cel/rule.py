@@ -21,8 +21,19 @@ MESSAGE_BYTES_MAX: Final = 5 * 1024
 class Rule:
     """One entry of `x-kubernetes-validations` in a schema. It is compiled on first use."""
 
-    def __init__(self, written: Mapping[str, Any], declared: Declared, schema: Schema) -> None:
-        """`schema` is the schema that holds the rule, and `declared` is its CEL type."""
+    def __init__(
+        self,
+        written: Mapping[str, Any],
+        declared: Declared,
+        schema: Schema,
+        *,
+        is_new: bool = False,
+    ) -> None:
+        """`schema` is the schema that holds the rule, and `declared` is its CEL type.
+
+        `is_new` adds the checks of `new_expressions`, for the validation of a CRD.
+        """
+        self._is_new = is_new
         self.written = written
         self._declared = declared
         self._schema = schema
@@ -33,7 +44,7 @@ class Rule:
     @cached_property
     def program(self) -> Program:
         """The compiled `rule` expression. Raises CelCompileError."""
-        return _compile(self.written["rule"], self._variables, "bool", "")
+        return _compile(self.written["rule"], self._variables, "bool", "", self._is_new)
 
     @cached_property
     def message_program(self) -> Program | None:
@@ -41,7 +52,7 @@ class Rule:
         expression = self.written.get("messageExpression")
         if not expression:
             return None
-        return _compile(expression, self._variables, "string", "messageExpression ")
+        return _compile(expression, self._variables, "string", "messageExpression ", self._is_new)
 
     @cached_property
     def field_path(self) -> str:
@@ -99,10 +110,12 @@ class Rule:
 
 
 def _compile(
-    expression: str, variables: Mapping[str, Variable], result: str, subject: str
+    expression: str, variables: Mapping[str, Variable], result: str, subject: str, is_new: bool
 ) -> Program:
     try:
         program = engine.program.compile_rule(expression, variables)
+        if is_new:
+            engine.new_expressions.check(expression, program.checked)
     except CelCompileError as error:
         failed = "compilation failed: " if str(error).startswith("ERROR") else ""
         raise CelCompileError(f"{subject}{failed}{error}") from None

@@ -21,6 +21,12 @@ RENAMED: Final[Mapping[str, str]] = {
 }
 """Maps the ID of a library overload to the function that runs instead."""
 
+UNWRAPPING = (
+    Function("unwrapOpt", ("list<optional_type<~T>>",), "list<~T>", None, member=True),
+    Function("optional.unwrap", ("list<optional_type<~T>>",), "list<~T>", None),
+)
+"""Functions that are only declared, because each call is rewritten to a loop."""
+
 
 def _with_entry(entries: dict[Any, Any], key: Any, value: Any) -> dict[Any, Any]:
     return {**entries, key: value}

@@ -13,7 +13,6 @@ from podling.kube.cel.rules import RULES, validation_rules
 HERE = Path(__file__).parent
 
 UNSUPPORTED = {
-    "'%e'.format([3.14]) == '3.140000×10⁰⁰'": "the library writes 3.140000e+00",
     "string(self.val11) == self.val10": "a timestamp forgets the offset it was written with",
     "optional.ofNonZeroValue(timestamp('0001-01-01T00:00:00.000+00:00')) == optional.none()": (
         "the library's zero time is that of 1970"

@@ -113,7 +113,9 @@ def _one_line(message: str, path: str) -> list[FieldError]:
 def _validate_expressions(spec: Object, path: str) -> list[FieldError]:
     """Validate a policy's CEL expressions, which may use its parameters and variables."""
     has_params = spec.get("paramKind") is not None
-    environment = Environment(params=ANYTHING if has_params else None, mutates="mutations" in spec)
+    environment = Environment(
+        params=ANYTHING if has_params else None, mutates="mutations" in spec, is_new=True
+    )
 
     def evaluating_to(*results: str, with_authorizer: bool = True) -> Check:
         return partial(expression, environment, results, with_authorizer=with_authorizer)

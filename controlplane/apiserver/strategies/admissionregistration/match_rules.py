@@ -113,7 +113,7 @@ def match_conditions(*, has_params: bool = False) -> Rule:
     """Return the rule for `matchConditions`, the CEL expressions that filter requests."""
 
     def condition(written: str, path: str) -> list[FieldError]:
-        environment = Environment(params=ANYTHING if has_params else None)
+        environment = Environment(params=ANYTHING if has_params else None, is_new=True)
         return expression(environment, ("bool",), written, path)
 
     rules = (

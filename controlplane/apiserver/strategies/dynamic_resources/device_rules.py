@@ -24,7 +24,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     value,
     values,
 )
-from podling.kube.cel.device_selectors import compile_selector
+from podling.kube.cel.device_selectors import compile_new_selector
 from podling.kube.cel.errors import CelCompileError, CelUnavailable
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
@@ -86,7 +86,7 @@ def device_expression(written: str, path: str) -> list[FieldError]:
     if len(written.encode()) > MAX_EXPRESSION_BYTES:
         return [FieldError.too_long(path, MAX_EXPRESSION_BYTES)]
     try:
-        found = compile_selector(written).result
+        found = compile_new_selector(written).result
     except CelCompileError as error:
         return [FieldError.invalid(path, written, f"compilation failed: {error}")]
     except CelUnavailable:
