@@ -5,6 +5,7 @@ are applied. The window holds 12 and 15, and `forgotten` is 11. A watch may star
 or later. One that starts after 10 would miss event 11, and gets "too old resource version".
 """
 
+import heapq
 import logging
 from collections import deque
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
@@ -28,6 +29,9 @@ log = logging.getLogger(__name__)
 
 #: A stored object, either encoded or decoded.
 Stored = KeyValue | Encoded
+#: The earlier state of each object that has changed since a revision; None if it did not exist.
+Past = Mapping[bytes, Encoded | None]
+UNCHANGED: Past = {}
 NOTHING: Mapping[bytes, Stored] = {}
 KEPT_EVENTS, KEPT_BYTES = 100, 256 << 10
 """The events and bytes that a window keeps regardless of age, so that a client without bookmarks
@@ -98,6 +102,19 @@ class Snapshot(Struct, frozen=True):
 
     def __iter__(self) -> Iterator[Encoded]:
         return map(self._entries.__getitem__, self.keys)
+
+    def rewound(self, past: Past) -> "Snapshot":
+        """Return the snapshot as it was at an earlier revision."""
+        if not past:
+            return self
+        earlier = {key: entry for key, entry in past.items() if entry is not None}
+        return Snapshot(list(_keys_then(self.keys, past)), {**self._entries, **earlier})
+
+
+def _keys_then(keys: Iterable[bytes], past: Past) -> Iterator[bytes]:
+    """Yield the keys that existed at an earlier revision, given the present ones. Both sorted."""
+    existed = sorted(key for key, entry in past.items() if entry is not None)
+    return heapq.merge((key for key in keys if key not in past), existed)
 
 
 class TooOld(Exception):
@@ -226,6 +243,16 @@ class KindCache:
         found.reverse()
         return found
 
+    def past(self, revision: int, prefix: bytes, start: bytes) -> Past:
+        """Return how a range of keys differed at `revision`. Raises TooOld."""
+        return {
+            entry.key: change.before
+            for change in reversed(self.since(revision))
+            if (entry := change.after or change.before)
+            and entry.key.startswith(prefix)
+            and entry.key >= start
+        }
+
     def snapshot(
         self,
         prefix: bytes,
@@ -249,13 +276,17 @@ class KindCache:
         # A copy of the whole is quicker than many look-ups: 2 ms for 100,000.
         return Snapshot(keys, self._entries.copy())
 
-    def page(self, prefix: bytes, start: bytes, limit: int) -> tuple[list[Encoded], int]:
-        """The first `limit` objects of a snapshot, and how many follow."""
+    def page(
+        self, prefix: bytes, start: bytes, limit: int, past: Past = UNCHANGED
+    ) -> tuple[list[Encoded], int]:
+        """The first `limit` objects of a snapshot that `past` rewinds, and how many follow."""
         self._encode_all()
         first, end = max(prefix, start), prefix_end(prefix)
-        keys = list(islice(self._keys.irange(first, end, inclusive=(True, False)), limit))
+        keys = self._keys.irange(first, end, inclusive=(True, False))
+        keys = list(islice(_keys_then(keys, past) if past else keys, limit))
         total = self._keys.bisect_left(end) - self._keys.bisect_left(first)
-        return [self._entries[key] for key in keys], total - len(keys)
+        total += sum((entry is not None) - (key in self._entries) for key, entry in past.items())
+        return [past.get(key) or self._entries[key] for key in keys], total - len(keys)
 
     def _encode_all(self) -> None:
         while self._unencoded:

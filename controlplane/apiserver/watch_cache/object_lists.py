@@ -3,8 +3,8 @@
     resourceVersion unset      the cache, once it has caught up with the store
     "0"                        the cache as it is
     N                          the cache, once it has reached N
-    N, match Exact or a limit  exactly N: the cache if the kind is unchanged since, else
-                               the store's history
+    N, match Exact or a limit  exactly N: the cache, rewound by its window of recent events, or
+                               else the store's history
     continue                   exactly the revision of the first page
 
 Source: the Kubernetes document "Kubernetes API concepts", sections "Semantics for get and list" and
@@ -33,7 +33,12 @@ from podling.controlplane.apiserver.storage.interface import (
     KeyValue,
     Storage,
 )
-from podling.controlplane.apiserver.watch_cache.kind_cache import Snapshot, encode, prefix_end
+from podling.controlplane.apiserver.watch_cache.kind_cache import (
+    UNCHANGED,
+    Snapshot,
+    encode,
+    prefix_end,
+)
 from podling.controlplane.apiserver.watch_cache.selection import Selection, select
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.objects import errors
@@ -126,14 +131,16 @@ class ObjectLists:
         await self._cache.encoded(resource)
         cache = self._cache.of(resource)
         revision = position.revision or self._cache.revision
-        if not cache.changed <= revision <= self._cache.revision:
+        if not min(cache.changed, cache.forgotten) <= revision <= self._cache.revision:
             return await self._from_store(resource, selection, Position(revision, start), limit)
+        is_current = cache.changed <= revision
+        past = UNCHANGED if is_current else cache.past(revision, selection.prefix, start)
         if selection.is_whole and limit:
-            shown, remaining = cache.page(selection.prefix, start, limit)
+            shown, remaining = cache.page(selection.prefix, start, limit, past)
             if not remaining:
                 return Page(shown, revision)
             return Page(shown, revision, _token(revision, shown[-1], selection), remaining)
-        snapshot = cache.snapshot(selection.prefix, start, selection.labels)
+        snapshot = cache.snapshot(selection.prefix, start, selection.labels).rewound(past)
         return await self._from_snapshot(snapshot, selection, revision, limit)
 
     async def select(self, resource: Resource, namespace: str, options: ListOptions) -> Selection:

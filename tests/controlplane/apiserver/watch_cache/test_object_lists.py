@@ -2,6 +2,7 @@
 
 import base64
 from dataclasses import replace
+from typing import Any
 
 import orjson
 import pytest
@@ -298,3 +299,36 @@ async def test_many_requests_at_once_are_asked_to_come_again() -> None:
             reply = await api.get(CONFIG_MAPS)
         assert (reply.status, reply.headers["Retry-After"]) == (429, "1")
         assert (await api.get(CONFIG_MAPS)).status == 200
+
+
+@pytest.mark.parametrize("query", ["", "&labelSelector=kept"])
+async def test_later_pages_of_a_busy_kind_come_from_the_cache(
+    api: Api, monkeypatch: pytest.MonkeyPatch, query: str
+) -> None:
+    url = f"{CONFIG_MAPS}?fieldSelector=" + query
+    for name in "bcdefg":
+        await api.create(CONFIG_MAPS, config_map(name, labels={"kept": "yes"}))
+    whole = (await api.get(url)).json["items"]
+    read, real = [], api.storage.list
+
+    async def counted(*arguments: Any, **options: Any) -> Any:
+        result = await real(*arguments, **options)
+        read.extend(result.kvs)
+        return result
+
+    monkeypatch.setattr(api.storage, "list", counted)
+    pages = [(await api.get(f"{url}&limit=2")).json]
+    for name in ("a", "dd", "z"):
+        await api.create(CONFIG_MAPS, config_map(name, labels={"kept": "yes"}))
+    for labels in ({"other": "yes"}, None):
+        await api.patch(f"{CONFIG_MAPS}/e", {"metadata": {"labels": labels}})
+    for name in "bdfz":
+        await api.delete(f"{CONFIG_MAPS}/{name}")
+    await api.create(CONFIG_MAPS, config_map("f"))
+    await api.reached()
+    while token := pages[-1]["metadata"].get("continue"):
+        pages.append((await api.get(f"{url}&limit=2&continue={token}")).json)
+    assert [item for page in pages for item in page["items"]] == whole
+    counts = [page["metadata"].get("remainingItemCount") for page in pages]
+    assert counts == ([None] * 3 if query else [4, 2, None])
+    assert read == []
