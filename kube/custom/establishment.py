@@ -18,7 +18,17 @@ TERMINATING: Final = "Terminating"
 NON_STRUCTURAL: Final = "NonStructuralSchema"
 FINALIZER: Final = "customresourcecleanup.apiextensions.k8s.io"
 """The finalizer that keeps a CRD until all of its custom resources are deleted."""
+PENDING: Final = "InstanceDeletionPending"
+IN_PROGRESS: Final = "InstanceDeletionInProgress"
+COMPLETED: Final = "InstanceDeletionCompleted"
 
+_DELETION: Final = {
+    PENDING: (
+        "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon"
+    ),
+    IN_PROGRESS: "CustomResource deletion is in progress",
+    COMPLETED: "removed all instances",
+}
 _RESOURCE_NAMES: Final = ("plural", "singular")
 _KIND_NAMES: Final = ("kind", "listKind")
 
@@ -61,7 +71,8 @@ def status(crd: Object, taken: TakenNames, now: float) -> Object:
     """Return the status that a CRD should have. `taken` has the names in use; `now` is Unix time.
 
     If the CRD already has that status, nothing changes, including `lastTransitionTime`. An
-    established CRD stays established even if its names conflict later.
+    established CRD stays established even if its names conflict later. As upstream, a new CRD takes
+    two steps: its names are accepted, and then it is established.
     """
     result = dict(crd.get("status") or {})
     names = _accept(crd, taken)
@@ -124,6 +135,8 @@ def _copy(names: _Names, wanted: Object, field_name: str) -> None:
 def _established(crd: Object, names: _Names) -> tuple[str, str, str]:
     if names.conflict:
         return conditions.FALSE, "NotAccepted", "not all names are accepted"
+    if conditions.status_of(crd, NAMES_ACCEPTED) != conditions.TRUE:
+        return conditions.FALSE, "Installing", "the initial names have been accepted"
     webhook = (crd["spec"].get("conversion") or {}).get("webhook") or {}
     bundle = (webhook.get("clientConfig") or {}).get("caBundle")
     if bundle and webhook_config.ca_bundle_error(bundle):
@@ -151,19 +164,11 @@ def _report_schemas(crd: Object, found: list[Object], now: float) -> list[Object
     )
 
 
-def terminating(crd: Object, remaining: int | None, now: float) -> Object:
-    """Return the status of a CRD that is being deleted, given how many custom resources remain.
-
-    `remaining` is None if their deletion has just begun. At 0, FINALIZER can be removed.
-    """
-    if remaining == 0:
-        said = conditions.FALSE, "InstanceDeletionCompleted", "removed all instances"
-    elif remaining is None:
-        text = "CustomResource deletion is in progress"
-        said = conditions.TRUE, "InstanceDeletionInProgress", text
-    else:
-        text = f"could not confirm zero CustomResources remaining: {remaining} left"
-        said = conditions.TRUE, "InstanceDeletionCheck", text
+def terminating(crd: Object, reason: str, now: float) -> Object:
+    """Return the status of a CRD whose deletion is PENDING, IN_PROGRESS or COMPLETED."""
     result = dict(crd.get("status") or {})
-    found = conditions.set_condition(result.get("conditions"), TERMINATING, *said, now)
+    state = conditions.FALSE if reason == COMPLETED else conditions.TRUE
+    found = conditions.set_condition(
+        result.get("conditions"), TERMINATING, state, reason, _DELETION[reason], now
+    )
     return {**result, "conditions": found}

@@ -26,13 +26,19 @@ def scale_of(obj: Object, paths: Mapping[str, str]) -> Object:
     if selector:
         status["selector"] = selector
     metadata = meta.metadata(obj)
+    replicas = _read(obj, paths["specReplicasPath"], int)
     return {
         "apiVersion": "autoscaling/v1",
         "kind": "Scale",
         "metadata": {name: metadata[name] for name in _COPIED_METADATA if metadata.get(name)},
-        "spec": {"replicas": _read(obj, paths["specReplicasPath"], int) or 0},
+        "spec": {"replicas": replicas} if replicas else {},
         "status": status,
     }
+
+
+def has_replicas(obj: Object, paths: Mapping[str, str]) -> bool:
+    """Whether an object has its desired replicas set. Raises ScaleError."""
+    return _read(obj, paths["specReplicasPath"], int) is not None
 
 
 def set_replicas(obj: Object, paths: Mapping[str, str], replicas: int) -> Object:

@@ -207,9 +207,13 @@ class AlreadyExists(ApiError):
     CODE = 409
     REASON = "AlreadyExists"
 
-    def __init__(self, *, kind: Kind, name: str, generated: bool = False) -> None:
+    def __init__(
+        self, *, kind: Kind, name: str, generated: bool = False, is_deleting: bool = False
+    ) -> None:
         if not generated:
-            super().__init__(f'{kind.resource} "{name}" already exists', details=_about(kind, name))
+            prefix = "object is being deleted: " if is_deleting else ""
+            text = f'{prefix}{kind.resource} "{name}" already exists'
+            super().__init__(text, details=_about(kind, name))
             return
         super().__init__(
             f'{kind.resource} "{name}" already exists, the server was not able to generate a '

@@ -15,7 +15,9 @@ from podling.kube.patches import field_sets
 from podling.kube.schema_table import Field, Find, Form
 
 Convert = Callable[[dict[str, Any], str], "tuple[dict[str, Any], Schema] | None"]
-"""Converts an object to another apiVersion, with its schema there; None if that is not served."""
+"""Converts an object to another apiVersion, with its schema there; None if there is no such
+version. The object is not modified, and may be empty.
+"""
 
 UNTYPED = Field(Form.FREE)
 """The type of undeclared fields: objects are granular, and all other values are leaves."""
@@ -34,6 +36,10 @@ class Schema:
     find: Find
     convert: "Convert | None" = None
     """Converts between versions; None if all versions of the kind have the same fields."""
+    is_custom: bool = False
+    """Whether a CRD defines the type, which may therefore have changed since the last write."""
+    empty: Callable[[], dict[str, Any]] = dict
+    """Returns the object with nothing set, whose fields nobody owns. It must not be modified."""
 
     @property
     def root(self) -> Field:

@@ -10,19 +10,21 @@ from msgspec import Struct
 
 from podling.kube.encoding import strict_json
 from podling.kube.objects import meta
-from podling.kube.objects.errors import BadRequest
+from podling.kube.objects.errors import BadRequest, InternalError
 from podling.kube.objects.meta import Object
 from podling.kube.patches import (
     applied_check,
     field_sets,
     last_applied,
     manager_entries,
+    other_versions,
     structured_merge,
 )
 from podling.kube.patches.apply_conflicts import ApplyConflict, FieldConflict
 from podling.kube.patches.field_sets import EMPTY, SELF, FieldSet
 from podling.kube.patches.granular import Schema
 from podling.kube.patches.manager_entries import APPLY, UPDATE, Writer
+from podling.kube.patches.other_versions import Untrackable
 
 BEFORE_FIRST_APPLY = "before-first-apply"
 """The manager that owns the existing fields when an object without managers is first applied to."""
@@ -33,7 +35,6 @@ _UNOWNED_METADATA = (
     "name", "namespace", "creationTimestamp", "selfLink", "uid", "clusterName", "generation",
     "managedFields", "resourceVersion",
 )  # fmt: skip
-_PRECONDITIONS = ("resourceVersion", "uid")
 UNOWNED: FieldSet = {
     "f:apiVersion": EMPTY,
     "f:kind": EMPTY,
@@ -55,20 +56,29 @@ class _Difference(Struct, frozen=True):
 class _Write:
     """The old and new state of a write, compared in each apiVersion that a manager has used."""
 
-    def __init__(self, old: Object, new: Object, schema: Schema, reset: FieldSet) -> None:
-        self._old, self._new, self._schema, self._reset = old, new, schema, reset
+    def __init__(
+        self, old: Object, new: Object, schema: Schema, reset: FieldSet, subresource: str
+    ) -> None:
+        self._old, self._new, self._schema = old, new, schema
         self.here = _difference(old, new, schema, reset)
         """The difference in the request's own apiVersion."""
         self._elsewhere: dict[str, _Difference | None] = {}
+        # Upstream ignores the status in a write to a custom resource only in the request's version.
+        self._reset = EMPTY if schema.is_custom and not subresource else reset
+
+    def is_local(self, entry: Object) -> bool:
+        """Whether an entry names fields as the request does."""
+        return self._schema.convert is None or entry["apiVersion"] == self._new["apiVersion"]
 
     def seen_by(self, entry: Object) -> _Difference | None:
-        """Return the difference in an entry's apiVersion, or None if that is no longer served."""
-        version = entry["apiVersion"]
-        convert = self._schema.convert
-        if convert is None or version == self._new["apiVersion"]:
+        """Return the difference in an entry's apiVersion, or None if there is no such version."""
+        if self.is_local(entry):
             return self.here
+        version, schema = entry["apiVersion"], self._schema
         if version not in self._elsewhere:
-            old, new = convert(self._old, version), convert(self._new, version)
+            old = other_versions.converted(self._old, version, schema)
+            failure = "failed to convert new object: "
+            new = other_versions.converted(self._new, version, schema, failure)
             found = _difference(old[0], new[0], new[1], self._reset) if old and new else None
             self._elsewhere[version] = found
         return self._elsewhere[version]
@@ -82,22 +92,30 @@ def update(
     now: str,
     subresource: str = "",
     reset: FieldSet = EMPTY,
-    empty: Object | None = None,
 ) -> Object:
     """Return the new state with updated `managedFields`, for any write that is not an apply.
 
     `old` is None for a create. `now` is formatted as a `metav1.Time`. `reset` holds the fields that
     this resource or subresource does not write, even if the request has them. An object that lost
-    all its entries is not tracked again until the next apply. `empty` is the object of this type
-    with nothing set; a create does not own the fields that it has too.
+    all its entries is not tracked again until the next apply.
+
+    The write never fails here. If the object cannot be shown in the version of one of its managers,
+    it loses its entries; if only a conversion webhook fails, it keeps those that it had.
     """
     entries = manager_entries.given(old, new, subresource)
     new = _without_entries(new)
-    if entries or old is None:
-        writer = Writer(manager or UNKNOWN, UPDATE, new["apiVersion"], subresource)
-        write = _Write(_without_entries(old or empty or {}), new, schema, reset)
-        entries = _after_update(entries, write, writer, now)
-    return with_entries(new, entries)
+    if not entries and old is not None:
+        return new
+    writer = Writer(manager or UNKNOWN, UPDATE, new["apiVersion"], subresource)
+    write = _Write(_without_entries(old or schema.empty()), new, schema, reset, subresource)
+    try:
+        if schema.is_custom:
+            entries = other_versions.reconciled(entries, schema)
+        return with_entries(new, _after_update(entries, write, writer, now))
+    except Untrackable:
+        return new
+    except InternalError:
+        return with_entries(new, manager_entries.of(old))
 
 
 def settled(old: Object, new: Object) -> Object:
@@ -113,7 +131,7 @@ def settled(old: Object, new: Object) -> Object:
 
 def _after_update(entries: list[Object], write: _Write, writer: Writer, now: str) -> list[Object]:
     """Return the entries after an update; the same list if it changed nothing that can be owned."""
-    if not write.here.taken:
+    if not write.here.taken and all(map(write.is_local, entries)):
         return entries
     if not write.here.changed:
         return _left_of(entries, write)
@@ -168,48 +186,62 @@ def apply(
     owns them. If nothing changed, the result equals `live`, including timestamps. `applied` may be
     canonicalized beforehand, so that `1000m` is not a change from `1`.
 
-    Raises BadRequest if `applied` does not match its type, and ApplyConflict if it changes fields
-    that other managers own and `force` is not set.
+    Raises BadRequest if `applied` does not match its type, ApplyConflict if it changes fields that
+    other managers own and `force` is not set, and Untrackable if the object cannot be shown in the
+    version of one of its managers.
     """
     if meta.metadata(applied).get("managedFields") is not None:
         raise BadRequest("metadata.managedFields must be nil")
     applied_check.check(applied, schema)
     writer = Writer(manager, APPLY, applied["apiVersion"], subresource)
-    config = _writable(applied, reset)
+    config = _without_null_metadata(applied)
     entries = manager_entries.of(live)
     live = _without_entries(live or {})
     if live and not entries:
-        entries = _before_first_apply(live, schema, now, writer, reset)
+        entries = _before_first_apply(_difference(schema.empty(), live, schema, reset), writer, now)
+    if schema.is_custom:
+        entries = other_versions.reconciled(entries, schema)
     last = next((entry for entry in entries if writer.owns(entry)), None)
     others = [entry for entry in entries if entry is not last]
 
-    configured = structured_merge.configured(config, schema)
+    configured = field_sets.without(structured_merge.configured(config, schema), reset)
     merged = structured_merge.merge(live, config, schema)
     if last is not None:
-        owned = configured
-        for entry in others:
-            owned = field_sets.union(owned, entry["fieldsV1"])
-        merged = structured_merge.prune(merged, last["fieldsV1"], owned, schema)
-    write = _Write(live, merged, schema, reset)
+        if schema.is_custom:
+            # As upstream, the live object must fit every manager's version, even the applier's.
+            other_versions.converted(live, last["apiVersion"], schema)
+        merged = _pruned(merged, last, configured, others, schema)
+    write = _Write(live, merged, schema, reset, subresource)
     if not force:
         _refuse_conflicts(others, write, live, schema, manager)
 
     left = _left_of(others, write)
-    fields = field_sets.without(configured, UNOWNED)
-    if fields:
-        same = last is not None and last["fieldsV1"] == fields and merged == live
-        left.append(last if last and same else writer.entry(fields, now))
+    if fields := field_sets.without(configured, UNOWNED):
+        # The time is that of the manager's last change to the object, not to its entry.
+        time = now if merged != live else (last or {}).get("time") or ""
+        left.append(writer.entry(fields, time))
     result = with_entries(merged, manager_entries.ordered(left))
     return last_applied.renewed(result, applied) if manager == last_applied.MANAGER else result
 
 
-def _before_first_apply(
-    live: Object, schema: Schema, now: str, writer: Writer, reset: FieldSet
-) -> list[Object]:
+def _pruned(
+    merged: Object, last: Object, configured: FieldSet, others: list[Object], schema: Schema
+) -> Object:
+    """Remove the fields of the applier's `last` entry that nobody owns any more."""
+    here = merged["apiVersion"]
+    owned = {here: configured}
+    for entry in others:
+        version = here if schema.convert is None else entry["apiVersion"]
+        owned[version] = field_sets.union(owned.get(version, EMPTY), entry["fieldsV1"])
+    if schema.convert is None or {last["apiVersion"], *owned} == {here}:
+        return structured_merge.prune(merged, last["fieldsV1"], owned[here], schema)
+    return other_versions.prune(merged, last, owned, schema)
+
+
+def _before_first_apply(existing: _Difference, writer: Writer, now: str) -> list[Object]:
     """Return one entry that owns all existing fields of an object without managers."""
-    everything = _difference({}, live, schema, reset).changed
     before = Writer(BEFORE_FIRST_APPLY, UPDATE, writer.api_version, writer.subresource)
-    return [before.entry(everything, now)] if everything else []
+    return [before.entry(existing.changed, now)] if existing.changed else []
 
 
 def _refuse_conflicts(
@@ -260,34 +292,16 @@ def _ownable(fields: FieldSet, reset: FieldSet) -> FieldSet:
     return fields and field_sets.without(field_sets.without(fields, reset), UNOWNED)
 
 
-def _writable(applied: Object, reset: FieldSet) -> Object:
-    """Return the configuration without the `reset` fields, but with its preconditions.
-
-    Also drops the nulls that typed clients send for server-set metadata.
+def _without_null_metadata(applied: Object) -> Object:
+    """Return the configuration without the nulls that typed clients send for server-set
+    metadata.
     """
-    config = _without_values(applied, reset)
-    if "metadata" in applied and "metadata" not in config:
-        given = meta.metadata(applied)
-        config["metadata"] = {name: given[name] for name in _PRECONDITIONS if given.get(name)}
-    metadata = meta.metadata(config)
+    metadata = meta.metadata(applied)
     nulls = [name for name in _UNOWNED_METADATA if metadata.get(name, "") is None]
-    if nulls:
-        kept = {name: value for name, value in metadata.items() if name not in nulls}
-        config = {**config, "metadata": kept}
-    return config
-
-
-def _without_values(obj: Object, fields: FieldSet) -> Object:
-    """Return a copy of the object without `fields`, which must all be struct fields."""
-    result = dict(obj)
-    for element, node in fields.items():
-        name = element.removeprefix("f:")
-        value = result.get(name)
-        if field_sets.has_self(node):
-            result.pop(name, None)
-        elif type(value) is dict:
-            result[name] = _without_values(value, node)
-    return result
+    if not nulls:
+        return applied
+    kept = {name: value for name, value in metadata.items() if name not in nulls}
+    return {**applied, "metadata": kept}
 
 
 def _without_entries(obj: Object) -> Object:

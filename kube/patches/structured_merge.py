@@ -217,12 +217,7 @@ def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find
         if type(child) in SCALARS:
             continue
         rest = _prune(child, mine, theirs, inner.fields.get(name, inner.rest), find)
-        if rest or rest is child:
-            left[name] = rest
-        elif field_sets.has_self(theirs):
-            left[name] = None
-        else:
-            del left[name]
+        left[name] = rest if rest or rest is child else None
     if len(left) == len(inner.values) and all(left[name] is inner.values[name] for name in left):
         return value
     return left if field.form is not Form.LIST else _flat(left)

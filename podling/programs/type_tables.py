@@ -19,4 +19,4 @@ def build() -> None:
     has_message(kinds.POD.api_version, kinds.POD.kind)
     for resource in built_in(StrategyConfig()):
         if resource.kind in WRITTEN_AT_START:
-            resource.structure.empty()
+            resource.schema.empty()

@@ -29,7 +29,7 @@ from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.custom import establishment
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION
-from podling.kube.objects import errors, meta
+from podling.kube.objects import conditions, errors, meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
@@ -182,7 +182,8 @@ class DefinitionController:
         finalized, or if the restore of a snapshot has ended its deletion.
         """
         await self._cache.refresh(REFRESH_SECONDS)
-        call = self._registry.call(self._user)
+        if self._is_pending(name):
+            await self._report(name, establishment.IN_PROGRESS)
         for resource in self._served.resources(name)[:1]:
             stored, turn = resource.stored, self._heavy.turn()
             await self._cache.encoded(stored)
@@ -211,17 +212,36 @@ class DefinitionController:
                 await asyncio.sleep(HELD_SECONDS)
             if entries:
                 return False
-        with contextlib.suppress(errors.NotFound):
-            await self._registry.update(self._definitions, "", name, _without_finalizer, call)
+        await self._report(name, establishment.COMPLETED)
         return True
 
-    def _is_terminating(self, name: str) -> bool:
+    async def _report(self, name: str, reason: str) -> None:
+        """Write how far the deletion of a CRD has come. Its completion removes the finalizer."""
+        call = self._registry.call(self._user)
+
+        def change(old: Object) -> Object:
+            if not meta.is_deleting(old):
+                return old
+            held = meta.finalizers(old)
+            if reason == establishment.COMPLETED:
+                held = [each for each in held if each != establishment.FINALIZER]
+            metadata = {**old["metadata"], "finalizers": held}
+            status = establishment.terminating(old, reason, call.now)
+            return {**old, "metadata": metadata, "status": status}
+
+        with contextlib.suppress(errors.NotFound):
+            await self._registry.update(
+                self._definitions, "", name, change, call, subresource="status"
+            )
+
+    def _cached(self, name: str) -> Object:
+        """Return a CRD from the watch cache, or an empty object if there is none."""
         entry = self._cache.of(self._definitions).get(self._definitions.storage_key("", name))
-        return entry is not None and meta.is_deleting(entry.decode())
+        return {} if entry is None else entry.decode()
 
+    def _is_pending(self, name: str) -> bool:
+        condition = conditions.of(self._cached(name), establishment.TERMINATING) or {}
+        return condition.get("reason") == establishment.PENDING
 
-def _without_finalizer(crd: Object) -> Object:
-    if not meta.is_deleting(crd):
-        return crd
-    finalizers = [each for each in meta.finalizers(crd) if each != establishment.FINALIZER]
-    return {**crd, "metadata": {**crd["metadata"], "finalizers": finalizers}}
+    def _is_terminating(self, name: str) -> bool:
+        return meta.is_deleting(self._cached(name))

@@ -153,7 +153,6 @@ def _described(crd: Object) -> object:
         meta.uid(crd),
         meta.generation(crd),
         status.get("acceptedNames"),
-        status.get("storedVersions"),
         conditions.status_of(crd, ESTABLISHED),
         conditions.status_of(crd, TERMINATING),
     )

@@ -34,13 +34,13 @@ class Call:
     """The texts to send in `Warning` headers."""
     agent: str = ""
     """The client's User-Agent, which names the field manager if the request does not."""
-    applies: bool = False
-    """True for server-side apply, which has already computed `managedFields`."""
+    has_managers: bool = False
+    """True if the change comes with its `managedFields`, as that of an apply or a Scale does."""
     weight: int = 0
     """The number of JSON values in the body or the largest object, as a measure of cost."""
 
     version: Resource | None = None
-    """The resource in the request's version, if that is not the storage version."""
+    """The resource in the request's version, if the pipeline works in another."""
     replaces: KeyValue | None = None
     """The stored value that the current attempt at an update replaces."""
     is_exempt: bool = False

@@ -3,8 +3,6 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-import orjson
-
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import Turn
 from podling.controlplane.apiserver.registry.call import Call
@@ -28,8 +26,8 @@ async def delete_all(
     turn: Turn,
     *,
     only_unchanged: bool = False,
-) -> list[bytes]:
-    """Delete the objects, and return the final state of each as JSON, in key order.
+) -> None:
+    """Delete the objects.
 
     An object that disappears meanwhile is skipped, and with `only_unchanged` so is one that
     changes. The first failure is raised, and objects that were deleted by then stay deleted.
@@ -41,11 +39,10 @@ async def delete_all(
             await worker
     if work.failure is not None:
         raise work.failure
-    return [work.done[key] for key in sorted(work.done)]
 
 
 class _Work:
-    """The queue and results that the workers of one deletecollection share."""
+    """The queue and the first failure that the workers of one deletecollection share."""
 
     def __init__(
         self,
@@ -56,7 +53,6 @@ class _Work:
         turn: Turn,
         waiting: Iterator[Encoded],
     ) -> None:
-        self.done: dict[bytes, bytes] = {}
         self.failure: ApiError | StorageError | None = None
         self.only_unchanged = False
         self._registry = registry
@@ -81,13 +77,11 @@ class _Work:
         if self.only_unchanged:
             options = replace(options, resource_version=meta.resource_version(obj))
         try:
-            deleted = await self._registry.delete(
+            await self._registry.delete(
                 self._resource, meta.namespace(obj), meta.name(obj), options, self._call
             )
         except errors.NotFound:
             return
         except errors.Conflict:
-            if self.only_unchanged:
-                return
-            raise
-        self.done[entry.key] = orjson.dumps(deleted.obj)
+            if not self.only_unchanged:
+                raise

@@ -1,7 +1,8 @@
 """Decides what a delete does to an object: remove it, mark it, or nothing. Pure.
 
-    no finalizers and no grace period        it is removed
+    no finalizers and no grace period        it is removed; a pod is marked first, for its watchers
     finalizers, or a grace period (pods)     it is marked with deletionTimestamp
+    a Namespace or a CRD                     it is marked without a grace period, to be emptied
     already marked                           its grace period may be shortened
 
 A marked object is removed by the request that releases it: an update that empties its finalizers,
@@ -14,7 +15,7 @@ from dataclasses import dataclass, replace
 from msgspec import structs
 
 from podling.controlplane.apiserver.request.options import FOREGROUND, ORPHAN, DeleteOptions
-from podling.kube.kinds import EVENT, NAMESPACE, Kind
+from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, EVENT, NAMESPACE, POD, Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.meta import Object
 
@@ -32,6 +33,8 @@ class Mark:
     """The decision to store the object with a `deletionTimestamp`, and remove it later."""
 
     marked: Object
+    is_final: bool = False
+    """Whether nothing holds the object, so that the same request goes on to remove it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,34 +96,44 @@ def plan_deletion(
 ) -> Deletion:
     """Decide whether a delete removes, marks or keeps the object. May modify `obj`.
 
-    `grace` is the grace period in seconds that the kind's strategy chose.
+    `grace` is the grace period in seconds that the kind's strategy chose for a first delete.
     """
+    if meta.is_deleting(obj):
+        return _plan_again(kind, obj, options, now)
     metadata = obj["metadata"]
-    # The garbage collector does not watch events, so it would never take its finalizer away.
-    policy = "" if kind == EVENT else options.propagation_policy
-    finalizers = _propagate(meta.finalizers(obj), policy)
-    changed = finalizers != meta.finalizers(obj)
-    if finalizers:
-        metadata["finalizers"] = finalizers
-    else:
-        metadata.pop("finalizers", None)
-    if not meta.is_deleting(obj):
-        if not grace and not holders(kind, obj):
-            return Remove()
-        metadata["deletionTimestamp"] = timestamps.format_time(now + grace)
-        metadata["deletionGracePeriodSeconds"] = grace
-        _count_generation(metadata)
-        if kind == NAMESPACE:
-            obj.setdefault("status", {})["phase"] = "Terminating"
+    metadata["deletionTimestamp"] = timestamps.format_time(now + grace)
+    if kind == CUSTOM_RESOURCE_DEFINITION:
         return Mark(obj)
-    # The object's own period does not replace one that an earlier delete has named.
-    shortens = not grace or options.grace_period_seconds is not None
-    if shortens and grace < (metadata.get("deletionGracePeriodSeconds") or 0):
-        _shorten(metadata, grace, now)
-        changed = True
-    if is_finished(kind, obj):
+    _propagate(kind, obj, options.propagation_policy)
+    if kind == NAMESPACE:
+        obj.setdefault("status", {})["phase"] = "Terminating"
+        return Mark(obj)
+    if kind != POD and not meta.finalizers(obj):
         return Remove()
-    return Mark(obj) if changed else Keep()
+    metadata["deletionGracePeriodSeconds"] = grace
+    if metadata.get("generation"):
+        metadata["generation"] += 1
+    return Mark(obj, is_finished(kind, obj))
+
+
+def _plan_again(kind: Kind, obj: Object, options: DeleteOptions, now: float) -> Deletion:
+    """Decide what a delete does to an object that is already marked."""
+    metadata = obj["metadata"]
+    if kind == NAMESPACE and (obj.get("spec") or {}).get("finalizers"):
+        return Keep()
+    if period := metadata.get("deletionGracePeriodSeconds"):
+        wanted = options.grace_period_seconds
+        if wanted is None or (grace := 1 if wanted < 0 else wanted) >= period:
+            return Keep()
+        _shorten(metadata, grace, now)
+        _propagate(kind, obj, options.propagation_policy)
+        return Mark(obj, is_finished(kind, obj))
+    before = dict(metadata)
+    _propagate(kind, obj, options.propagation_policy)
+    if not meta.finalizers(obj):
+        return Remove()
+    metadata["deletionGracePeriodSeconds"] = 0
+    return Keep() if metadata == before else Mark(obj)
 
 
 def _shorten(metadata: Object, grace: int, now: float) -> None:
@@ -131,18 +144,17 @@ def _shorten(metadata: Object, grace: int, now: float) -> None:
         end, grace = now, min(grace, 1)  # With 0 it would go before its node has stopped it.
     metadata["deletionTimestamp"] = timestamps.format_time(end)
     metadata["deletionGracePeriodSeconds"] = grace
-    _count_generation(metadata)
 
 
-def _propagate(finalizers: list[str], policy: str) -> list[str]:
-    """The finalizers that make the garbage collector treat dependents as requested."""
-    if not policy:
-        return finalizers
-    kept = [name for name in finalizers if name not in (FOREGROUND_FINALIZER, ORPHAN_FINALIZER)]
-    added = {FOREGROUND: [FOREGROUND_FINALIZER], ORPHAN: [ORPHAN_FINALIZER]}.get(policy, [])
-    return kept + added
-
-
-def _count_generation(metadata: Object) -> None:
-    if metadata.get("generation"):
-        metadata["generation"] += 1
+def _propagate(kind: Kind, obj: Object, policy: str) -> None:
+    """Set the finalizers that make the garbage collector treat dependents as `policy` says."""
+    # The garbage collector does not watch events, so it would never take its finalizer away.
+    if not policy or kind == EVENT:
+        return
+    before = meta.finalizers(obj)
+    after = [name for name in before if name not in (FOREGROUND_FINALIZER, ORPHAN_FINALIZER)]
+    after += {FOREGROUND: [FOREGROUND_FINALIZER], ORPHAN: [ORPHAN_FINALIZER]}.get(policy, [])
+    if not after:
+        obj["metadata"].pop("finalizers", None)
+    elif set(after) != set(before):
+        obj["metadata"]["finalizers"] = after

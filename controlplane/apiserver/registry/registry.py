@@ -16,6 +16,7 @@ see begins with the store instead, so that the webhook is not asked twice or abo
 """
 
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from random import Random
 
@@ -174,7 +175,7 @@ class Registry:
         await self._admission.validate(admission)
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:
-            raise errors.AlreadyExists(kind=resource.kind, name=name)
+            raise _name_taken(resource, name, result.current)
         if not call.options.dry_run:
             obj["metadata"]["resourceVersion"] = str(result.revision)
             if self.observer:
@@ -221,23 +222,27 @@ class Registry:
                 if newest:
                     raise
                 new = old
-            if new is old and (not newest or resource.is_current(kv, old)):
+            if new is old and (not newest or _is_settled(resource, kv, old)):
                 if newest:
                     return old
                 kv, newest = await self.get(resource, namespace, name), True
                 continue
             result = await self._replace(resource, kv, new, admission, call)
             if result.succeeded:
-                new["metadata"]["resourceVersion"] = str(result.revision)
-                if self.observer and not call.options.dry_run:
-                    self.observer(result.revision, call)
-                return new
+                self._observe(result, kv, call)
+                return _at(result.revision, new)
             if result.current is None:
                 raise errors.NotFound(kind=resource.kind, name=name)
             kv, newest = result.current, True
         raise errors.Conflict(kind=resource.kind, name=name)
 
-    async def _load(self, resource: Resource, kv: KeyValue) -> Object:
+    def _observe(self, result: WriteResult, replaced: KeyValue, call: Call) -> None:
+        """Tell the observer of a write, unless it was a dry run or changed nothing."""
+        if self.observer and result.revision != replaced.mod_revision:
+            self.observer(result.revision, call)
+
+    async def load(self, resource: Resource, kv: KeyValue) -> Object:
+        """Decode a stored value, in a thread if it is large or a webhook may convert it."""
         return await self._heavy.run(weigh(kv.value, waits=resource.waits), resource.load, kv)
 
     async def _begin(
@@ -307,7 +312,7 @@ class Registry:
         else:
             kv, newest = await self._begin(resource, namespace, name, call, DELETE, "")
         for _ in range(ATTEMPTS):
-            old = await self._load(resource, kv)
+            old = await self.load(resource, kv)
             try:
                 plan = await self._plan_deletion(resource, kv, options, call)
             except errors.ApiError:
@@ -315,29 +320,47 @@ class Registry:
                     raise
                 plan = deletion.Keep()
             if isinstance(plan, deletion.Keep):
-                if newest:
+                if not newest:
+                    kv, newest = await self.get(resource, namespace, name), True
+                    continue
+                if resource.versions is None or write_steps.is_stored_as(kv, old):
                     return Deleted(old, gone=False)
-                kv, newest = await self.get(resource, namespace, name), True
-                continue
+                plan = deletion.Mark(old)  # Any write brings a custom resource up to date.
             if isinstance(plan, deletion.Remove):
                 result = await self._remove(resource, kv, old, dry_run=options.dry_run)
             else:
                 result = await self._mark(resource, kv, plan.marked, dry_run=options.dry_run)
             if result.succeeded:
-                final = plan.marked if isinstance(plan, deletion.Mark) else old
-                final["metadata"]["resourceVersion"] = str(result.revision)
-                if self.observer and not options.dry_run:
-                    self.observer(result.revision, call)
-                return Deleted(final, gone=isinstance(plan, deletion.Remove))
+                self._observe(result, kv, call)
+                if isinstance(plan, deletion.Remove):
+                    return Deleted(_at(result.revision, old), gone=True)
+                kv = kv._replace(mod_revision=result.revision)
+                return await self._after_mark(resource, kv, plan, call, dry_run=options.dry_run)
             if result.current is None:
                 raise errors.NotFound(kind=resource.kind, name=name)
             kv, newest = result.current, True
         raise errors.Conflict(kind=resource.kind, name=name)
 
+    async def _after_mark(
+        self, resource: Resource, kv: KeyValue, plan: deletion.Mark, call: Call, *, dry_run: bool
+    ) -> Deleted:
+        """Remove an object that was just marked, if nothing holds it.
+
+        One attempt is enough, because any write that gets in between removes the object itself.
+        """
+        marked = _at(kv.mod_revision, plan.marked)
+        if not plan.is_final:
+            return Deleted(marked, gone=False)
+        result = await self._remove(resource, kv, marked, dry_run=dry_run)
+        if not result.succeeded:
+            return Deleted(marked, gone=result.current is None)
+        self._observe(result, kv, call)
+        return Deleted(_at(result.revision, marked), gone=True)
+
     async def _plan_deletion(
         self, resource: Resource, kv: KeyValue, options: DeleteOptions, call: Call
     ) -> deletion.Deletion:
-        old = await self._load(resource, kv)
+        old = await self.load(resource, kv)
         deletion.check_preconditions(resource.kind, old, options)
         names = meta.namespace(old), meta.name(old)
         await self.admit(call.admission(DELETE, resource.kind, *names, None, old, options=options))
@@ -345,7 +368,7 @@ class Registry:
             options = deletion.orphaning(old, options)
             call.warn(list(filter(None, [resource.strategy.orphan_warning])))
         grace = resource.strategy.graceful_deletion(old, options.as_object())
-        obj = await self._load(resource, kv)
+        obj = await self.load(resource, kv)
         if not meta.is_deleting(obj):
             resource.strategy.prepare_delete(obj, call.context())
         return deletion.plan_deletion(resource.kind, obj, options, grace=grace, now=call.now)
@@ -353,10 +376,12 @@ class Registry:
     async def _mark(
         self, resource: Resource, kv: KeyValue, obj: Object, *, dry_run: bool
     ) -> WriteResult:
-        if dry_run:
+        weight = weigh(kv.value, waits=resource.waits)
+        value = await self._heavy.run(weight, write_steps.dump, resource, obj, kv)
+        if dry_run or value is None:
             return WriteResult(True, kv.mod_revision, None)
         return await self._storage.put(
-            kv.key, encoded.dump(obj), expected_revision=kv.mod_revision, lease=kv.lease
+            kv.key, value, expected_revision=kv.mod_revision, lease=kv.lease
         )
 
     async def _remove(
@@ -384,16 +409,16 @@ class Registry:
         reservation = await self._hook(resource).reserve(obj, old, dry_run=dry_run)
         key = resource.storage_key(meta.namespace(obj), meta.name(obj))
         expected = kv.mod_revision if kv else 0
-        if dry_run:
-            await quota.check(admission)
-            current = (await self._storage.get(key)).kv
-            same = (current.mod_revision if current else 0) == expected
-            return WriteResult(same, expected, None if same else current)
         try:
-            lease = await self._dependencies.lease_for(resource.kind)
             value = await self._heavy.run(
-                call.weight, write_steps.dump, resource.kind, obj, kv, self._dependencies.values_max
+                call.weight, write_steps.dump, resource, obj, kv, self._dependencies.values_max
             )
+            if dry_run or value is None:
+                await quota.check(admission)
+                current = (await self._storage.get(key)).kv
+                same = (current.mod_revision if current else 0) == expected
+                return WriteResult(same, expected, None if same else current)
+            lease = await self._dependencies.lease_for(resource.kind)
             patient = old is not None and resource.strategy.can_wait(obj, old)
             put = Put(key, value, expected, lease)
             if old is None and exclusive_attachments.applies(resource, obj):
@@ -403,10 +428,29 @@ class Registry:
         except OutcomeUnknown:
             raise
         except Exception:
-            await reservation.rollback()
+            if not dry_run:
+                await reservation.rollback()
             raise
         await (reservation.commit() if result.succeeded else reservation.rollback())
         return result
 
     def _hook(self, resource: Resource) -> WriteHook:
         return self._dependencies.hooks.get(resource.kind, _NO_HOOK)
+
+
+def _is_settled(resource: Resource, kv: KeyValue, obj: Object) -> bool:
+    """Return whether an update that leaves the object as it is has nothing to write or remove."""
+    return write_steps.is_stored_as(kv, obj) and not deletion.is_finished(resource.kind, obj)
+
+
+def _name_taken(resource: Resource, name: str, holder: KeyValue | None) -> errors.AlreadyExists:
+    is_deleting = False
+    if holder is not None and b"deletionTimestamp" in holder.value:
+        with suppress(encoded.Undecodable):
+            is_deleting = meta.is_deleting(encoded.load(resource.kind, holder))
+    return errors.AlreadyExists(kind=resource.kind, name=name, is_deleting=is_deleting)
+
+
+def _at(revision: int, obj: Object) -> Object:
+    obj["metadata"]["resourceVersion"] = str(revision)
+    return obj

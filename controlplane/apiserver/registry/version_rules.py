@@ -1,7 +1,6 @@
-"""Runs validation and field management in the API version of the request.
+"""Runs validation and field management in the API version of the request. Pure.
 
-The pipeline works on objects in the storage version, but a CRD's rules are checked in the version
-that the client used. Pure, except that conversion may call a webhook.
+The pipeline works on built-in objects in their storage version, which the client may not have used.
 """
 
 import copy
@@ -22,13 +21,10 @@ def validate(
 
     `strategy` belongs to the storage version; `version` is the client's, if it differs.
     """
+    errors = strategy.validate(new) if old is None else strategy.validate_update(new, old)
     if version is None or version.conversion is None:
-        return strategy.validate(new) if old is None else strategy.validate_update(new, old)
-    if not version.conversion.validates_alone:
-        return validate(strategy, new, old, None) + version.conversion.validate(new, old)
-    if old is None:
-        return version.strategy.validate(*_converted(version, new))
-    return version.strategy.validate_update(*_converted(version, new, old))
+        return errors
+    return errors + version.conversion.validate(new, old)
 
 
 def update_errors(
@@ -50,20 +46,11 @@ def _update_errors(
     strategy: Strategy, new: Object, old: Object, version: Resource | None, subresource: str
 ) -> list[FieldError]:
     if subresource == "status":
-        return finalizer_errors(new, old) + _validate_status(strategy, new, old, version)
+        return finalizer_errors(new, old) + strategy.validate_status(new, old)
     if subresource in ("", "scale"):
         return finalizer_errors(new, old) + validate(strategy, new, old, version)
     part = strategy.parts.get(subresource)
     return part.validate(new, old) if part else []
-
-
-def _validate_status(
-    strategy: Strategy, new: Object, old: Object, version: Resource | None
-) -> list[FieldError]:
-    """Return the validation errors of a write to `/status`."""
-    if version is None or version.conversion is None or not version.conversion.validates_alone:
-        return strategy.validate_status(new, old)
-    return version.strategy.validate_status(*_converted(version, new, old))
 
 
 def manage(
@@ -75,10 +62,9 @@ def manage(
     )
     assert after is not None
     reset = version.reset.get(subresource, EMPTY)
-    schema, empty = version.schema, version.structure.empty()
-    managed = managed_fields.update(before, after, schema, manager, now, subresource, reset, empty)
+    managed = managed_fields.update(before, after, version.schema, manager, now, subresource, reset)
     return managed_fields.with_entries(new, manager_entries.of(managed))
 
 
 def _converted(version: Resource, *stored: Object) -> list[Object]:
-    return version.all_from_stored(copy.deepcopy(list(stored)))
+    return [version.from_hub(copy.deepcopy(obj)) for obj in stored]

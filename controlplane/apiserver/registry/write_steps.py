@@ -72,13 +72,12 @@ def manage(
     resource.structure.fill_zeros(new, ("status",) if subresource in STATUS_WRITES else None)
     if old is not None and subresource != "binding":
         resource.upgrade(old, new)
-    if call.applies or subresource == "binding":
+    if call.has_managers or subresource == "binding":
         return new
     now, reset = timestamps.format_time(call.now), resource.reset.get(subresource, EMPTY)
     if call.version is not None:
         return version_rules.manage(call.version, old, new, call.manager, now, subresource)
-    schema, empty = resource.schema, resource.structure.empty()
-    return managed_fields.update(old, new, schema, call.manager, now, subresource, reset, empty)
+    return managed_fields.update(old, new, resource.schema, call.manager, now, subresource, reset)
 
 
 def _raise_invalid(kind: Kind, name: str, wrong: list[FieldError]) -> None:
@@ -86,19 +85,35 @@ def _raise_invalid(kind: Kind, name: str, wrong: list[FieldError]) -> None:
         raise errors.Invalid(kind=kind, name=name, errors=wrong)
 
 
-def dump(kind: Kind, obj: Object, kv: KeyValue | None, values_max: int) -> bytes:
-    """Encode the object that replaces `kv`, and limit its number of JSON values.
+def is_stored_as(kv: KeyValue, obj: Object) -> bool:
+    """Return whether a stored value has exactly this object, in today's encoding."""
+    return encoded.dump(obj) == kv.value
 
-    Raises errors.BadRequest or errors.Invalid.
+
+def dump(resource: Resource, obj: Object, kv: KeyValue | None, values_max: int = 0) -> bytes | None:
+    """Encode the object that replaces `kv`; None if conversion leaves nothing of the change.
+
+    A custom `obj` becomes what a later read returns, which has been pruned and defaulted again.
+    Raises errors.BadRequest, or errors.Invalid if the object grows beyond `values_max` JSON values.
     """
+    kind = resource.kind
     try:
-        value = encoded.dump(obj)
+        value = resource.dump(obj)
     except (TypeError, ValueError) as error:
         raise errors.BadRequest(
             f"{kind.resource} {meta.name(obj)!r} cannot be stored: {error}"
         ) from error
     grows = kv is None or len(value) > len(kv.value)
-    if grows and strict_json.has_more_values(value, values_max):
+    if grows and values_max and strict_json.has_more_values(value, values_max):
         text = f"must not have more than {values_max} values, defaults included"
         _raise_invalid(kind, meta.name(obj), [FieldError.forbidden("", text)])
-    return value
+    if resource.versions is None:
+        return value
+    version = meta.resource_version(obj)
+    shown = resource.load(KeyValue(b"", value, 0, 0, 0, 0))
+    obj.clear()
+    obj.update(shown)
+    obj["metadata"]["resourceVersion"] = version
+    if not version:
+        del obj["metadata"]["resourceVersion"]
+    return None if kv and resource.converts and encoded.holds(kv, value) else value

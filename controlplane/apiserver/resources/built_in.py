@@ -3,6 +3,7 @@
 import copy
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from podling.controlplane.apiserver.resources import naming, selectable_fields
@@ -23,7 +24,7 @@ from podling.controlplane.apiserver.strategies.generic import GenericStrategy
 from podling.controlplane.apiserver.strategies.strategy import STATUS_METADATA, Strategy
 from podling.controlplane.apiserver.tables.columns import CREATED_AT, Printer
 from podling.controlplane.apiserver.tables.printers import PRINTERS
-from podling.kube import kinds, schema, schema_table
+from podling.kube import kinds, schema, schema_table, zero_values
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.kube.patches.field_sets import FieldSet, field_set
@@ -65,7 +66,7 @@ RETURN_DELETED_OBJECTS = frozenset(
         kinds.PERSISTENT_VOLUME, kinds.PERSISTENT_VOLUME_CLAIM, kinds.POD, kinds.POD_TEMPLATE,
         kinds.RESOURCE_CLAIM, kinds.RESOURCE_CLAIM_TEMPLATE, kinds.RESOURCE_QUOTA,
         kinds.RESOURCE_SLICE, kinds.SERVICE, kinds.SERVICE_ACCOUNT, kinds.STORAGE_CLASS,
-        kinds.VOLUME_ATTACHMENT, kinds.VOLUME_ATTRIBUTES_CLASS,
+        kinds.VOLUME_ATTACHMENT, kinds.VOLUME_ATTRIBUTES_CLASS, kinds.NAMESPACE,
     }
 )  # fmt: skip
 
@@ -170,6 +171,7 @@ def _resource(
     ]
     subresources = {part.name: part for part in (*parts, *CONNECTIONS.get(name, ()))}
     strategy = strategies.get(kind) or GenericStrategy(kind, has_status="status" in subresources)
+    type_name = schema.type_of(kind)
     return Resource(
         kind=kind,
         names=Names(
@@ -178,7 +180,7 @@ def _resource(
         verbs=("get", "list") if kind == kinds.COMPONENT_STATUS else tuple(row["verbs"]),
         storage_prefix=f"/registry/{naming.STORAGE_PREFIXES.get(name, kind.plural)}/",
         structure=BuiltInStructure(kind),
-        schema=Schema(schema.type_of(kind), schema_table.find),
+        schema=Schema(type_name, schema_table.find, empty=partial(zero_values.empty, type_name)),
         strategy=strategy,
         printer=PRINTERS.get(kind, CREATED_AT),
         subresources=dict(sorted(subresources.items())),

@@ -1,6 +1,6 @@
 """Builds the resource records of a CustomResourceDefinition, one for each served version."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -8,14 +8,13 @@ import orjson
 
 from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.resources import selectable_fields
+from podling.controlplane.apiserver.resources.custom_versions import Convert, CustomVersions
 from podling.controlplane.apiserver.resources.record import (
     ALL_VERBS,
-    Conversion,
     Names,
     Resource,
     Subresource,
 )
-from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.strategies.apiextensions.custom_resources import (
     CustomResourceStrategy,
 )
@@ -25,7 +24,7 @@ from podling.controlplane.apiserver.strategies.autoscaling.scale import (
 )
 from podling.controlplane.apiserver.tables import ages
 from podling.controlplane.apiserver.tables.columns import NAME, Column, Printer
-from podling.kube.custom import columns, conversion, definition, openapi, subresources, type_table
+from podling.kube.custom import columns, definition, openapi, subresources, type_table
 from podling.kube.custom.establishment import TERMINATING
 from podling.kube.custom.version_schema import DefinitionText, VersionSchema
 from podling.kube.kinds import Kind
@@ -33,11 +32,7 @@ from podling.kube.objects import conditions
 from podling.kube.objects.field_selectors import SelectableFields
 from podling.kube.objects.meta import Object
 from podling.kube.patches.field_sets import field_set
-from podling.kube.patches.granular import Schema
 from podling.kube.schema import Findings
-
-#: Converts objects to a version, blocking on a webhook. Raises errors.InternalError.
-Convert = Callable[[Sequence[Object], str], list[Object]]
 
 PATCH_TYPES = (PatchType.JSON_PATCH, PatchType.MERGE, PatchType.APPLY)
 """Custom resources have no strategic merge patch: no type says how their lists are merged."""
@@ -51,65 +46,21 @@ def resources_of(crd: Object, convert: Convert | None = None) -> list[Resource]:
     Objects are stored in the CRD's storage version. `convert` calls its conversion webhook, if it
     has one.
     """
-    text = DefinitionText(crd)
+    versions = CustomVersions(crd, convert)
     stored = next(each for each in definition.versions(crd) if each.get("storage"))
-    base = _resource(crd, stored, text, convert)
-    if convert is not None and len(crd["status"]["storedVersions"]) > 1:
-        base = replace(base, migrate=lambda obj: _converted(convert, [obj], base)[0])
-    resources = []
-    for version in definition.versions(crd):
-        if not version.get("served"):
-            continue
-        if version is stored and base.migrate is None:
-            resources.append(base)
-        else:
-            resource = _resource(crd, version, text, convert)
-            resources.append(replace(resource, conversion=_conversion(resource, base, convert)))
-    return resources
+    base = _resource(crd, stored, versions)
+    return [
+        base if each is stored else replace(_resource(crd, each, versions), storage_version=base)
+        for each in definition.versions(crd)
+        if each.get("served")
+    ]
 
 
 def storage_prefix(group: str, plural: str) -> str:
     return f"/registry/{group}/{plural}/"
 
 
-def _conversion(resource: Resource, base: Resource, convert: Convert | None) -> Conversion:
-    """Return the conversion between a served version and the storage version."""
-    if convert is None:
-        return Conversion(
-            base,
-            lambda obj: conversion.rename(_defaulted(resource, obj), base.kind.api_version),
-            lambda obj: _restored(resource, obj),
-            validates_alone=True,
-        )
-    return Conversion(
-        base,
-        lambda obj: convert([_defaulted(resource, obj)], base.kind.api_version)[0],
-        lambda obj: _converted(convert, [obj], resource)[0],
-        validates_alone=True,
-        batch=lambda objects: _converted(convert, objects, resource),
-    )
-
-
-def _defaulted(resource: Resource, obj: Object) -> Object:
-    """Apply the defaults of the version in which the object is written, and return it."""
-    resource.strategy.default(obj)
-    return obj
-
-
-def _converted(convert: Convert, objects: list[Object], resource: Resource) -> list[Object]:
-    return [_restored(resource, obj) for obj in convert(objects, resource.kind.api_version)]
-
-
-def _restored(resource: Resource, obj: Object) -> Object:
-    """Fit a stored object to this version's schema, dropping the fields that it lacks."""
-    assert resource.restore is not None
-    resource.restore(obj)
-    return obj
-
-
-def _resource(
-    crd: Object, version: Mapping[str, Any], text: DefinitionText, convert: Convert | None
-) -> Resource:
+def _resource(crd: Object, version: Mapping[str, Any], versions: CustomVersions) -> Resource:
     spec, accepted = crd["spec"], crd["status"]["acceptedNames"]
     kind = Kind(
         spec["group"],
@@ -118,7 +69,7 @@ def _resource(
         spec["names"]["plural"],
         spec["scope"] == "Namespaced",
     )
-    schema = VersionSchema(kind.group, kind.kind, kind.version, text)
+    schema = versions.schemas[kind.api_version]
     parts = version.get("subresources") or {}
     return Resource(
         kind=kind,
@@ -129,16 +80,16 @@ def _resource(
         ),
         verbs=_verbs(crd),
         storage_prefix=storage_prefix(kind.group, kind.plural),
-        structure=CustomStructure(kind, crd["spec"]["names"]["listKind"], schema, text),
-        schema=_apply_schema(crd, schema, text, convert),
+        structure=CustomStructure(kind, crd["spec"]["names"]["listKind"], schema, versions.text),
+        schema=versions.apply_schema(kind.api_version),
         strategy=CustomResourceStrategy(kind, schema, parts),
         printer=_printer(version),
         subresources=_subresources(kind, parts),
         reset=RESET if parts.get("status") is not None else {},
         selectable=_selectable(kind, version),
-        indexed=_indexed(kind, crd, convert),
-        restore=_restore(kind, schema, convert),
-        scaling=CustomScaling(parts["scale"]) if parts.get("scale") else BuiltInScaling(),
+        indexed=_indexed(kind, crd),
+        versions=versions,
+        scaling=_scaling(kind, crd) if parts.get("scale") else BuiltInScaling(),
         patch_types=PATCH_TYPES,
         deprecation=_deprecation(kind, version),
         spec_hash=hash(orjson.dumps([spec, accepted], option=orjson.OPT_SORT_KEYS)),
@@ -167,55 +118,25 @@ def _subresources(kind: Kind, parts: Mapping[str, Any]) -> dict[str, Subresource
     return served
 
 
+def _scaling(kind: Kind, crd: Object) -> CustomScaling:
+    paths = {
+        f"{kind.group}/{version['name']}": (version.get("subresources") or {}).get("scale") or {}
+        for version in definition.versions(crd)
+    }
+    return CustomScaling(kind.api_version, paths)
+
+
 def _selectable(kind: Kind, version: Mapping[str, Any]) -> SelectableFields:
     own = subresources.selectable_fields(version.get("selectableFields") or ())
     return selectable_fields.of(kind) | SelectableFields(own)
 
 
-def _indexed(kind: Kind, crd: Object, convert: Convert | None) -> SelectableFields:
-    """Return the selectable fields to index: those of all versions, or only of the storage version
-    if a webhook converts.
-    """
+def _indexed(kind: Kind, crd: Object) -> SelectableFields:
+    """Return the selectable fields of all versions, which the watch cache indexes."""
     fields = selectable_fields.of(kind)
     for version in definition.versions(crd):
-        if convert is None or version.get("storage"):
-            fields |= _selectable(kind, version)
+        fields |= _selectable(kind, version)
     return fields
-
-
-def _restore(kind: Kind, schema: VersionSchema, convert: Convert | None) -> encoded.Restore:
-    def restore(obj: Object) -> None:
-        if convert is None:
-            obj["apiVersion"] = kind.api_version
-        # One that was stored in another version is left alone until the webhook is called.
-        if obj.get("apiVersion") == kind.api_version:
-            schema.restore(obj)
-
-    return restore
-
-
-def _apply_schema(
-    crd: Object, schema: VersionSchema, text: DefinitionText, convert: Convert | None
-) -> Schema:
-    """Return the schema for server-side apply, which compares objects in each manager's version."""
-    if convert is None:
-        return Schema(schema.type_name, schema.find)
-    spec = crd["spec"]
-    schemas = {
-        f"{spec['group']}/{version['name']}": VersionSchema(
-            spec["group"], spec["names"]["kind"], version["name"], text
-        )
-        for version in definition.versions(crd)
-        if version.get("served")
-    }
-
-    def in_version(obj: Object, api_version: str) -> tuple[Object, Schema] | None:
-        other = schemas.get(api_version)
-        if other is None:
-            return None
-        return convert([obj], api_version)[0], Schema(other.type_name, other.find)
-
-    return Schema(schema.type_name, schema.find, in_version)
 
 
 def _printer(version: Mapping[str, Any]) -> Printer:
@@ -245,9 +166,6 @@ class CustomStructure:
 
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Do nothing: only built-in types have zero values."""
-
-    def empty(self) -> Object:
-        return {}
 
     def components(self) -> Mapping[str, Object]:
         crd = self._text.load()

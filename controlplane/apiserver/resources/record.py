@@ -3,7 +3,10 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+import orjson
+
 from podling.controlplane.apiserver.request.negotiation import PatchType
+from podling.controlplane.apiserver.resources.custom_versions import CustomVersions
 from podling.controlplane.apiserver.resources.structure import Structure
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import KeyValue
@@ -62,17 +65,15 @@ def no_rules(new: Object, old: Object | None) -> list[FieldError]:
 
 @dataclass(frozen=True, slots=True)
 class Conversion:
-    """The conversions to and from the storage version. Each consumes its argument."""
+    """The conversions of a built-in kind to and from its storage version. Each consumes its
+    argument.
+    """
 
     stored: "Resource"
     to_stored: Callable[[Object], Object]
     from_stored: Callable[[Object], Object]
     validate: VersionRules = no_rules
     """This version's validation, in addition to that of the storage version."""
-    validates_alone: bool = False
-    """Whether objects written in this version skip the storage version's validation."""
-    batch: Callable[[list[Object]], list[Object]] | None = None
-    """Like `from_stored`, for many objects in one webhook call."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -98,10 +99,10 @@ class Resource:
     """The fields that selectors may use in this version, as paths into the stored object."""
     indexed: SelectableFields | None = None
     """The selectable fields to cache with each object, if other versions name them differently."""
-    restore: Callable[[Object], None] | None = None
-    """Fits a stored object, in place, to a schema that may have changed since it was stored."""
-    migrate: Callable[[Object], Object] | None = None
-    """Converts an object stored in an older version; it blocks on the conversion webhook."""
+    versions: CustomVersions | None = None
+    """For a custom kind, all versions of its CRD."""
+    storage_version: "Resource | None" = None
+    """For a custom kind, the record of its storage version, unless that is this one."""
     scaling: Scaling = field(default_factory=BuiltInScaling)
     patch_types: tuple[PatchType, ...] = tuple(PatchType)
     deprecation: str = ""
@@ -109,7 +110,7 @@ class Resource:
     returns_deleted_object: bool = False
     """Whether a delete responds with the object instead of a Status."""
     conversion: Conversion | None = None
-    """The conversion to and from the storage version; None if this is the storage version."""
+    """For a built-in kind, the conversion to its storage version, unless that is this one."""
     spec_hash: int = 0
     """For a custom kind, a hash of its CRD's spec and accepted names.
 
@@ -118,8 +119,32 @@ class Resource:
 
     @property
     def stored(self) -> "Resource":
-        """The record of the storage version, which all reads and writes of the store use."""
+        """The record of the storage version."""
+        return self.storage_version or self.hub
+
+    @property
+    def hub(self) -> "Resource":
+        """The record in whose version the write pipeline works.
+
+        As upstream, that is the request's version for a custom kind, because its conversions may
+        lose fields. For a built-in kind it is the storage version.
+        """
         return self if self.conversion is None else self.conversion.stored
+
+    @property
+    def restore(self) -> encoded.Restore | None:
+        """Fits a stored custom resource to a schema that may have changed since it was stored."""
+        return None if self.versions is None else self.versions.restore
+
+    @property
+    def converts(self) -> bool:
+        """Whether a stored object may be in another version than this one."""
+        return self.conversion is not None or bool(self.versions and self.versions.are_several)
+
+    @property
+    def waits(self) -> bool:
+        """Whether reading or writing objects may block on a conversion webhook."""
+        return self.versions is not None and self.versions.waits
 
     @property
     def is_stored(self) -> bool:
@@ -130,51 +155,54 @@ class Resource:
         """The implemented subresources, which discovery lists."""
         return tuple(part for part in self.subresources.values() if part.served)
 
-    def to_stored(self, obj: Object) -> Object:
-        """Convert an object to the storage version. `obj` must not be reused."""
+    def to_hub(self, obj: Object) -> Object:
+        """Convert an object of this version to that of `hub`. `obj` must not be reused."""
         return obj if self.conversion is None else self.conversion.to_stored(obj)
+
+    def from_hub(self, obj: Object) -> Object:
+        """Convert an object from the version of `hub` to this one. `obj` must not be reused."""
+        return obj if self.conversion is None else self.conversion.from_stored(obj)
 
     def from_stored(self, obj: Object) -> Object:
         """Convert a stored object to this API version. `obj` must not be reused."""
-        return obj if self.conversion is None else self.conversion.from_stored(obj)
+        return self.all_from_stored([obj])[0] if self.converts else obj
+
+    def all_from_stored(self, objects: list[Object]) -> list[Object]:
+        """Like `from_stored`, for several objects and with at most one call of a webhook."""
+        if self.versions is not None and self.versions.are_several:
+            return self.versions.fitted(objects, self.kind.api_version)
+        return [self.from_hub(obj) for obj in objects]
 
     def load(self, kv: KeyValue) -> Object:
-        """Decode a stored value into an object with its resourceVersion. Raises Undecodable."""
+        """Decode a stored value into an object of `hub`, with its resourceVersion.
+
+        Raises Undecodable.
+        """
         obj = encoded.load(self.kind, kv, self.restore)
-        return obj if self.migrate is None else self.migrate(obj)
+        return obj if self.versions is None else self.from_stored(obj)
+
+    def dump(self, obj: Object) -> bytes:
+        """Encode an object of `hub` for the store. Raises TypeError as `encoded.dump` does."""
+        value = encoded.dump(obj)
+        if self.versions is None or self.storage_version is None:
+            return value
+        return encoded.dump(self.storage_version.from_stored(orjson.loads(value)))
 
     def upgrade(self, old: Object, new: Object) -> None:
-        """Give `old` the defaults and zero values of this release, as `new` has them.
+        """Give a built-in `old` the defaults and zero values of this release, as `new` has them.
 
         An object that an earlier release stored without them would otherwise count as changed.
         """
-        self.strategy.default(old)
-        self.structure.fill_zeros(old, [name for name in new if new[name] != old.get(name, ...)])
-
-    def is_current(self, kv: KeyValue, upgraded: Object) -> bool:
-        """Return whether a stored value is in today's encoding, so that a no-op update can skip
-        it.
-        """
-        if self.restore is None:
-            return encoded.dump(upgraded) == kv.value
-        return encoded.is_current(self.kind, kv)
-
-    @property
-    def waits(self) -> bool:
-        """Whether reading or writing objects may block on a conversion webhook."""
-        return self.migrate is not None or bool(self.conversion and self.conversion.batch)
+        if self.versions is None:
+            self.strategy.default(old)
+            changed = [name for name in new if new[name] != old.get(name, ...)]
+            self.structure.fill_zeros(old, changed)
 
     def serve(self, kv: KeyValue) -> bytes:
-        """Render a stored value as JSON for clients of this API version. Raises Undecodable."""
+        """Render a stored value as JSON, as the watch cache holds it. Raises Undecodable."""
         if self.restore is None:
             return encoded.serve(self.kind, kv)[0]
         return encoded.encode(self.kind, self.selectable, kv, self.restore).value
-
-    def all_from_stored(self, objects: list[Object]) -> list[Object]:
-        """Convert several stored objects to this API version. The inputs must not be reused."""
-        if self.conversion is not None and self.conversion.batch is not None:
-            return self.conversion.batch(objects)
-        return [self.from_stored(obj) for obj in objects]
 
     def storage_key(self, namespace: str, name: str) -> bytes:
         """Return the storage key of an object: the prefix, the namespace if any, and the name."""

@@ -30,9 +30,6 @@ class Structure(Protocol):
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Add the fields that upstream always writes; with `only`, to those top-level fields."""
 
-    def empty(self) -> Object:
-        """Return the object with no field set. The caller must not modify it."""
-
     def components(self) -> Mapping[str, Object]:
         """OpenAPI v3 schemas by type name, of types that the built-in table does not have."""
 
@@ -52,9 +49,6 @@ class BuiltInStructure:
 
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         zero_values.fill(self.type_name, obj, only)
-
-    def empty(self) -> Object:
-        return zero_values.empty(self.type_name)
 
     def components(self) -> Mapping[str, Object]:
         return {}

@@ -74,9 +74,9 @@ class ObjectRequest(Struct, frozen=True):
         return self.resource.kind
 
     @property
-    def stored(self) -> Resource:
-        """The resource record of the storage version, which the registry works with."""
-        return self.resource.stored
+    def hub(self) -> Resource:
+        """The resource record that the registry works with."""
+        return self.resource.hub
 
     @property
     def namespace(self) -> str:
@@ -130,14 +130,14 @@ class RestObjects:
         return _respond(await self._render(request, await self._read(request)))
 
     async def _render(self, request: ObjectRequest, value: bytes) -> bytes:
-        if request.form.is_stored:
+        if request.form.shows_as_stored(value):
             return value
         weight = weigh(value, waits=request.resource.waits)
         return await self._heavy.run(weight, rendering.render_object, request.form, value)
 
     async def _read(self, request: ObjectRequest) -> bytes:
         """Read an object from the store, or from the cache if the request has a resourceVersion."""
-        stored, version = request.stored, request.http.query.get("resourceVersion", "")
+        stored, version = request.resource.stored, request.http.query.get("resourceVersion", "")
         if past := request.http.as_of:
             return (await self._lists.one_at(stored, request.namespace, request.name, past)).value
         if not version:
@@ -200,7 +200,7 @@ class RestObjects:
     async def create(self, request: ObjectRequest) -> ApiResponse:
         call = self.call(request, "CreateOptions")
         obj = await self.body(request, call)
-        created = await self._registry.create(request.stored, request.namespace, obj, call)
+        created = await self._registry.create(request.hub, request.namespace, obj, call)
         return await self.written(request, created, call, status=201)
 
     async def update(self, request: ObjectRequest) -> ApiResponse:
@@ -214,9 +214,7 @@ class RestObjects:
                 call.weight, _accept, request, obj, call, decoded.duplicates
             )
             if not call.warnings:
-                object_meta.check_identity(
-                    request.stored.kind, obj, request.namespace, request.name
-                )
+                object_meta.check_identity(request.hub.kind, obj, request.namespace, request.name)
                 change = partial(_replace_with, orjson.dumps(obj))
         call.warnings.clear()
         # Some kinds are created by a PUT; not if it is meant for an object that was there.
@@ -233,7 +231,7 @@ class RestObjects:
         creates: bool = True,
     ) -> ApiResponse:
         """Update the object or, with `creates`, create a missing one from `change(None)`."""
-        where, subresource = (request.stored, request.namespace), request.route.subresource
+        where, subresource = (request.hub, request.namespace), request.route.subresource
         update = partial(
             self._registry.update, *where, request.name, change, call, subresource=subresource
         )
@@ -262,7 +260,7 @@ class RestObjects:
             return await self._upsert(request, await self.apply_change(request, call), call)
         change = await self.patch_change(request, call)
         updated = await self._registry.update(
-            request.stored,
+            request.hub,
             request.namespace,
             request.name,
             change,
@@ -289,7 +287,7 @@ class RestObjects:
 
         def change(old: Object | None) -> Object:
             options = call.options
-            live = None if old is None else resource.from_stored(old)
+            live = None if old is None else resource.from_hub(old)
             merged = managed_fields.apply(
                 live, _loads(body), resource.schema, options.field_manager, now, options.force,
                 subresource, reset,
@@ -307,7 +305,7 @@ class RestObjects:
         if not call.options.field_manager:
             missing = FieldError.required("fieldManager", "is required for apply patch")
             raise errors.Invalid(kind=None, name="", errors=[missing], kind_name=PATCH_OPTIONS)
-        call.applies = True
+        call.has_managers = True
         body = request.http.body
         weight = bodies.weigh(negotiation.YAML, body)
         decoded = await self._heavy.run(weight, bodies.decode, negotiation.YAML, body)
@@ -341,7 +339,7 @@ class RestObjects:
         patch, name = await self.patch_body(request, call), resource.structure.type_name
 
         def change(old: Object) -> Object:
-            new = patching.apply(resource.kind, patch, resource.from_stored(old), name)
+            new = patching.apply(resource.kind, patch, resource.from_hub(old), name)
             try:
                 return _accept(request, new, call, patch.duplicates)
             except Undecodable as error:
@@ -372,7 +370,7 @@ class RestObjects:
         options = await self._delete_options(request)
         call = self._delete_call(request, options)
         deleted = await self._registry.delete(
-            request.stored, request.namespace, request.name, options, call
+            request.hub, request.namespace, request.name, options, call
         )
         if deleted.gone and not request.resource.returns_deleted_object:
             headers = warning_headers.encode(call.warnings)
@@ -380,15 +378,16 @@ class RestObjects:
         return await self.written(request, deleted.obj, call)
 
     async def delete_collection(self, request: ObjectRequest) -> ApiResponse:
-        """Delete the objects that a list would return, and respond with their final states."""
+        """Delete the objects that a list would return, and respond with that list."""
         options = await self._delete_options(request)
         call = self._delete_call(request, options)
         page = await self._lists.page(
             request.resource, request.namespace, list_options(request.http.query)
         )
         turn = self._heavy.turn()
-        shown = await delete_all(self._registry, request.stored, page.entries, options, call, turn)
-        pieces = rendering.render_values(request.form, page.revision, shown)
+        await delete_all(self._registry, request.hub, page.entries, options, call, turn)
+        listed = (entry.value for entry in page.entries)
+        pieces = rendering.render_values(request.form, page.revision, listed)
         weight = WAITS if request.resource.waits else 0
         response = await list_responses.respond(pieces, negotiation.JSON, self._heavy, weight)
         return replace(response, headers=warning_headers.encode(call.warnings))
@@ -410,7 +409,7 @@ class RestObjects:
         return call
 
     async def body(self, request: ObjectRequest, call: Call) -> Object:
-        """Decode and check the request's object, and return it in the storage version."""
+        """Decode and check the request's object, and convert it for the registry."""
         decoded = await self.decoded(request, call)
         return await self._heavy.run(
             call.weight, _accept, request, decoded.obj, call, decoded.duplicates
@@ -439,23 +438,23 @@ class RestObjects:
 
 
 def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequence[str]) -> Object:
-    """Check an object's structure and convert it to the storage version. Raises ApiError."""
+    """Check an object's structure and convert it for the registry. Raises ApiError."""
     resource, kind = request.resource, request.kind
     _check_kind(kind, obj)
-    check: Check = partial(resource.structure.check, merged=call.applies)
+    check: Check = partial(resource.structure.check, merged=call.has_managers)
     if request.route.subresource == "status":
         check = partial(ignoring_spec, check)
     kv, validation = call.replaces, call.options.field_validation
-    stored = None if kv is None else lambda: resource.from_stored(request.stored.load(kv))
+    stored = None if kv is None else lambda: resource.from_hub(request.hub.load(kv))
     call.warn(accept(kind, check, obj, validation=validation, duplicates=duplicates, stored=stored))
-    return resource.to_stored(obj)
+    return resource.to_hub(obj)
 
 
 def _accept_again(request: ObjectRequest, call: Call, old: Object | None) -> Object:
     """Check the body of a PUT again, this time tolerating the errors of the stored object."""
     decoded = bodies.decode(request.http.header("content-type"), request.http.body)
     obj = _accept(request, decoded.obj, call, decoded.duplicates)
-    object_meta.check_identity(request.stored.kind, obj, request.namespace, request.name)
+    object_meta.check_identity(request.hub.kind, obj, request.namespace, request.name)
     return obj
 
 

@@ -28,6 +28,7 @@ from podling.controlplane.apiserver.request.negotiation import (
 )
 from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.tables.scales import SCALES
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
@@ -56,7 +57,13 @@ class Form(Struct, frozen=True):
     @property
     def is_stored(self) -> bool:
         """Whether objects are sent as stored, without conversion or transformation."""
-        return self.accepted.shape is Shape.PLAIN and self.resource.conversion is None
+        return self.accepted.shape is Shape.PLAIN and not self.resource.converts
+
+    def shows_as_stored(self, value: bytes) -> bool:
+        """Like `is_stored`, for one object, which may already be in the requested version."""
+        if self.accepted.shape is not Shape.PLAIN:
+            return False
+        return not self.resource.converts or encoded.has_version(self.resource.kind, value)
 
     def decode(self, value: bytes) -> Object:
         """A stored object in the requested version."""
@@ -94,7 +101,7 @@ def _has_message(kind: Kind) -> bool:
 
 def render_object(form: Form, value: bytes) -> bytes:
     """Render one stored object, given as JSON, in the requested version and shape."""
-    if form.is_stored:
+    if form.shows_as_stored(value):
         return value
     obj = form.decode(value)
     if form.accepted.shape is Shape.PLAIN:
@@ -108,7 +115,7 @@ def render_object(form: Form, value: bytes) -> bytes:
 
 def render_scale(form: Form, scale: Object) -> bytes:
     """Render a Scale, which has its own Table columns."""
-    resource = replace(form.resource, printer=SCALES, conversion=None)
+    resource = replace(form.resource, printer=SCALES, conversion=None, versions=None)
     return render_object(structs.replace(form, resource=resource), orjson.dumps(scale))
 
 
@@ -138,7 +145,7 @@ def render_list(form: Form, page: Page) -> Iterator[bytes]:
 def render_values(form: Form, revision: int, values: Iterable[bytes]) -> Iterator[bytes]:
     """Yield a plain list of objects as JSON, in chunks."""
     metadata: Object = {"resourceVersion": str(revision)}
-    kind, is_stored = form.resource.kind, form.resource.conversion is None
+    kind, is_stored = form.resource.kind, not form.resource.converts
     empty = _list_head(kind.list_kind, kind.api_version, metadata)
     shown = values if is_stored else _converted(form, values)
     return _filled_json(empty, _plain_items(kind, shown))
@@ -197,7 +204,10 @@ def _plain_items(kind: Kind, values: Iterable[bytes]) -> Iterator[bytes]:
 def _converted(form: Form, values: Iterable[bytes]) -> Iterator[bytes]:
     """Stored objects in the requested version."""
     for chunk in _chunks(values, SHAPED_PIECE):
-        yield from map(orjson.dumps, form.decode_all(chunk))
+        if all(map(form.shows_as_stored, chunk)):
+            yield from chunk
+        else:
+            yield from map(orjson.dumps, form.decode_all(chunk))
 
 
 def _partial_items(form: Form, values: Iterable[bytes]) -> Iterator[bytes]:
@@ -269,7 +279,7 @@ class _Frames:
 
     def frame(self, change: str, value: bytes) -> bytes:
         form = self.form
-        if form.is_stored and form.accepted.media_type == JSON:
+        if form.shows_as_stored(value) and form.accepted.media_type == JSON:
             return watch_frames.encode(change, value)
         return self._shaped(change, form.decode(value))
 

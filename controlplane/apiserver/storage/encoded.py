@@ -19,6 +19,7 @@ from msgspec import Struct
 
 from podling.controlplane.apiserver.storage.interface import KeyValue
 from podling.kube import protobuf
+from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects.field_selectors import SelectableFields
 from podling.kube.objects.meta import Object
@@ -28,7 +29,7 @@ _NO_LABELS: Mapping[str, str] = {}
 _TEXTS = frozenset((str,))
 
 
-#: Normalizes a stored object in place to its schema, and sets its apiVersion.
+#: Normalizes a stored object in place to its schema.
 Restore = Callable[[Object], None]
 
 
@@ -164,9 +165,16 @@ def serve(kind: Kind, kv: KeyValue, obj: Object | None = None) -> tuple[bytes, i
     return b"".join((head, version, comma, value[start:])), start
 
 
-def is_current(kind: Kind, kv: KeyValue) -> bool:
-    """Return whether Podling wrote a stored value, and in this version of the kind."""
-    return kv.value.startswith(_head(kind.kind, kind.api_version))
+def has_version(kind: Kind, value: bytes) -> bool:
+    """Return whether an object, as clients see it, is in this version of its kind."""
+    return value.startswith(_head(kind.kind, kind.api_version))
+
+
+def holds(kv: KeyValue, value: bytes) -> bool:
+    """Return whether storing `value` in place of a custom resource would change nothing."""
+    stored = orjson.loads(kv.value)
+    stored["metadata"].pop("resourceVersion", None)  # The watch cache's copy has one.
+    return strict_json.equal(stored, orjson.loads(value))
 
 
 @lru_cache(maxsize=1024)

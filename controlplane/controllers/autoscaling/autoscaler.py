@@ -206,7 +206,7 @@ class HorizontalPodAutoscalerController:
         """Return the replicas that the metrics ask for, within limits, and the reason. Raises
         CannotScale.
         """
-        current = scale["spec"]["replicas"]
+        current = scale["spec"].get("replicas", 0)
         best = await self._ask(report, self._subject(report, scale))
         limited = autoscaler_limits.limit(
             report.spec,

@@ -20,8 +20,10 @@ def _other(name: str, **names: Any) -> Object:
     return crd
 
 
-def test_free_names_are_accepted_and_the_definition_established() -> None:
+def test_free_names_are_accepted_and_then_the_definition_is_established() -> None:
     crd = crontab()
+    crd["status"] = establishment.status(crd, _NOBODY, _NOW)
+    assert _said(crd["status"])["Established"] == ("False", "Installing")
     crd["status"] = establishment.status(crd, _NOBODY, _NOW)
     assert crd["status"]["acceptedNames"] == crd["spec"]["names"]
     assert crd["status"]["storedVersions"] == ["v1"]
@@ -44,7 +46,8 @@ def test_names_belong_to_who_had_them_first() -> None:
     }
     assert crd["status"]["conditions"][0]["message"] == '"CronTabList" is already in use'
 
-    freed = establishment.status(crd, establishment.taken_names(crd, [crd]), _NOW)
+    crd["status"] = establishment.status(crd, establishment.taken_names(crd, [crd]), _NOW)
+    freed = establishment.status(crd, _NOBODY, _NOW)
     assert _said(freed)["Established"] == ("True", "InitialNamesAccepted")
 
 
@@ -59,7 +62,8 @@ def test_other_groups_and_built_in_kinds() -> None:
 
 def test_what_is_established_stays_so() -> None:
     crd = crontab()
-    crd["status"] = establishment.status(crd, _NOBODY, _NOW)
+    for _ in range(2):
+        crd["status"] = establishment.status(crd, _NOBODY, _NOW)
     crd["spec"]["names"]["shortNames"] = ["ct", "cron"]
     status = establishment.status(crd, TakenNames(frozenset({"cron"})), _NOW)
     assert status["acceptedNames"]["shortNames"] == ["ct"]
@@ -72,16 +76,6 @@ def test_what_is_established_stays_so() -> None:
 def test_a_definition_whose_webhook_cannot_be_trusted_waits() -> None:
     client = {"url": "https://a.io", "caBundle": "bm90IGEgY2VydGlmaWNhdGU="}
     crd = crontab(conversion={"strategy": "Webhook", "webhook": {"clientConfig": client}})
+    crd["status"] = establishment.status(crd, _NOBODY, _NOW)
     said = _said(establishment.status(crd, _NOBODY, _NOW))
     assert said["Established"] == ("False", "InvalidCABundle")
-
-
-def test_a_deleted_definition_says_what_it_waits_for() -> None:
-    crd = crontab()
-    for remaining, said in (
-        (None, ("True", "InstanceDeletionInProgress")),
-        (3, ("True", "InstanceDeletionCheck")),
-        (0, ("False", "InstanceDeletionCompleted")),
-    ):
-        crd["status"] = establishment.terminating(crd, remaining, _NOW)
-        assert _said(crd["status"])["Terminating"] == said

@@ -111,7 +111,6 @@ def test_reset_fields_are_never_owned() -> None:
     assert owned(update(None, new, "me", reset=reset)) == {"me": [".spec", ".spec.size"]}
     applied = managed_fields.apply(None, new, WIDGET, "me", NOW, reset=reset)
     assert owned(applied) == {"me!": [".spec.size"]}
-    assert "status" not in applied
 
 
 @pytest.mark.parametrize("empty", [[], [{}]])

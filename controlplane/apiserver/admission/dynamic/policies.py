@@ -143,5 +143,5 @@ async def _find(
 
 def _decoded(resource: Resource, entry: Encoded) -> Object:
     if resource.conversion is None:
-        return entry.decode()
-    return resource.from_stored(resource.stored.load(entry.key_value()))
+        return resource.from_stored(entry.decode())
+    return resource.from_hub(resource.hub.load(entry.key_value()))

@@ -1,6 +1,6 @@
 """Shows a request in one API version as kube-apiserver does, and takes a changed object back.
 
-The write pipeline works on the stored object. Webhooks and policies see the version that they ask
+The write pipeline works on one version. Webhooks and policies see the version that they ask
 for, a Scale for `scale`, and a new object without what the server adds to it. Pure, except that
 converting may call a webhook.
 """
@@ -50,12 +50,14 @@ class View:
 def view(admission: Admission, resource: Resource, *, mutating: bool) -> View:
     kind = _shown_kind(resource.kind, resource, admission.subresource)
     obj, old = admission.obj, admission.old
+    if resource.versions is not None and resource.kind != admission.kind:
+        obj, old = (each and _custom_in(resource.kind, resource, each) for each in (obj, old))
     if admission.subresource == "scale":
-        obj, old = (each and _scale(resource, each) for each in (obj, old))
+        obj, old = (each and resource.scaling.scale_of(each) for each in (obj, old))
     elif kind != resource.kind or not resource.is_stored:
         obj = obj and {**obj, "apiVersion": kind.api_version, "kind": kind.kind}
     elif resource.conversion is not None:
-        obj, old = (each and resource.from_stored(copy_of(each)) for each in (obj, old))
+        obj, old = (each and resource.from_hub(copy_of(each)) for each in (obj, old))
     name = admission.name
     if mutating and admission.operation == CREATE and kind == resource.kind and obj:
         hidden = (*ADDED_ON_CREATE, *(["name"] if admission.generates_name else []))
@@ -65,7 +67,7 @@ def view(admission: Admission, resource: Resource, *, mutating: bool) -> View:
 
 
 def normalized(shown: View, changed: Object, *, strict: bool) -> Object:
-    """Return a copy of a mutated object that is checked, pruned and defaulted. Raises ApiError.
+    """Return a copy of a mutated object that is checked and defaulted. Raises ApiError.
 
     `strict` refuses unknown fields of a built-in kind, which are otherwise dropped.
     """
@@ -83,7 +85,7 @@ def normalized(shown: View, changed: Object, *, strict: bool) -> Object:
         raise errors.InternalError(wrong[0].message if is_whole else str(wrong[0]))
     if findings.errors:
         raise errors.Invalid(kind=kind, name=meta.name(new), errors=findings.errors)
-    if strict and findings.unknown and resource.restore is None:
+    if strict and findings.unknown and resource.versions is None:
         raise errors.InternalError(strict_json.strict_error(findings.unknown, []))
     if shown.is_whole:
         new["metadata"] = new.get("metadata") or {}
@@ -94,11 +96,22 @@ def normalized(shown: View, changed: Object, *, strict: bool) -> Object:
 
 def stored_form(admission: Admission, shown: View, new: Object) -> Object:
     """Return what `admission.obj` becomes if its view changes to `new`, which is consumed."""
+    resource = shown.resource
     if admission.subresource == "scale":
         assert admission.obj is not None
         replicas = (new.get("spec") or {}).get("replicas") or 0
-        return shown.resource.stored.scaling.set_replicas(admission.obj, replicas)
-    return shown.resource.to_stored(new) if shown.is_whole else new
+        whole = _custom_in(resource.kind, resource, admission.obj)
+        new = resource.scaling.set_replicas(whole, replicas)
+    elif not shown.is_whole:
+        return new
+    return resource.to_hub(_custom_in(admission.kind, resource, new))
+
+
+def _custom_in(kind: Kind, resource: Resource, obj: Object) -> Object:
+    """Return a custom resource in the version of `kind`, and a built-in object as it is."""
+    if resource.versions is None:
+        return obj
+    return resource.versions.convert([obj], kind.api_version)[0]
 
 
 def copy_of(obj: Object) -> Object:
@@ -113,15 +126,13 @@ def for_cel(value: Object | None) -> Any:
 
 
 def _check(shown: View, obj: Object) -> Findings:
+    if shown.is_whole and shown.resource.versions is not None:
+        # As upstream, unknown fields stay in a custom resource until it is read from the store.
+        return shown.resource.structure.check({"metadata": obj.get("metadata")})
     if shown.is_whole:
         return shown.resource.structure.check(obj)
     name = schema.type_named(shown.kind.api_version, shown.kind.kind)
     return schema.check(name, obj) if name else Findings()
-
-
-def _scale(resource: Resource, obj: Object) -> Object:
-    scale = resource.stored.scaling.scale_of(obj)
-    return scale if scale["spec"].get("replicas") else {**scale, "spec": {}}
 
 
 def _shown_kind(parent: Kind, resource: Resource, subresource: str) -> Kind:

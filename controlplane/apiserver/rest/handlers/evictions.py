@@ -41,7 +41,7 @@ class Evictions:
 
     async def evict(self, request: ObjectRequest, options: DeleteOptions, call: Call) -> None:
         """Delete the pod, if its budget allows that now; raises TooManyRequests if not."""
-        resource, namespace, name = request.stored, request.namespace, request.name
+        resource, namespace, name = request.hub, request.namespace, request.name
         for _ in range(ATTEMPTS):
             pod = resource.load(await self._registry.get(resource, namespace, name))
             deletion.check_preconditions(kinds.POD, pod, options)  # before the budget is spent
@@ -70,8 +70,9 @@ class Evictions:
         return True
 
     async def _delete(self, request: ObjectRequest, options: DeleteOptions, call: Call) -> None:
-        resource, namespace, name = request.stored, request.namespace, request.name
+        resource, namespace, name = request.hub, request.namespace, request.name
         if not options.dry_run:
+            call = replace(call, has_managers=True)  # As upstream, nobody owns the condition.
             updated = await self._registry.update(
                 resource, namespace, name, _disrupted(options, call.now), call, subresource="status"
             )

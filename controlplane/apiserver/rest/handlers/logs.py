@@ -81,7 +81,7 @@ class RestLogs:
         """Stream a container's log. Raises ApiError for failures before the log begins."""
         query = request.http.query
         pod = encoded.load(
-            POD, await self._registry.get(request.stored, request.namespace, request.name)
+            POD, await self._registry.get(request.hub, request.namespace, request.name)
         )
         options = log_options(query)
         container = choose_container(pod, query.get("container", ""))

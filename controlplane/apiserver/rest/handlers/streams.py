@@ -50,7 +50,7 @@ class RestStreams:
         if not http_upgrade.is_upgrade(http.headers):
             raise errors.BadRequest("Upgrade request required")
         pod = encoded.load(
-            POD, await self._registry.get(request.stored, request.namespace, request.name)
+            POD, await self._registry.get(request.hub, request.namespace, request.name)
         )
         target = node_target(request.route.subresource, pod, query)
         address = await logs.address_of(self._registry, self._node_resource, pod)

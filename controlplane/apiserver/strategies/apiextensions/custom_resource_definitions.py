@@ -52,4 +52,4 @@ class CustomResourceDefinitionStrategy(GenericStrategy):
         finalizers = meta.finalizers(obj)
         if establishment.FINALIZER not in finalizers:
             obj["metadata"]["finalizers"] = [*finalizers, establishment.FINALIZER]
-        obj["status"] = establishment.terminating(obj, None, context.now)
+        obj["status"] = establishment.terminating(obj, establishment.PENDING, context.now)

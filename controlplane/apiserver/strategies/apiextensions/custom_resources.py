@@ -40,9 +40,6 @@ class CustomResourceStrategy(BaseStrategy):
         super().prepare_create(obj, context)
         if self.has_status:
             del obj["status"]
-            status = self._schema.node.child("status")
-            if status is not None and status.default is not None:
-                self.default(obj)  # as every reader will see it
 
     def generation_of(self, obj: Object) -> Any:
         """Return everything but the metadata. With a status subresource, the status is unchanged

@@ -1,4 +1,8 @@
-"""Converts between workloads or custom resources and their autoscaling/v1 Scale."""
+"""Converts between workloads or custom resources and their autoscaling/v1 Scale.
+
+A write to `/scale` is an update or apply of the Scale, whose managers are those of the object's
+replica count. Source: apimachinery's `managedfields/scalehandler.go`.
+"""
 
 from collections.abc import Mapping
 from typing import Protocol
@@ -8,9 +12,14 @@ from podling.kube.kinds import REPLICATION_CONTROLLER, Kind
 from podling.kube.objects import errors, label_selectors, meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
+from podling.kube.patches import field_sets, managed_fields, manager_entries
+from podling.kube.patches.field_sets import EMPTY, FieldSet, field_set
+from podling.kube.patches.manager_entries import Writer
 
 SCALE = Kind("autoscaling", "v1", "Scale", "scales", True)
 NOT_NEGATIVE = "must be greater than or equal to 0"
+REPLICAS = field_set("spec.replicas")
+_SPEC_PATH = "specReplicasPath"
 _METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 
 
@@ -19,6 +28,12 @@ class Scaling(Protocol):
 
     def scale_of(self, obj: Object) -> Object:
         """Return the Scale of an object."""
+
+    def missing_replicas(self, obj: Object) -> str:
+        """Return the path of the replica count if the object lacks it, or else ""."""
+
+    def replicas_field(self, api_version: str) -> FieldSet | None:
+        """Return the replica count as a field of a version; None if there is no such version."""
 
     def set_replicas(self, obj: Object, replicas: int) -> Object:
         """A copy of the object with this number of replicas."""
@@ -35,13 +50,20 @@ class BuiltInScaling:
             is_map = obj.get("kind") == REPLICATION_CONTROLLER.kind
             read = label_selectors.from_map if is_map else label_selectors.from_object
             shown["selector"] = str(read(selector))
+        replicas = spec.get("replicas")
         return {
             "kind": "Scale",
             "apiVersion": "autoscaling/v1",
             "metadata": {field: metadata[field] for field in _METADATA if metadata.get(field)},
-            "spec": {"replicas": spec.get("replicas", 0)},
+            "spec": {"replicas": replicas} if replicas else {},
             "status": shown,
         }
+
+    def missing_replicas(self, obj: Object) -> str:
+        return ""
+
+    def replicas_field(self, api_version: str) -> FieldSet | None:
+        return REPLICAS
 
     def set_replicas(self, obj: Object, replicas: int) -> Object:
         return {**obj, "spec": {**obj["spec"], "replicas": replicas}}
@@ -50,9 +72,19 @@ class BuiltInScaling:
 class CustomScaling:
     """The `Scaling` of a custom resource, which uses the field paths in its CRD."""
 
-    def __init__(self, paths: Mapping[str, str]) -> None:
-        """`paths` are the version's `subresources.scale`."""
-        self._paths = paths
+    def __init__(self, api_version: str, versions: Mapping[str, Mapping[str, str]]) -> None:
+        """`versions` has the `subresources.scale` of every apiVersion; empty if it has none."""
+        self._paths = versions[api_version]
+        self._versions = versions
+
+    def missing_replicas(self, obj: Object) -> str:
+        return "" if subresources.has_replicas(obj, self._paths) else self._paths[_SPEC_PATH]
+
+    def replicas_field(self, api_version: str) -> FieldSet | None:
+        paths = self._versions.get(api_version)
+        if paths is None:
+            return None
+        return field_set(paths[_SPEC_PATH].removeprefix(".")) if paths else EMPTY
 
     def scale_of(self, obj: Object) -> Object:
         """Return the Scale. Raises errors.InternalError, as upstream, if a field has a wrong
@@ -70,27 +102,59 @@ class CustomScaling:
             raise errors.InternalError(str(error)) from error
 
 
-def configuration(kind: Kind, scale: Object, scaling: Scaling) -> Object:
-    """Turn an applied Scale into an apply configuration for `kind` that has only the replicas."""
-    preconditions = {
-        name: value
-        for name, value in meta.metadata(scale).items()
-        if name in ("name", "namespace", "uid", "resourceVersion", "managedFields")
-    }
-    obj: Object = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": preconditions}
-    replicas = (scale.get("spec") or {}).get("replicas")
-    return obj if replicas is None else scaling.set_replicas({**obj, "spec": {}}, replicas)
+def with_managers(obj: Object, scaling: Scaling) -> Object:
+    """Return the object's Scale, with an entry for each manager that owns the replica count."""
+    entries = [
+        _writer(entry, SCALE.api_version).entry(REPLICAS, entry.get("time") or "")
+        for entry in manager_entries.of(obj)
+        if _owns(entry, scaling.replicas_field(entry["apiVersion"]) or EMPTY)
+    ]
+    return managed_fields.with_entries(scaling.scale_of(obj), entries)
 
 
 def apply_scale(obj: Object, scale: Object, scaling: Scaling) -> Object:
-    """Return a copy of the object with the Scale's replicas, UID and resourceVersion."""
+    """Return a copy of the object with the Scale's replicas, managers, UID and resourceVersion."""
     replicas = (scale.get("spec") or {}).get("replicas") or 0
     new = scaling.set_replicas(obj, replicas)
     new["metadata"] = dict(meta.metadata(obj))
     for field in ("uid", "resourceVersion"):
         if given := meta.metadata(scale).get(field):
             new["metadata"][field] = given
-    return new
+    return managed_fields.with_entries(new, _managers(obj, scale, scaling))
+
+
+def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
+    """Return the object's entries, in which the Scale's managers own the replica count."""
+    owners = {
+        _writer(entry, SCALE.api_version).identity: entry
+        for entry in manager_entries.of(scale)
+        if _owns(entry, REPLICAS)
+    }
+    entries, times = {}, {}
+    for entry in manager_entries.of(obj):
+        field = scaling.replicas_field(entry["apiVersion"])
+        identity = _writer(entry, entry["apiVersion"]).identity
+        times[identity] = entry.get("time") or ""
+        if field is None:
+            continue
+        fields = entry["fieldsV1"]
+        if _owns(entry, field) and not owners.pop(_writer(entry, SCALE.api_version).identity, None):
+            fields = field_sets.without(fields, field)
+        if fields:
+            entries[identity] = {**entry, "fieldsV1": fields}
+    field = scaling.replicas_field(obj["apiVersion"]) or EMPTY
+    for entry in owners.values():
+        writer = _writer(entry, obj["apiVersion"])
+        entries[writer.identity] = writer.entry(field, times.get(writer.identity, ""))
+    return manager_entries.ordered(entries.values())
+
+
+def _writer(entry: Object, api_version: str) -> Writer:
+    return Writer(entry["manager"], entry["operation"], api_version, entry.get("subresource", ""))
+
+
+def _owns(entry: Object, field: FieldSet) -> bool:
+    return bool(field_sets.overlap(entry["fieldsV1"], field))
 
 
 def validate_scale(scale: Object) -> list[FieldError]:

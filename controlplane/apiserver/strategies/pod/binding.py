@@ -1,5 +1,7 @@
 """The `/binding` of a Pod: the scheduler's decision becomes `spec.nodeName`."""
 
+from msgspec import structs
+
 from podling.kube import kinds
 from podling.kube.objects import conditions, errors, meta
 from podling.kube.objects.errors import FieldError
@@ -54,4 +56,5 @@ def bind(pod: Object, binding: Object, now: float) -> Object:
 
 
 def _conflict(name: str, message: str) -> errors.Conflict:
-    return errors.Conflict(kind=kinds.POD, name=name, message=message)
+    subresource = structs.replace(kinds.POD, plural="pods/binding")
+    return errors.Conflict(kind=subresource, name=name, message=message)

@@ -71,11 +71,12 @@ async def define(api: Api, crd: Object | None = None) -> Object:
 
 
 async def until(api: Api, name: str, condition: str) -> Object:
-    """Wait until a definition has a condition, whatever its status."""
+    """Wait until a definition has a condition, whatever its status, and is not being installed."""
     watch: Watching = await api.watch(f"{CRDS}?fieldSelector=metadata.name={name}")
     count = 0
     while True:
         count += 1
         _, crd = (await watch.events(count))[-1]
-        if conditions.of(crd, condition) is not None:
+        found = conditions.of(crd, condition)
+        if found is not None and found["reason"] != "Installing":
             return crd

@@ -104,7 +104,14 @@ async def test_a_definition_ends_with_its_objects(api: Api) -> None:
     watch = await api.watch(f"{CRDS}?resourceVersion={crd['metadata']['resourceVersion']}")
     marked = (await api.delete(path)).json
     assert conditions.status_of(marked, "Terminating") == "True"
-    assert (await watch.brief(2))[-1] == "DELETED crontabs.stable.example.com"
+    assert "deletionGracePeriodSeconds" not in marked["metadata"]
+    assert marked["metadata"]["generation"] == crd["metadata"]["generation"]
+    events = await watch.events(3)
+    assert [(what, conditions.of(obj, "Terminating")["reason"]) for what, obj in events] == [
+        ("MODIFIED", "InstanceDeletionPending"),
+        ("MODIFIED", "InstanceDeletionInProgress"),
+        ("DELETED", "InstanceDeletionInProgress"),
+    ]
     assert (await api.get(path)).status == 404
     assert (await api.get(CRONTABS)).status == 404
     await define(api)

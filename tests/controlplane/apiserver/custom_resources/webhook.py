@@ -2,7 +2,7 @@
 
 import base64
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -23,6 +23,7 @@ class Webhook:
         self.port = 0
         self.reviews = 0
         self.broken = False
+        self.convert: Callable[[Object, str], Object] = _convert
 
     def definition(self, storage: str = "v1") -> Object:
         """Of a kind in two versions that this webhook converts."""
@@ -45,7 +46,7 @@ class Webhook:
         self.reviews += 1
         review = await request.json()
         asked = review.pop("request")
-        objects = [_convert(obj, asked["desiredAPIVersion"]) for obj in asked["objects"]]
+        objects = [self.convert(obj, asked["desiredAPIVersion"]) for obj in asked["objects"]]
         result = {"status": "Failed", "message": "broken"} if self.broken else {"status": "Success"}
         review["response"] = {"uid": asked["uid"], "result": result, "convertedObjects": objects}
         if not request.headers["Accept"].startswith("application/json"):
@@ -67,7 +68,11 @@ def _convert(obj: Object, api_version: str) -> Object:
 
 
 @asynccontextmanager
-async def running_webhook(folder: Path, subject: Subject | None = None) -> AsyncIterator[Webhook]:
+async def running_webhook(
+    folder: Path,
+    subject: Subject | None = None,
+    convert: Callable[[Object, str], Object] = _convert,
+) -> AsyncIterator[Webhook]:
     """`subject`: whom its certificate names, if not the address that it listens at."""
     certificates = Certificates(folder)
     if subject is not None:
@@ -75,6 +80,7 @@ async def running_webhook(folder: Path, subject: Subject | None = None) -> Async
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificates.path("server.crt"), certificates.path("server.key"))
     webhook = Webhook("", base64.b64encode(certificates.path("ca.crt").read_bytes()).decode())
+    webhook.convert = convert
     app = web.Application()
     app.router.add_post("/convert", webhook.answer)
     runner = web.AppRunner(app)

@@ -151,7 +151,7 @@ async def test_a_scale_is_applied_to_the_number_of_replicas(api: Api, kind: Kind
     ("query", "body", "status"),
     [
         ("", {"spec": {"replicas": 1}}, 422),
-        ("fieldManager=me", {"spec": {"replicas": -1}}, 422),
+        ("fieldManager=me&force=true", {"spec": {"replicas": -1}}, 422),
         ("fieldManager=me", {"spec": {"replicas": "three"}}, 400),
         ("fieldManager=me", {"kind": "Deployment", "apiVersion": "apps/v1"}, 400),
         ("fieldManager=me", {"metadata": {"name": "b"}}, 400),

@@ -1,7 +1,6 @@
 """The cache of one kind, and the bytes in it."""
 
-from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import orjson
 import pytest
@@ -99,13 +98,14 @@ def test_labels_that_are_none_cost_nothing_but_themselves(labels: object) -> Non
     assert (len(selected), names(cache)) == (0, ["a"])
 
 
-def paint(color: str) -> Callable[[Object], None]:
-    """A schema with a default."""
+@dataclass
+class Painted:
+    """The versions of a CRD whose schema has a default."""
 
-    def restore(obj: Object) -> None:
-        obj["metadata"].setdefault("labels", {}).setdefault("color", color)
+    color: str
 
-    return restore
+    def restore(self, obj: Object) -> None:
+        obj["metadata"].setdefault("labels", {}).setdefault("color", self.color)
 
 
 def test_a_kind_that_changes_never_shows_objects_as_they_were() -> None:
@@ -114,7 +114,7 @@ def test_a_kind_that_changes_never_shows_objects_as_they_were() -> None:
     broken = kv("broken", 5)._replace(value=b"{")
     cache.load([], 5, {one.key: one for one in (kv("a", 5), kv("b", 5), kv("c", 5), broken)})
     for color in ("red", "blue"):
-        cache.describe(replace(plain, restore=paint(color)))
+        cache.describe(replace(plain, versions=Painted(color)))
         assert not cache.is_encoded
         one = cache.get(plain.storage_key("default", "a"))
         assert one is not None and one.labels == {"color": color}

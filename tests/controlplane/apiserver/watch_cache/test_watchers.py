@@ -62,5 +62,5 @@ async def test_a_change_of_a_field_reaches_the_watches_of_both_values(api: Api) 
     await api.create(PODS, pod("elsewhere", nodeName="n2"))
     await api.create(f"{PODS}/a/binding", {"target": {"name": "n1"}})
     await api.delete(f"{PODS}/a?gracePeriodSeconds=0")
-    for watch in (unbound, bound):
-        assert await watch.brief(2) == ["ADDED a", "DELETED a"]
+    assert await unbound.brief(2) == ["ADDED a", "DELETED a"]
+    assert await bound.brief(3) == ["ADDED a", "MODIFIED a", "DELETED a"]

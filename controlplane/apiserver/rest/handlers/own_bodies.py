@@ -1,0 +1,43 @@
+"""Reads the body of a subresource that has a kind of its own, such as Scale or Binding."""
+
+from functools import partial
+
+from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.request.structure import accept
+from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
+from podling.kube import schema
+from podling.kube.objects import errors, meta
+from podling.kube.objects.meta import Object
+
+
+async def own_body(objects: RestObjects, request: ObjectRequest, call: Call) -> Object:
+    """Decode and check the request body, which must be of the subresource's own kind."""
+    subresource = request.resource.subresources[request.route.subresource]
+    decoded = await objects.decoded(request, call)
+    given = decoded.obj.get("kind") or subresource.kind
+    if given != subresource.kind:
+        raise errors.BadRequest(f"the body must be a {subresource.kind}, not a {given}")
+    type_name = schema.type_named(subresource.api_version, subresource.kind)
+    assert type_name is not None, subresource
+    found = accept(
+        request.kind,
+        partial(schema.check, type_name),
+        decoded.obj,
+        validation=call.options.field_validation,
+        duplicates=decoded.duplicates,
+    )
+    call.warn(found)
+    return decoded.obj
+
+
+def check_names(request: ObjectRequest, body: Object) -> None:
+    """Raise errors.BadRequest if the body's name or namespace differs from the URL's."""
+    for what, given, expected in (
+        ("name", meta.name(body), request.name),
+        ("namespace", meta.namespace(body), request.namespace),
+    ):
+        if given and given != expected:
+            raise errors.BadRequest(
+                f"the {what} of the object ({given}) does not match the {what} on the URL "
+                f"({expected})"
+            )
