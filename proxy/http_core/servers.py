@@ -7,7 +7,7 @@ import socket
 import ssl
 import weakref
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.client_connection import ClientConnection, Codec, Service
 from podling.proxy.http_core.exchange import Exchange
@@ -24,6 +24,8 @@ ACCEPTS_AT_ONCE = 8
 """The connections that are accepted before other work gets a turn."""
 ACCEPT_PAUSE = 0.1
 """Seconds to wait when accepting fails, usually for lack of file descriptors."""
+CLOSING_SECONDS = 3600.0
+"""For which a closing TLS connection may send to a slow client. `Limits.stall` ends it earlier."""
 KEEPALIVE_SECONDS = 300
 EVICTION_SEARCH = 64
 """The connections among which one without a request is sought, to make room for a new one."""
@@ -35,7 +37,7 @@ class Servers:
     def __init__(self, forwarding: Forwarding) -> None:
         self.forwarding = forwarding
         self.connections: dict[ClientConnection, None] = {}
-        self._tasks = TaskSet("http-servers")
+        self._tasks = TaskSet("http-servers", contain)
         self._sweeping: asyncio.Task[None] | None = None
 
     def serve(self, listener: socket.socket, site: Site) -> "Port":
@@ -55,7 +57,7 @@ class Servers:
         connection.handshake = self._tasks.spawn(handshake, name="handshake")
         connection.handshake.add_done_callback(lambda _: self._set_up_ended(connection, accepted))
         if self._sweeping is None:
-            self._sweeping = self._tasks.spawn(self._sweep(), name="sweep")
+            self._sweeping = self._tasks.keep(self._sweep, name="sweep")
 
     async def close(self) -> None:
         """End all connections and requests. Close the ports before calling this."""
@@ -79,7 +81,9 @@ class Servers:
     ) -> None:
         loop = asyncio.get_running_loop()
         try:
-            await loop.connect_accepted_socket(lambda: connection, accepted, ssl=tls)
+            await loop.connect_accepted_socket(
+                lambda: connection, accepted, ssl=tls, ssl_shutdown_timeout=tls and CLOSING_SECONDS
+            )
         except (OSError, EOFError) as error:
             log.debug("a connection failed before its first request: %r", error)
 

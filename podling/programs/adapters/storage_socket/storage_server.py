@@ -12,7 +12,7 @@ from typing import Any, cast
 
 import msgspec
 
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.controlplane.apiserver.storage.interface import (
     KeyValue,
     Storage,
@@ -78,7 +78,7 @@ class Connection(asyncio.Protocol):
         self._service = service
         self._connections = connections
         self._frames = messages.FrameReader()
-        self._calls = TaskSet("storage-socket")
+        self._calls = TaskSet("storage-socket", contain)
         self._watch: Watch | None = None
         self._writer: FrameWriter
         self._transport: asyncio.WriteTransport
@@ -143,15 +143,20 @@ class Connection(asyncio.Protocol):
             case Kind.LIST:
                 return await self._list(call, *arguments)
             case Kind.PUT:
-                key, value, expected, lease, patient = arguments
+                key, value, expected, lease, patient, guard = arguments
                 return await storage.put(
-                    key, value, expected_revision=expected, lease=lease, patient=patient
+                    key,
+                    value,
+                    expected_revision=expected,
+                    lease=lease,
+                    patient=patient,
+                    guard=guard,
                 )
             case Kind.PUT_ALL:
                 return await storage.put_all(*arguments)
             case Kind.DELETE:
-                key, expected = arguments
-                return await storage.delete(key, expected_revision=expected)
+                key, expected, guard = arguments
+                return await storage.delete(key, expected_revision=expected, guard=guard)
             case Kind.WATCH:
                 await self._serve_watch(call, *arguments)
             case Kind.REQUEST_PROGRESS if self._watch is not None:

@@ -1,7 +1,8 @@
 """Turns the audit and encryption flags into settings. The functions raise SettingsError."""
 
-from pathlib import Path
+import logging
 
+from podling.aiokit import user_paths
 from podling.cluster import flag_values, security_files
 from podling.cluster.flag_values import SettingsError
 from podling.controlplane.apiserver.audit import policy
@@ -12,11 +13,16 @@ from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.kube.client import kubeconfig
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
 
+log = logging.getLogger(__name__)
+
 
 def audit(flags: SecurityFlags) -> AuditConfig:
     rules = policy.DEFAULT
     if flags.audit_policy_file:
-        rules = policy.parse(security_files.read(flags.audit_policy_file, policy.__name__))
+        text = security_files.read(flags.audit_policy_file, policy.__name__)
+        rules = policy.parse(text)
+        for warning in policy.warnings(text):
+            log.warning("%s", warning)
     return AuditConfig(
         rules,
         _log_file(flags) if flags.audit_log_path else None,
@@ -26,7 +32,7 @@ def audit(flags: SecurityFlags) -> AuditConfig:
 
 
 def _log_file(flags: SecurityFlags) -> LogFileConfig:
-    path = Path(flags.audit_log_path).expanduser()
+    path = user_paths.expand(flags.audit_log_path)
     try:
         if path != STANDARD_OUTPUT:
             path.parent.mkdir(parents=True, exist_ok=True)
