@@ -9,6 +9,7 @@
 """
 
 import asyncio
+import contextlib
 import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
@@ -23,6 +24,8 @@ from podling.aiokit.tasks import TaskSet
 
 HEAD_SECONDS = 30.0
 """Seconds to wait for the other server's response to an upgrade request."""
+LINGER_SECONDS = 60.0
+"""Seconds for which what a client has sent is still delivered after the client has left."""
 REFUSAL_MAX = 64 << 10
 """Most bytes to read from the body of a response that refuses the upgrade."""
 PIECE = 64 << 10
@@ -107,7 +110,11 @@ async def request(
     try:
         async with asyncio.timeout(HEAD_SECONDS):
             reader, writer = await asyncio.open_connection(
-                parts.hostname, parts.port, ssl=context, server_hostname=server_name
+                parts.hostname,
+                parts.port,
+                ssl=context,
+                server_hostname=server_name,
+                ssl_shutdown_timeout=context and LINGER_SECONDS,
             )
             connection = Connection(reader, writer)
             try:
@@ -125,12 +132,14 @@ async def request(
 async def accept(request: web.BaseRequest, headers: Mapping[str, str]) -> Connection:
     """Respond 101 with these headers, and take the connection over from aiohttp.
 
-    The handler must return `Finished` when it is done with the connection. Raises ConnectionError
-    if the client is gone.
+    The handler must return `Finished` when it is done with the connection. It is not canceled when
+    the client leaves, but reads the end of file after all that the client has sent. Raises
+    ConnectionError if the client is gone.
     """
     transport = request.transport
     if transport is None:
         raise ConnectionResetError("the client is gone")
+    keep_unread_input(transport)
     reader = asyncio.StreamReader(limit=PIECE)
     loop = asyncio.get_running_loop()
     protocol = _TakenOver(reader, loop, transport.get_protocol())
@@ -143,9 +152,15 @@ async def accept(request: web.BaseRequest, headers: Mapping[str, str]) -> Connec
     return Connection(reader, writer)
 
 
+def keep_unread_input(transport: asyncio.BaseTransport | None) -> None:
+    """Keep TLS from reading ahead of a paused reader: uvloop drops that data at the end of file."""
+    if limit_reading := getattr(transport, "set_read_buffer_limits", None):
+        limit_reading(high=1, low=0)
+
+
 class _TakenOver(asyncio.StreamReaderProtocol):
-    """The protocol of a connection taken from aiohttp. It tells aiohttp when the connection ends,
-    so that aiohttp forgets it and cancels its handler.
+    """The protocol of a connection taken from aiohttp. Once both the connection and its handler
+    have ended it tells aiohttp, which would otherwise cancel the handler.
     """
 
     def __init__(
@@ -156,10 +171,13 @@ class _TakenOver(asyncio.StreamReaderProtocol):
     ) -> None:
         super().__init__(reader, loop=loop)
         self._before = before
+        handler = asyncio.current_task()
+        assert handler is not None
+        self._handler = handler
 
     def connection_lost(self, exc: Exception | None) -> None:
-        super().connection_lost(exc)
-        self._before.connection_lost(exc)
+        super().connection_lost(None)  # After an error, the reader would withhold what it has.
+        self._handler.add_done_callback(lambda _: self._before.connection_lost(exc))
 
 
 class Finished(web.StreamResponse):
@@ -176,30 +194,52 @@ class Finished(web.StreamResponse):
         return None
 
 
-async def relay(one: Connection, other: Connection) -> None:
-    """Copy bytes in both directions until either connection ends, then close both."""
-    to_other = partial(other.links.cross, HERE, other.peer)
-    from_other = partial(other.links.cross, other.peer, HERE)
+async def relay(client: Connection, server: Connection) -> None:
+    """Copy bytes in both directions until the server ends its connection, then close both.
+
+    A client that leaves does not end this at once, because the server may not have read its input.
+    """
+
+    async def pass_input() -> None:
+        await _copy(client.reader, server.writer, partial(server.links.cross, HERE, server.peer))
+        finish_sending(server.writer)
+
+    async def client_lost() -> None:
+        with contextlib.suppress(OSError):
+            await client.writer.wait_closed()
+
+    from_server = partial(server.links.cross, server.peer, HERE)
     try:
-        async with TaskSet("relay") as copies:
-            there = copies.spawn(_copy(one.reader, other.writer, to_other), name="there")
-            back = copies.spawn(_copy(other.reader, one.writer, from_other), name="back")
-            await asyncio.wait((there, back), return_when=asyncio.FIRST_COMPLETED)
+        async with TaskSet("relay") as tasks:
+            output = tasks.spawn(_copy(server.reader, client.writer, from_server), name="output")
+            ends = tasks.spawn(pass_input(), name="input"), tasks.spawn(client_lost(), name="lost")
+            await asyncio.wait((output, *ends), return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait((output,), timeout=LINGER_SECONDS)
     finally:
-        one.writer.close()
-        other.writer.close()
+        client.writer.close()
+        server.writer.close()
+
+
+def finish_sending(writer: asyncio.StreamWriter) -> None:
+    """End the sending side only: closing a socket while data arrives drops what it has not sent."""
+    if writer.is_closing():
+        return
+    if writer.can_write_eof():
+        with contextlib.suppress(OSError):
+            writer.write_eof()
+    else:
+        writer.close()  # TLS waits for the peer to close too.
 
 
 async def _copy(
     reader: asyncio.StreamReader, writer: asyncio.StreamWriter, cross: Callable[[], Awaitable[None]]
 ) -> None:
-    """Copy bytes until the end of file, or until either connection breaks."""
-    try:
+    """Copy bytes until the end of file. What cannot be written is dropped."""
+    with contextlib.suppress(OSError):
         while piece := await reader.read(PIECE):
             await cross()
-            await send(writer, piece)
-    except OSError:
-        return
+            with contextlib.suppress(OSError):
+                await send(writer, piece)
 
 
 async def _answer(connection: Connection) -> Upgrade:

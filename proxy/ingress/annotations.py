@@ -110,7 +110,7 @@ def read(annotations: Mapping[str, str], namespace: str) -> Options:
         _authentication(values, namespace),
         _canary(values),
     )
-    backend = values.get("backend-protocol", parse.one_of(_BACKENDS), Backend(None))
+    backend = _backend(values)
     regex = values.flag("use-regex")
     app_root = values.get("app-root", _app_root, None)
     target = values.get("rewrite-target", _rewrite_target, None)
@@ -141,6 +141,18 @@ def read(annotations: Mapping[str, str], namespace: str) -> Options:
         closes_hosts=not restrictions.HOST_WIDE.isdisjoint(guards),
         problems=tuple(problems),
     )
+
+
+def _backend(values: Values) -> Backend:
+    backend = values.get("backend-protocol", parse.one_of(_BACKENDS), Backend(None))
+    if not values.flag("ssl-passthrough"):
+        return backend
+    message = (
+        f"{PREFIX}ssl-passthrough is not supported: the proxy presents the certificate of spec.tls, "
+        "and opens its own TLS connection to the pod"
+    )
+    values.problems.append(Problem("UnsupportedAnnotation", message))
+    return replace(backend, tls=_UNVERIFIED)
 
 
 def _rule(values: Values) -> Rule:

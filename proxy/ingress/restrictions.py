@@ -25,6 +25,8 @@ _RESTRICTING = re.compile(
     r"(deny|internal|include|limit_except|valid_referers|secure_link\w*|ssl_verify_client"
     r"|auth_(basic|digest|jwt|request)|modsecurity\w*|(access|rewrite|content)_by_lua\w*)"
     r"( (?!off$)|$)|return [45]"
+    # Without such a header, the client could tell the application who it is.
+    r"|proxy_set_header .*\$\{?(remote_user|ssl_client)"
 )
 _LOGIN_REDIRECT = re.compile(r"return (30[237]|http)")
 

@@ -10,12 +10,14 @@ protocol that client and runtime share works. Only the WebSocket tunnel around k
 port-forward is removed here, because no runtime supports it.
 """
 
+import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 
-from aiohttp import WSMsgType, web
+from aiohttp import web
 
-from podling.aiokit import http_upgrade
+from podling.aiokit import http_upgrade, web_socket_input
 from podling.aiokit.http_upgrade import Connection, UpgradeError
 from podling.aiokit.tasks import TaskSet
 from podling.node.kubelet.server.stream_requests import (
@@ -26,8 +28,6 @@ from podling.node.kubelet.server.stream_requests import (
 
 TUNNEL_PREFIX = "SPDY/3.1+"
 TUNNELED = "portforward.k8s.io"
-MESSAGE_MAX = 16 << 20
-"""The largest WebSocket message in bytes; kubectl sends 32 KiB."""
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
@@ -136,25 +136,33 @@ async def _untunnel(request: web.Request, url: str) -> web.StreamResponse:
     try:
         if not upgrade.accepted:
             return web.Response(status=upgrade.status, text=upgrade.body)
-        socket = web.WebSocketResponse(
-            protocols=(TUNNEL_PREFIX + TUNNELED,), compress=False, max_msg_size=MESSAGE_MAX
-        )
+        socket = web_socket_input.new_socket((TUNNEL_PREFIX + TUNNELED,))
+        http_upgrade.keep_unread_input(request.transport)
         await socket.prepare(request)
         async with TaskSet("port-forward") as tasks:
-            tasks.spawn(_from_runtime(spdy, socket), name="from-runtime")
-            async for message in socket:
-                if message.type is WSMsgType.BINARY:
-                    spdy.writer.write(message.data)
-                    await spdy.writer.drain()
+            output = tasks.spawn(_from_runtime(spdy, socket), name="from-runtime")
+            tasks.spawn(_to_runtime(socket, spdy), name="to-runtime")
+            try:
+                await asyncio.wait((output,))
+            finally:
+                # aiohttp cancels this handler when the client leaves, whatever is still unread.
+                if request.transport is None:
+                    await asyncio.wait((output,), timeout=http_upgrade.LINGER_SECONDS)
         return socket
     finally:
         spdy.writer.close()
 
 
+async def _to_runtime(socket: web.WebSocketResponse, spdy: Connection) -> None:
+    with contextlib.suppress(OSError):
+        async for data in web_socket_input.messages(socket):
+            await http_upgrade.send(spdy.writer, data)
+    http_upgrade.finish_sending(spdy.writer)
+
+
 async def _from_runtime(spdy: Connection, socket: web.WebSocketResponse) -> None:
-    try:
+    with contextlib.suppress(OSError):
         while piece := await spdy.reader.read(http_upgrade.PIECE):
-            await socket.send_bytes(piece)
-        await socket.close()
-    except OSError:
-        return  # The client is gone.
+            with contextlib.suppress(OSError):  # The client is gone.
+                await socket.send_bytes(piece)
+    await socket.close()

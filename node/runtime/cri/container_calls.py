@@ -230,9 +230,7 @@ class ContainerCalls:
         )
 
     async def Exec(self, request: cri.ExecRequest) -> cri.ExecResponse:
-        """Return a streaming URL. The command starts when a client connects, and ends when it
-        leaves.
-        """
+        """Return a streaming URL. The command starts when a client connects."""
         record, spec = self._table.container(request.container_id), self._exec_spec(request)
 
         async def execute(stdin: int, stdout: int, stderr: int) -> int:

@@ -6,12 +6,14 @@ SPDY/3.1    `v4.channel.k8s.io`: a stream for each channel, named by its header 
 """
 
 import asyncio
+import contextlib
 import json
 from collections.abc import Awaitable, Callable
 from typing import Final, Protocol
 
-from aiohttp import WSMsgType, web
+from aiohttp import web
 
+from podling.aiokit import web_socket_input
 from podling.aiokit.http_upgrade import Connection
 from podling.aiokit.tasks import TaskSet
 from podling.node.runtime.streaming.process_streams import Wanted
@@ -48,7 +50,7 @@ class CommandClient(Protocol):
     """An exec or attach client. Its methods raise OSError if it is gone, unless noted otherwise."""
 
     async def receive(self, on_data: OnData) -> None:
-        """Deliver what the client sends on STDIN and RESIZE; returns when it is gone."""
+        """Deliver what the client sends on STDIN and RESIZE, and return when there is no more."""
 
     async def send(self, channel: int, data: bytes) -> None: ...
 
@@ -65,13 +67,12 @@ class WebSocketClient:
     async def greet(self, wanted: Wanted) -> None:
         """Send an empty message on the first channel, which older clients wait for."""
         first = STDOUT if wanted.stdout else STDERR if wanted.stderr else ERROR
-        await self.send(first, b"")
+        with contextlib.suppress(OSError):  # It may have sent its input and left.
+            await self.send(first, b"")
 
     async def receive(self, on_data: OnData) -> None:
-        async for message in self._socket:
-            # Python's clients send text as text.
-            data = message.data.encode() if message.type is WSMsgType.TEXT else message.data
-            if data[:1] == b"\xff":
+        async for data in web_socket_input.messages(self._socket):
+            if len(data) > 1 and data[0] == CLOSE:
                 await on_data(data[1], b"")
             elif len(data) > 1:
                 await on_data(data[0], data[1:])
@@ -116,10 +117,12 @@ class SpdyClient:
 
     async def receive(self, on_data: OnData) -> None:
         async with TaskSet("spdy") as inputs:
-            for channel in (STDIN, RESIZE):
-                if channel in self._streams:
-                    inputs.spawn(_deliver(self._streams[channel], channel, on_data), name="input")
-            await asyncio.wait((self._ended,))
+            delivering = [
+                inputs.spawn(_deliver(self._streams[channel], channel, on_data), name="input")
+                for channel in (STDIN, RESIZE)
+                if channel in self._streams
+            ]
+            await asyncio.wait((self._ended, *delivering))
 
     async def send(self, channel: int, data: bytes) -> None:
         if data:

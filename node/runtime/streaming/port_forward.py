@@ -7,13 +7,14 @@ WebSocket   `v4.channel.k8s.io`: for each port of the query two channels, data a
 """
 
 import asyncio
+import contextlib
 import struct
 from collections.abc import Awaitable, Callable, Sequence
 
-from aiohttp import WSMsgType, web
+from aiohttp import web
 
-from podling.aiokit import http_upgrade
-from podling.aiokit.http_upgrade import Connection
+from podling.aiokit import http_upgrade, web_socket_input
+from podling.aiokit.http_upgrade import LINGER_SECONDS, Connection
 from podling.aiokit.tasks import TaskSet
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.spdy_connection import SpdyConnection, SpdyStream
@@ -21,6 +22,8 @@ from podling.node.runtime.streaming.spdy_connection import SpdyConnection, SpdyS
 SPDY_PROTOCOLS = ("portforward.k8s.io",)
 WEB_SOCKET_PROTOCOLS = ("v4.channel.k8s.io",)
 PIECE = 32 << 10
+CLOSE_SECONDS = 1.0
+"""Seconds for a pod to close a connection whose client has left, as in containerd."""
 
 Write = Callable[[bytes], Awaitable[None]]
 
@@ -33,10 +36,13 @@ class SpdyForwarding:
         self._errors: dict[str, SpdyStream] = {}
         """The error streams whose data stream has not arrived yet, by request ID."""
         self._tasks = TaskSet("port-forward")
+        self._forwards: set[asyncio.Task[None]] = set()
 
     async def serve(self, connection: Connection) -> None:
         try:
             await SpdyConnection(connection, self._opened).run()
+            if self._forwards:  # They may still have the client's data to deliver.
+                await asyncio.wait(self._forwards, timeout=LINGER_SECONDS)
         finally:
             await self._tasks.close()
 
@@ -47,7 +53,9 @@ class SpdyForwarding:
             return
         error = self._errors.pop(request, None)
         work = stream.abort() if error is None else self._forward(stream, error)
-        self._tasks.spawn(work, name="forward")
+        forward = self._tasks.spawn(work, name="forward")
+        self._forwards.add(forward)
+        forward.add_done_callback(self._forwards.discard)
 
     async def _forward(self, data: SpdyStream, error: SpdyStream) -> None:
         port = data.headers.get("port", "")
@@ -67,9 +75,13 @@ class SpdyForwarding:
         self, data: SpdyStream, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         async with TaskSet("port-forward") as tasks:
-            tasks.spawn(_send(data, writer), name="to-pod")
+            sending = tasks.spawn(_send(data, writer), name="to-pod")
             try:
                 await copy(reader, data.write)
+                if not reader.at_eof():  # The client has left, or has reset the stream.
+                    discarding = tasks.spawn(copy(reader, _discard), name="from-pod")
+                    await asyncio.wait((sending,), timeout=LINGER_SECONDS)
+                    await asyncio.wait((discarding,), timeout=CLOSE_SECONDS)
             finally:
                 writer.close()
 
@@ -80,7 +92,11 @@ async def serve_web_socket(
     """Forward all the ports over a WebSocket, until the client or every connection has ended."""
 
     def write(channel: int) -> Write:
-        return lambda data: socket.send_bytes(bytes((channel,)) + data)
+        async def send(data: bytes) -> None:
+            with contextlib.suppress(OSError):  # What the client has sent is still delivered.
+                await socket.send_bytes(bytes((channel,)) + data)
+
+        return send
 
     writers: dict[int, asyncio.StreamWriter] = {}
     try:
@@ -100,6 +116,7 @@ async def serve_web_socket(
             if copies:
                 everything = tasks.spawn(_all(copies), name="all")
                 await asyncio.wait((typing, everything), return_when=asyncio.FIRST_COMPLETED)
+                await asyncio.wait((everything,), timeout=CLOSE_SECONDS)
     finally:
         for writer in writers.values():
             writer.close()
@@ -120,18 +137,21 @@ async def copy(reader: asyncio.StreamReader, write: Write) -> None:
         return
 
 
+async def _discard(_data: bytes) -> None:
+    """Do nothing."""
+
+
 async def _send(data: SpdyStream, writer: asyncio.StreamWriter) -> None:
     try:
         while piece := await data.read():
             await http_upgrade.send(writer, piece)
-        writer.write_eof()
+        http_upgrade.finish_sending(writer)
     except OSError:
         return
 
 
 async def _receive(socket: web.WebSocketResponse, writers: dict[int, asyncio.StreamWriter]) -> None:
-    async for message in socket:
-        data = message.data.encode() if message.type is WSMsgType.TEXT else message.data
+    async for data in web_socket_input.messages(socket):
         writer = writers.get(data[0]) if data else None
         if writer is None or writer.is_closing():
             continue
@@ -139,6 +159,8 @@ async def _receive(socket: web.WebSocketResponse, writers: dict[int, asyncio.Str
             await http_upgrade.send(writer, data[1:])
         except OSError:
             writer.close()
+    for writer in writers.values():
+        http_upgrade.finish_sending(writer)
 
 
 async def _all(tasks: "list[asyncio.Task[None]]") -> None:

@@ -118,6 +118,8 @@ class ProcessStreams:
         self.stderr: Descriptor | None = None
         self._stdin: Descriptor | None = None
         self._terminal = -1
+        self.has_input = False
+        """Whether the client has sent anything to standard input."""
         try:
             if wanted.terminal:
                 self._open_terminal(wanted.container)
@@ -136,9 +138,10 @@ class ProcessStreams:
         """Write to standard input; empty data closes it. Without a reader the data is dropped."""
         if self._stdin is None:
             return
+        self.has_input = self.has_input or bool(data)
         try:
             await self._stdin.write(data)
-        except BrokenPipeError:
+        except OSError:  # A pipe fails with EPIPE, and a terminal with EIO.
             self._stdin.close()
         if not data and self._terminal < 0:
             self._stdin.close()

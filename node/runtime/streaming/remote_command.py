@@ -1,11 +1,13 @@
 """Serves one exec or attach session, from the start of the process to its exit code."""
 
 import asyncio
+import contextlib
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
+from podling.aiokit.http_upgrade import LINGER_SECONDS
 from podling.aiokit.tasks import TaskSet
 from podling.node.runtime.streaming.command_clients import (
     RESIZE,
@@ -15,6 +17,9 @@ from podling.node.runtime.streaming.command_clients import (
     CommandClient,
 )
 from podling.node.runtime.streaming.process_streams import Descriptor, ProcessStreams, Wanted
+
+GRACE_SECONDS = 3.0
+"""Seconds for which a command with a terminal, or without input, outlives its client."""
 
 #: Runs the process on its standard input, output and error, which it closes; returns the exit code.
 #: Canceling the call ends the process. Raises CommandError.
@@ -32,7 +37,7 @@ class CommandError(Exception):
 async def serve(
     client: CommandClient, wanted: Wanted, execute: Execute, resize: Resize | None = None
 ) -> None:
-    """Run a command for a client, until its exit is reported or the client is gone.
+    """Run a command for a client, until it has ended and the client has its exit code or is gone.
 
     If `resize` is given, the process manages any terminal itself, and none is created here.
     """
@@ -50,6 +55,7 @@ async def serve(
             ]
             await asyncio.wait((process, typing), return_when=asyncio.FIRST_COMPLETED)
             if not process.done():
+                await _outlive_client(process, streams, terminal=wanted.terminal)
                 return
             streams.drain()
             if printing:
@@ -61,6 +67,20 @@ async def serve(
         return  # The client is gone.
     finally:
         streams.close()
+
+
+async def _outlive_client(
+    process: asyncio.Task[Any], streams: ProcessStreams, *, terminal: bool
+) -> None:
+    """Wait for a command whose client has left. It is ended when this returns."""
+    await streams.type(b"")
+    if terminal or not streams.has_input:
+        await asyncio.wait((process,), timeout=GRACE_SECONDS)
+        return
+    # As in containerd, it may finish its work on the input. If it prints forever, SIGPIPE ends it.
+    await asyncio.wait((process,), timeout=LINGER_SECONDS)
+    streams.close()
+    await asyncio.wait((process,))
 
 
 async def _run(execute: Execute, ends: tuple[int, int, int]) -> dict[str, Any]:
@@ -91,11 +111,9 @@ def _size(data: bytes) -> tuple[int, int] | None:
 
 
 async def _copy(output: Descriptor, client: CommandClient, channel: int) -> None:
-    try:
-        while data := await output.read():
+    while data := await output.read():
+        with contextlib.suppress(OSError):  # The client is gone, but the command must not block.
             await client.send(channel, data)
-    except OSError:
-        return  # The client is gone, which `receive` reports.
 
 
 def status_of(exit_code: int) -> dict[str, Any]:

@@ -5,6 +5,7 @@ a stream that is not read blocks the others once HELD_MAX bytes wait.
 """
 
 import asyncio
+import contextlib
 import struct
 from collections import deque
 from collections.abc import Callable, Mapping
@@ -120,11 +121,15 @@ class SpdyConnection:
         if stream.ended and stream.closed:
             self._streams.pop(stream.number, None)
 
+    async def _reply(self, frame: bytes) -> None:
+        with contextlib.suppress(OSError):  # A client that has left may have sent more frames.
+            await self.send(frame)
+
     async def _control(self, head: frames.Head, payload: bytes) -> None:
         if head.kind == frames.SYN_STREAM:
             await self._opened(head, payload)
         elif head.kind == frames.PING:
-            await self.send(frames.control(frames.PING, payload))
+            await self._reply(frames.control(frames.PING, payload))
         elif head.kind == frames.RST_STREAM:
             stream = self._streams.get(struct.unpack_from(">I", payload)[0])
             if stream is not None:
@@ -137,7 +142,7 @@ class SpdyConnection:
             raise SpdyError(f"more than {STREAMS_MAX} streams")
         stream = self._streams[number] = SpdyStream(self, number, headers)
         reply = struct.pack(">I", number) + self._encoder.encode({})
-        await self.send(frames.control(frames.SYN_REPLY, reply))
+        await self._reply(frames.control(frames.SYN_REPLY, reply))
         if head.flags & frames.FIN:
             await stream.received(b"", last=True)
         self._on_stream(stream)

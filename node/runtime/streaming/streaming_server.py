@@ -10,8 +10,9 @@ from http import HTTPStatus
 
 from aiohttp import web
 
-from podling.aiokit import http_upgrade
+from podling.aiokit import http_upgrade, web_socket_input
 from podling.aiokit.ids import IdSource
+from podling.aiokit.tasks import TaskSet
 from podling.aiokit.web_server import WebServer
 from podling.node.runtime.streaming import command_clients, port_forward, remote_command
 from podling.node.runtime.streaming.command_clients import SpdyClient, WebSocketClient
@@ -22,8 +23,6 @@ from podling.node.runtime.streaming.remote_command import Execute, Resize
 from podling.node.runtime.streaming.spdy_frames import SpdyError
 
 URL_SECONDS = 60.0
-MESSAGE_MAX = 16 << 20
-"""The largest WebSocket message in bytes; clients send 32 KiB."""
 STOP_SECONDS = 1.0
 PROTOCOL_HEADER = "X-Stream-Protocol-Version"
 
@@ -45,6 +44,7 @@ class StreamingServer:
             app, access_log=None, handler_cancellation=True, shutdown_timeout=STOP_SECONDS
         )
         self._server = WebServer(runner)
+        self._sessions = TaskSet(self.name)
         self._base = ""
 
     async def start(self) -> None:
@@ -54,6 +54,7 @@ class StreamingServer:
 
     async def stop(self) -> None:
         """Stop the server, ending every stream and the commands that run for them."""
+        await self._sessions.close()
         await self._server.stop()
 
     def command_url(
@@ -94,14 +95,25 @@ class StreamingServer:
         if handler is None:
             return web.Response(status=HTTPStatus.NOT_FOUND, text="this URL is not valid any more")
         self._server.anonymous.authenticated(request)
+        # aiohttp cancels this when the client leaves, but the session has input to deliver.
+        session = self._sessions.spawn(_session(handler, request), name="session")
+        return await asyncio.shield(session)
+
+
+async def _session(handler: Handler, request: web.Request) -> web.StreamResponse:
+    try:
         return await handler(request)
+    except ConnectionError:
+        return http_upgrade.Finished()  # The client left before the upgrade.
+    except web.HTTPException as refusal:
+        return web.Response(status=refusal.status, text=refusal.text)
 
 
 async def _serve_command(
     request: web.Request, wanted: Wanted, execute: Execute, resize: Resize | None
 ) -> web.StreamResponse:
     if _is_web_socket(request):
-        socket = _web_socket(command_clients.WEB_SOCKET_PROTOCOLS)
+        socket = web_socket_input.new_socket(command_clients.WEB_SOCKET_PROTOCOLS)
         if not socket.can_prepare(request).protocol:
             return _unknown_protocol(command_clients.WEB_SOCKET_PROTOCOLS)
         await socket.prepare(request)
@@ -131,7 +143,7 @@ async def _serve_ports(
         if not ports:
             text = 'query parameter "port" is required'
             return web.Response(status=HTTPStatus.BAD_REQUEST, text=text)
-        socket = _web_socket(port_forward.WEB_SOCKET_PROTOCOLS)
+        socket = web_socket_input.new_socket(port_forward.WEB_SOCKET_PROTOCOLS)
         # Some clients name no protocol, and mean this one.
         offered = request.headers.get("Sec-WebSocket-Protocol")
         if offered and not socket.can_prepare(request).protocol:
@@ -153,10 +165,6 @@ async def _serve_ports(
 
 def _is_web_socket(request: web.Request) -> bool:
     return request.headers.get("Upgrade", "").lower() == "websocket"
-
-
-def _web_socket(protocols: tuple[str, ...]) -> web.WebSocketResponse:
-    return web.WebSocketResponse(protocols=protocols, compress=False, max_msg_size=MESSAGE_MAX)
 
 
 async def _accept_spdy(

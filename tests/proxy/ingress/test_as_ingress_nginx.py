@@ -85,6 +85,7 @@ async def test_a_canary_inherits_the_annotations_of_its_main_ingress(world):
         (NGINX + "configuration-snippet", "if ($cookie_a = '') { return 302 /login; }", True),
         (NGINX + "configuration-snippet", "auth_request /check;", True),
         (NGINX + "configuration-snippet", "access_by_lua_block { check() }", True),
+        (NGINX + "configuration-snippet", "proxy_set_header X-Tenant $remote_user;", True),
         (NGINX + "server-snippet", "location /admin {internal;}", True),
         (NGINX + "configuration-snippet", "add_header X-Frame-Options deny; # deny all;", False),
         (NGINX + "configuration-snippet", 'more_set_headers "A: b; deny all";', False),
@@ -161,3 +162,18 @@ async def test_a_class_that_does_not_exist_is_reported_with_the_remedy(world):
     await world.create(ingress("web", "shop/ web", ingressClassName="nginx"))
     message = await world.event("web", "IngressClassNotFound")
     assert "create an IngressClass nginx with the controller podling.io/ingress" in message
+
+
+async def test_a_pod_that_expects_tls_to_be_passed_through_is_called_with_tls(world):
+    await world.backends("web", tls=tls_contexts.serving(self_signed("web"), None))
+    await world.create(ingress("web", "shop/ web", nginx={"ssl-passthrough": "true"}))
+    assert "certificate of spec.tls" in await world.event("web", "UnsupportedAnnotation")
+    await world.expect("shop/", "web")
+
+
+async def test_request_buffering_can_be_turned_off(world):
+    await world.backends("web")
+    await world.create(ingress("web", "shop/ web", nginx={"proxy-request-buffering": "off"}))
+    await world.expect("shop/", "web")
+    request = await seen(world, "shop/", method="POST", data=b"a", chunked=True)
+    assert request["headers"]["transfer-encoding"] == "chunked"

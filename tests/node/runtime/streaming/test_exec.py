@@ -9,6 +9,7 @@ import pytest
 
 from podling.aiokit import http_upgrade
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.streaming import remote_command
 from tests.node.runtime.launched import marked
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import V5, connected
@@ -70,7 +71,10 @@ async def test_a_terminal_has_a_size_and_signals(node: Node) -> None:
 
 
 @pytest.mark.slow
-async def test_a_client_that_goes_leaves_nothing_behind(node: Node) -> None:
+async def test_a_client_that_goes_leaves_nothing_behind(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(remote_command, "GRACE_SECONDS", 0.01)
     container = await node.run("sleep", "60")
     seconds = f"612.{os.getpid()}"
     at = await url(node, container, "sh", "-c", f"sleep {seconds} & sleep {seconds}")
@@ -115,3 +119,16 @@ async def test_a_spdy_client_may_ask_for_a_terminal_and_never_resize_it(node: No
     await client.until_ended(1, 3)
     upgrade.connection.writer.close()
     assert client.heard[3] == b"hello\r\n"
+
+
+@pytest.mark.slow
+async def test_a_command_finishes_its_input_and_can_print_after_the_client_has_left(
+    node: Node,
+) -> None:
+    container = await node.run("sleep", "60")
+    script = "cat > new; head -c 1000000 /dev/zero && mv new copy"
+    at = await url(node, container, "sh", "-c", script, stdin=True, stdout=True)
+    async with connected(at, "v4.channel.k8s.io") as session:
+        await session.say(0, b"typed")
+    _, heard = await run(node, container, "sh", "-c", "until cat copy; do sleep 0.1; done")
+    assert heard[1] == b"typed"
