@@ -148,8 +148,8 @@ def _backend(values: Values) -> Backend:
     if not values.flag("ssl-passthrough"):
         return backend
     message = (
-        f"{PREFIX}ssl-passthrough is not supported: the proxy presents the certificate of spec.tls, "
-        "and opens its own TLS connection to the pod"
+        f"{PREFIX}ssl-passthrough is not supported: the proxy presents the certificate of "
+        "spec.tls, and opens its own TLS connection to the pod"
     )
     values.problems.append(Problem("UnsupportedAnnotation", message))
     return replace(backend, tls=_UNVERIFIED)

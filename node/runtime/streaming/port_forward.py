@@ -15,7 +15,7 @@ from aiohttp import web
 
 from podling.aiokit import http_upgrade, web_socket_input
 from podling.aiokit.http_upgrade import LINGER_SECONDS, Connection
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.spdy_connection import SpdyConnection, SpdyStream
 
@@ -35,7 +35,7 @@ class SpdyForwarding:
         self._pod = pod
         self._errors: dict[str, SpdyStream] = {}
         """The error streams whose data stream has not arrived yet, by request ID."""
-        self._tasks = TaskSet("port-forward")
+        self._tasks = TaskSet("port-forward", contain)
         self._forwards: set[asyncio.Task[None]] = set()
 
     async def serve(self, connection: Connection) -> None:

@@ -12,7 +12,7 @@ from aiohttp import web
 
 from podling.aiokit import http_upgrade, web_socket_input
 from podling.aiokit.ids import IdSource
-from podling.aiokit.tasks import TaskSet
+from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.web_server import WebServer
 from podling.node.runtime.streaming import command_clients, port_forward, remote_command
 from podling.node.runtime.streaming.command_clients import SpdyClient, WebSocketClient
@@ -44,7 +44,7 @@ class StreamingServer:
             app, access_log=None, handler_cancellation=True, shutdown_timeout=STOP_SECONDS
         )
         self._server = WebServer(runner)
-        self._sessions = TaskSet(self.name)
+        self._sessions = TaskSet(self.name, contain)
         self._base = ""
 
     async def start(self) -> None:
