@@ -162,3 +162,19 @@ async def test_what_a_disabled_part_leaves_undone_is_said(world):
     await world.lead(enabled=False)
     await world.event("web", "MeshDisabled")
     await until(lambda: not world.informers.informer(kinds.SERVICE).get(MARKER), "no marker")
+
+
+async def test_unusual_http_that_works_through_the_service_works_in_the_mesh(world):
+    async def describe(reader, writer):
+        line = (await reader.read()).partition(b"\r\n")[0]
+        writer.write(b"HTTP/1.1 999 Odd\nContent-Length: %d\n\n%b" % (len(line), line))
+
+    await world.service(enabled="true")
+    await world.stream_endpoint("web", describe)
+    reader, writer = await world.connect("web", await world.pod())
+    line = "LIST /größe HTTP/1.1".encode()
+    writer.write(line + b"\r\nHost: web\r\n\r\n")
+    writer.write_eof()
+    head, _, body = (await reader.read()).partition(b"\r\n\r\n")
+    assert (head.split()[1], body) == (b"999", line)
+    assert b"content-length" in head, "the mesh has framed the response anew"
