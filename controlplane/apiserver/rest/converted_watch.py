@@ -6,12 +6,14 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 
 from podling.aiokit.tasks import TaskSet
-from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
+from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
 from podling.controlplane.apiserver.request.messages import Sink, Stream
 from podling.controlplane.apiserver.resources.record import Resource
+from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
 from podling.kube.encoding import watch_frames
 from podling.kube.encoding.watch_frames import FrameDecoder, WatchEvent
+from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.field_selectors import FieldSelector
@@ -68,9 +70,15 @@ class ConvertedWatch:
     """Converts the `StoredFrames` that `stream` writes into the client's version."""
 
     def __init__(
-        self, stream: Stream, form: WatchFormat, heavy: HeavyWork, judge: Judge | None = None
+        self,
+        stream: Stream,
+        kind: Kind,
+        form: WatchFormat,
+        heavy: HeavyWork,
+        judge: Judge | None = None,
     ) -> None:
         self._stream = stream
+        self._kind = kind
         self._form = form
         self._heavy = heavy
         self._judge = judge
@@ -98,13 +106,15 @@ class ConvertedWatch:
         (event,) = FrameDecoder().feed(frame)
         if event.type not in _OBJECTS:
             return frame
+        # An object that needs no conversion must not queue behind the calls of a slow webhook.
+        weight = weigh(event.encoded, waits=not encoded.has_version(self._kind, event.encoded))
         change: str | None = event.type
         if self._judge is not None:
-            change = await self._heavy.run(WAITS, self._judge.change, event)
+            change = await self._heavy.run(weight, self._judge.change, event)
         if change is None:
             return b""
         form, self._form = self._form, self._form.later
-        return await self._heavy.run(WAITS, form.frame, change, event.encoded)
+        return await self._heavy.run(weight, form.frame, change, event.encoded)
 
 
 class _Relay:

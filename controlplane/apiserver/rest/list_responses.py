@@ -9,6 +9,7 @@ from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.messages import ApiResponse, Sink
 from podling.controlplane.apiserver.rest.rendering import Form
+from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 
 FIRST_PIECES = 3
@@ -58,7 +59,10 @@ def piece_weight(form: Form, page: Page) -> int:
         return sum(sizes) // BYTES_OF_A_VALUE  # There is one piece.
     if form.is_stored:
         return 0
-    return WAITS if form.resource.waits else max(sizes, default=0) // BYTES_OF_A_VALUE
+    converted = (not encoded.has_version(form.resource.kind, each.value) for each in page.entries)
+    if form.resource.waits and any(converted):
+        return WAITS
+    return max(sizes, default=0) // BYTES_OF_A_VALUE
 
 
 def _first_piece(pieces: Iterator[bytes]) -> tuple[bytes, Iterator[bytes] | None]:

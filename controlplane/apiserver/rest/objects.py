@@ -177,7 +177,7 @@ class RestObjects:
         )
         if waits:
             judge = await self._converted_filter(request, list_options(query))
-            stream = ConvertedWatch(stream, form, self._heavy, judge).write
+            stream = ConvertedWatch(stream, request.kind, form, self._heavy, judge).write
         return ApiResponse(
             200, content_type=request.form.accepted.stream_type, stream=stream, web_socket=True
         )
