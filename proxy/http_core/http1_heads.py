@@ -35,9 +35,12 @@ class Heads:
 
     def cut(self, data: bytes, start: int) -> tuple[bytes, int]:
         """Return what the parser gets next from `data[start:]`, and where the rest begins."""
-        if self.between and (self.held or not _USUAL_LINE.match(data, start)):
-            return self._unusual(data, start)
-        if self.body_left > 0:
+        if self.between:
+            if self.held or not _USUAL_LINE.match(data, start):
+                return self._unusual(data, start)
+            end = data.find(b"\r\n\r\n", start) + 4
+            end = end if end > 3 else len(data)
+        elif self.body_left > 0:
             end = start + self.body_left
         else:
             # A head and a chunked body end with an empty line, which earlier input may have begun.

@@ -58,8 +58,10 @@ def _at_edge(request: Request, peer: Peer, port: int) -> Headers:
 
 def add_request_id(headers: Headers, rng: Random) -> None:
     """Add `X-Request-ID`, unless the client has sent one."""
-    if b"x-request-id" not in dict(headers):
-        headers.append((b"x-request-id", b"%032x" % rng.getrandbits(128)))
+    for name, _ in headers:
+        if name == b"x-request-id":
+            return
+    headers.append((b"x-request-id", b"%032x" % rng.getrandbits(128)))
 
 
 def edited_request(request: Request, edits: HeaderEdits) -> Request:
