@@ -26,7 +26,8 @@ class Caller(Protocol):
     peer: Peer
     rule: Rule
 
-    def informed(self, status: int, headers: Headers) -> None: ...
+    def informed(self, status: int, headers: Headers) -> None:
+        """Receive an interim response. A caller without a client can inherit this default."""
 
     def responded(self, status: int, headers: Headers, length: int) -> None: ...
 
@@ -36,7 +37,9 @@ class Caller(Protocol):
 
     def failed(self, reply: Reply) -> None: ...
 
-    def endpoint_half_closed(self) -> bool: ...
+    def endpoint_half_closed(self) -> bool:
+        """Return whether an upgraded connection stays open for the client's data."""
+        return False
 
     def client_failed(self, status: int) -> None:
         """Learn that the client's half-close has ended the request. The status is 0."""

@@ -1,21 +1,21 @@
 """Checks the certificates and CA bundles that users give to the HTTP proxy."""
 
-import contextlib
 import functools
-import ssl
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.asymmetric import dsa, ec, rsa
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from podling.aiokit import pem
-from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.table import Certificate
+
+_CURVES = ("secp256r1", "secp384r1", "secp521r1")
+"""The curves with which TLS 1.3 can sign."""
 
 
 def read(chain: bytes, key: bytes) -> Certificate:
-    """Return a certificate as OpenSSL reads it. Raises ValueError if no handshake works with it."""
+    """Return a certificate as OpenSSL reads it. Raises ValueError if it cannot be served."""
     certificate, problem = _read(chain, key)
     if problem:
         raise ValueError(problem)
@@ -54,45 +54,26 @@ def _problem(certificate: Certificate) -> str:
         return "tls.key has no valid, unencrypted PEM key"
     if key.public_key() != public:
         return "tls.key does not match tls.crt"
+    if isinstance(public, dsa.DSAPublicKey) or (
+        isinstance(public, ec.EllipticCurvePublicKey) and public.curve.name not in _CURVES
+    ):
+        return "OpenSSL refuses it: its key must be RSA, P-256, P-384, P-521 or EdDSA"
     try:
-        if not all(map(_is_ordinary, chain)):
-            _shake_hands(certificate)
-    except ssl.SSLError as error:
-        reason = str(error.reason).lower().replace("_", " ")
-        advice = "use an RSA key of 2048 bits or more, P-256 or P-384, and SHA-256 signatures"
-        return f"OpenSSL refuses it ({reason}); {advice}"
-    return ""
-
-
-def _is_ordinary(certificate: x509.Certificate) -> bool:
-    """Whether every OpenSSL accepts it. A trial takes milliseconds, too long for thousands."""
-    try:
-        key, digest = certificate.public_key(), certificate.signature_hash_algorithm
+        weakness = next(filter(None, map(_weakness, chain)), "")
     except (ValueError, UnsupportedAlgorithm):
-        return False
-    if isinstance(key, ec.EllipticCurvePublicKey):
-        is_strong = key.curve.name in ("secp256r1", "secp384r1")
-    else:
-        is_strong = isinstance(key, rsa.RSAPublicKey) and key.key_size >= 2048
-    return is_strong and digest is not None and digest.digest_size >= 32
+        weakness = "a key or signature of an unknown kind"
+    return weakness and f"OpenSSL refuses it: its chain has {weakness}"
 
 
-def _shake_hands(certificate: Certificate) -> None:
-    """Answer a client's hello, by which OpenSSL has judged the key and the chain."""
-    context = tls_contexts.accepting(None)
-    tls_contexts.load(context, certificate)
-    hello = ssl.MemoryBIO()
-    hello.write(_client_hello())
-    with contextlib.suppress(ssl.SSLWantReadError):
-        context.wrap_bio(hello, ssl.MemoryBIO(), server_side=True).do_handshake()
-
-
-@functools.cache
-def _client_hello() -> bytes:
-    hello = ssl.MemoryBIO()
-    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(
-        ssl.MemoryBIO(), hello, server_hostname="localhost"
-    )
-    with contextlib.suppress(ssl.SSLWantReadError):
-        client.do_handshake()
-    return hello.read()
+def _weakness(certificate: x509.Certificate) -> str:
+    """Return what is below OpenSSL's security level 2, which Python sets."""
+    key = certificate.public_key()
+    if isinstance(key, rsa.RSAPublicKey | dsa.DSAPublicKey) and key.key_size < 2048:
+        return f"a key of {key.key_size} bits, and needs at least 2048"
+    if isinstance(key, ec.EllipticCurvePublicKey) and key.key_size < 224:
+        return f"a key on the curve {key.curve.name}"
+    digest = certificate.signature_hash_algorithm
+    # Nobody relies on a root's own signature.
+    if digest and digest.digest_size < 28 and certificate.issuer != certificate.subject:
+        return f"a signature with {digest.name.upper()}, and needs SHA-256"
+    return ""

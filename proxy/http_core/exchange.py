@@ -201,7 +201,7 @@ class Exchange:
             backend = backend.fallback
         site = self._router.site
         if not site.transparent:
-            rewriting.add_request_id(self._request.headers, forwarding.rng)
+            rewriting.add_request_id(self._request.headers, forwarding.rng.getrandbits(128))
         try:
             request = rewriting.forwarded(self._request, self.peer, rule, site)
         except Refused as refusal:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from podling.proxy.http_core.call import Call
+from podling.proxy.http_core.call import Call, Caller
 from podling.proxy.http_core.forwarding import Forwarding
 from podling.proxy.http_core.messages import Header, Headers, Peer, Request
 from podling.proxy.http_core.replies import Reply
@@ -15,7 +15,7 @@ LAG_BYTES = 1 << 20
 _RULE = Rule(name="mirror")
 
 
-class MirrorCall:
+class MirrorCall(Caller):
     """The `Caller` of a copy. It discards the response."""
 
     rule = _RULE
@@ -50,15 +50,6 @@ class MirrorCall:
             self._forwarding.leave(self.rule.name)
             self._timer.cancel()
             call.abort()
-
-    def informed(self, status: int, headers: Headers) -> None:
-        """Do nothing."""
-
-    def endpoint_half_closed(self) -> bool:
-        return False
-
-    def client_failed(self, status: int) -> None:
-        self.abort()
 
     def responded(self, status: int, headers: Headers, length: int) -> None:
         """Do nothing."""

@@ -2,7 +2,6 @@
 
 import itertools
 import re
-from random import Random
 
 from podling.proxy.http_core import limits, paths
 from podling.proxy.http_core.messages import Headers, Peer, Request
@@ -56,12 +55,12 @@ def _at_edge(request: Request, peer: Peer, port: int) -> Headers:
     return headers
 
 
-def add_request_id(headers: Headers, rng: Random) -> None:
-    """Add `X-Request-ID`, unless the client has sent one."""
+def add_request_id(headers: Headers, number: int) -> None:
+    """Add a random number as `X-Request-ID`, unless the client has sent one."""
     for name, _ in headers:
         if name == b"x-request-id":
             return
-    headers.append((b"x-request-id", b"%032x" % rng.getrandbits(128)))
+    headers.append((b"x-request-id", b"%032x" % number))
 
 
 def edited_request(request: Request, edits: HeaderEdits) -> Request:

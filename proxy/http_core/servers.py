@@ -82,7 +82,10 @@ class Servers:
         loop = asyncio.get_running_loop()
         try:
             await loop.connect_accepted_socket(
-                lambda: connection, accepted, ssl=tls, ssl_shutdown_timeout=tls and CLOSING_SECONDS
+                lambda: connection,
+                accepted,
+                ssl=tls,
+                ssl_shutdown_timeout=CLOSING_SECONDS if tls else None,
             )
         except (OSError, EOFError) as error:
             log.debug("a connection failed before its first request: %r", error)

@@ -17,6 +17,7 @@ from podling.aiokit.low_ports import is_cluster_loopback
 from podling.aiokit.relay.destinations import Outbound
 from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core.call import Call
+from podling.proxy.http_core.call import Caller as CallReceiver
 from podling.proxy.http_core.forwarding import Finished, Forwarding
 from podling.proxy.http_core.messages import Header, Headers, Peer, Request
 from podling.proxy.http_core.replies import Reply
@@ -40,7 +41,7 @@ PAUSES = (1.0, 4.0)
 _TRANSIENT = frozenset({429, 502, 503, 504})
 
 
-class _Export:
+class _Export(CallReceiver):
     """The caller of one request to a collector. `outcome` is a status, and what went wrong."""
 
     rule = Rule(name="traces")

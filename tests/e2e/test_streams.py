@@ -47,6 +47,20 @@ connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
 answer = b"".join(iter(lambda: connection.recv(4096), b""))
 print(answer.partition(b"\r\n\r\n")[2].decode(), end="")
 """
+COPYING = r"""
+import io, sys, tarfile
+from kubernetes import client, config
+from kubernetes.stream import stream
+config.load_kube_config()
+for number in range(10):
+    copy = stream(client.CoreV1Api().connect_get_namespaced_pod_exec, "web", sys.argv[1],
+                  command=["tar", "-xmf", "-"], stdin=True, stdout=True, stderr=True, tty=False,
+                  _preload_content=False)
+    with tarfile.open(fileobj=(archive := io.BytesIO()), mode="w") as files:
+        files.addfile(tarfile.TarInfo(f"copy-{number}"))
+    copy.write_stdin(archive.getvalue().decode())
+    copy.close()
+"""
 KR8S = r"""
 import sys, urllib.request
 from kr8s.objects import Pod
@@ -184,3 +198,18 @@ def test_python_clients(
         check=False,
     )
     assert ended.stdout == "one\n 9\nhello\n", ended.stderr
+
+
+@pytest.mark.slow
+def test_files_arrive_if_the_official_client_closes_at_once(
+    kubectl: Kubectl, podling_namespace: ClusterNamespace
+) -> None:
+    """Ansible's `k8s_cp` copies this way."""
+    environment = {**os.environ, "KUBECONFIG": str(podling_namespace.kubeconfig)}
+    command = [sys.executable, "-c", COPYING, podling_namespace.name]
+    subprocess.run(command, env=environment, timeout=120, check=True)
+    eventually(
+        lambda: kubectl("exec", "web", "--", "ls").stdout.count("copy-") == 10,
+        60,
+        lambda: "all ten files to arrive",
+    )

@@ -3,9 +3,11 @@
 import textwrap
 
 import pytest
+from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from podling.proxy.http_core.table import Certificate
+from tests.aiokit.certificate_cases import cases
 from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress
 
@@ -49,6 +51,14 @@ async def test_a_chain_that_is_cut_off_is_served_and_reported(world):
 async def test_a_key_that_openssl_refuses_is_reported(world, key):
     await world.create(secret("tls", self_signed("shop", key=key)), WEB)
     assert "OpenSSL refuses it" in await world.event("web", "InvalidSecret")
+
+
+async def test_a_signature_with_sha_1_is_reported(world):
+    server = cases()["SHA-1"].chain[0]
+    pem, form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    key = server.key.private_bytes(pem, form, serialization.NoEncryption())
+    await world.create(secret("tls", Certificate(server.pem, key)), WEB)
+    assert "SHA1" in await world.event("web", "InvalidSecret")
 
 
 async def test_tls_without_a_secret_is_reported(world):
