@@ -28,6 +28,7 @@ class Caller(Protocol):
 
     def informed(self, status: int, headers: Headers) -> None:
         """Receive an interim response. A caller without a client can inherit this default."""
+        return
 
     def responded(self, status: int, headers: Headers, length: int) -> None: ...
 
@@ -43,6 +44,7 @@ class Caller(Protocol):
 
     def client_failed(self, status: int) -> None:
         """Learn that the client's half-close has ended the request. The status is 0."""
+        return
 
     def backlog(self, full: bool) -> None:
         """Learn that the call cannot take more of the request's body, or can again."""

@@ -4,7 +4,7 @@ import functools
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives.asymmetric import dsa, ec, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from podling.aiokit import pem
@@ -12,6 +12,7 @@ from podling.proxy.http_core.table import Certificate
 
 _CURVES = ("secp256r1", "secp384r1", "secp521r1")
 """The curves with which TLS 1.3 can sign."""
+_OTHER_KEYS = rsa.RSAPublicKey, ed25519.Ed25519PublicKey, ed448.Ed448PublicKey
 
 
 def read(chain: bytes, key: bytes) -> Certificate:
@@ -54,9 +55,8 @@ def _problem(certificate: Certificate) -> str:
         return "tls.key has no valid, unencrypted PEM key"
     if key.public_key() != public:
         return "tls.key does not match tls.crt"
-    if isinstance(public, dsa.DSAPublicKey) or (
-        isinstance(public, ec.EllipticCurvePublicKey) and public.curve.name not in _CURVES
-    ):
+    is_on_curve = isinstance(public, ec.EllipticCurvePublicKey) and public.curve.name in _CURVES
+    if not (is_on_curve or isinstance(public, _OTHER_KEYS)):
         return "OpenSSL refuses it: its key must be RSA, P-256, P-384, P-521 or EdDSA"
     try:
         weakness = next(filter(None, map(_weakness, chain)), "")
@@ -68,7 +68,7 @@ def _problem(certificate: Certificate) -> str:
 def _weakness(certificate: x509.Certificate) -> str:
     """Return what is below OpenSSL's security level 2, which Python sets."""
     key = certificate.public_key()
-    if isinstance(key, rsa.RSAPublicKey | dsa.DSAPublicKey) and key.key_size < 2048:
+    if isinstance(key, rsa.RSAPublicKey) and key.key_size < 2048:
         return f"a key of {key.key_size} bits, and needs at least 2048"
     if isinstance(key, ec.EllipticCurvePublicKey) and key.key_size < 224:
         return f"a key on the curve {key.curve.name}"
