@@ -200,10 +200,9 @@ class Exchange:
         if backend.fallback and not forwarding.balancers.get(backend.target).endpoints.addresses:
             backend = backend.fallback
         site = self._router.site
-        if not site.transparent:
-            rewriting.add_request_id(self._request.headers, forwarding.rng.getrandbits(128))
+        number = 0 if site.transparent else forwarding.rng.getrandbits(128)
         try:
-            request = rewriting.forwarded(self._request, self.peer, rule, site)
+            request = rewriting.forwarded(self._request, self.peer, rule, site, number)
         except Refused as refusal:
             self.failed(Reply(refusal.status, str(refusal)))
             return

@@ -25,7 +25,7 @@ class Heads:
 
     def __init__(self) -> None:
         self.between = True
-        """Whether the parser is between two requests. Its owner sets this."""
+        """Whether the parser is between two requests. Its owner sets this when one ends."""
         self.body_left = 0
         """The bytes still to come of a body with a length. Its owner sets this."""
         self.replaced: tuple[bytes, bytes] | None = None
@@ -38,6 +38,7 @@ class Heads:
         if self.between:
             if self.held or not _USUAL_LINE.match(data, start):
                 return self._unusual(data, start)
+            self.between = False
             end = data.find(b"\r\n\r\n", start) + 4
             end = end if end > 3 else len(data)
         elif self.body_left > 0:
@@ -64,6 +65,7 @@ class Heads:
             return b"", len(data)
         head = bytes(held[: found.end()] if found else held)
         held.clear()
+        self.between = False
         return self._with_stand_in(head), start + len(head) - before
 
     def _with_stand_in(self, head: bytes) -> bytes:

@@ -74,7 +74,7 @@ class Http1Server:
             if rest := self._feed(piece):
                 data, start = rest + data[start:], 0
         if self._heads.held:
-            self._begin_head()
+            self.on_message_begin()
 
     def eof_received(self) -> bool:
         complete = len(self._queue) == 1 and (self._raw or self._reading is None)
@@ -108,10 +108,6 @@ class Http1Server:
         return b""
 
     def on_message_begin(self) -> None:
-        self._heads.between = False
-        self._begin_head()
-
-    def _begin_head(self) -> None:
         if not (self._in_head or self._queue):
             self.connection.deadline = self.connection.now() + self.connection.service.limits.head
         self._in_head = True
@@ -238,7 +234,8 @@ class Http1Server:
             # The parser has skipped the body, so a new one reads the request without its upgrade.
             line = b"%b %b HTTP/%b" % (request.method, request.target, request.version.encode())
             headers: Sequence[Header] = [(b"host", request.authority), *request.headers]
-            self._parser, self._heads = self._new_parser(), Heads()
+            self._parser = self._new_parser()
+            self._heads = Heads()
             return http1.head(line, headers, http1.framing(request.length)) + rest
         self._raw = self.closing = True
         self._enqueue(Http1Downstream(self, request))

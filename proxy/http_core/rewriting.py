@@ -29,9 +29,12 @@ _UNTRUSTED = frozenset(
 )
 
 
-def forwarded(request: Request, peer: Peer, rule: Rule, site: Site) -> Request:
-    """Return the request for the endpoint. Raises Refused."""
-    headers = request.headers if site.transparent else _at_edge(request, peer, site.port)
+def forwarded(request: Request, peer: Peer, rule: Rule, site: Site, number: int = 0) -> Request:
+    """Return the request for the endpoint. Raises Refused.
+
+    At the edge, the random `number` becomes the `X-Request-ID` of a request that has none.
+    """
+    headers = request.headers if site.transparent else _at_edge(request, peer, site.port, number)
     result = _with(request, headers)
     if rule.rewrite is not None:
         result.authority = rule.rewrite.host.encode() or request.authority
@@ -39,10 +42,15 @@ def forwarded(request: Request, peer: Peer, rule: Rule, site: Site) -> Request:
     return result if rule.request_headers is None else edited_request(result, rule.request_headers)
 
 
-def _at_edge(request: Request, peer: Peer, port: int) -> Headers:
+def _at_edge(request: Request, peer: Peer, port: int, number: int) -> Headers:
     headers = [header for header in request.headers if header[0] not in _UNTRUSTED]
     if _HOP in headers and headers.count(_HOP) >= limits.HOPS:
         raise Refused(508, "the request has come back to the proxy too often")
+    for name, _ in headers:
+        if name == b"x-request-id":
+            break
+    else:
+        headers.append((b"x-request-id", b"%032x" % number))
     client = peer.address.encode()
     headers += (
         (b"x-forwarded-for", client),
@@ -53,14 +61,6 @@ def _at_edge(request: Request, peer: Peer, port: int) -> Headers:
         _HOP,
     )
     return headers
-
-
-def add_request_id(headers: Headers, number: int) -> None:
-    """Add a random number as `X-Request-ID`, unless the client has sent one."""
-    for name, _ in headers:
-        if name == b"x-request-id":
-            return
-    headers.append((b"x-request-id", b"%032x" % number))
 
 
 def edited_request(request: Request, edits: HeaderEdits) -> Request:
