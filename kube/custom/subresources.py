@@ -86,6 +86,8 @@ def _read(obj: Object, path: str, kind: type) -> Any:
     """The value at a path, or None if there is none."""
     value: Any = obj
     for step in _steps(path):
+        if value is None:
+            return None
         if not isinstance(value, dict):
             raise ScaleError(f"{path} accessor error: {value!r} is no object")
         if step not in value:

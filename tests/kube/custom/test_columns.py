@@ -138,6 +138,7 @@ def test_replicas_that_cannot_be_scaled_are_errors() -> None:
     assert len(subresources.scale_violations(obj, _PATHS, spec=False)) == 2
     with pytest.raises(subresources.ScaleError):
         subresources.scale_of({"spec": "x"}, _PATHS)
+    assert subresources.scale_violations({"spec": None}, _PATHS, spec=True) == []
 
 
 def test_selectable_fields_are_paths() -> None:

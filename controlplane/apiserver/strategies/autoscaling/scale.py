@@ -14,7 +14,7 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.patches import field_sets, managed_fields, manager_entries
 from podling.kube.patches.field_sets import EMPTY, FieldSet, field_set
-from podling.kube.patches.manager_entries import Writer
+from podling.kube.patches.manager_entries import APPLY, Writer
 
 SCALE = Kind("autoscaling", "v1", "Scale", "scales", True)
 NOT_NEGATIVE = "must be greater than or equal to 0"
@@ -138,8 +138,12 @@ def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
         if field is None:
             continue
         fields = entry["fieldsV1"]
-        if _owns(entry, field) and not owners.pop(_writer(entry, SCALE.api_version).identity, None):
-            fields = field_sets.without(fields, field)
+        if _owns(entry, field):
+            in_scale = _writer(entry, SCALE.api_version).identity
+            if _is_kept(entry, owners.get(in_scale)):
+                del owners[in_scale]
+            else:
+                fields = field_sets.without(fields, field)
         if fields:
             entries[identity] = {**entry, "fieldsV1": fields}
     field = scaling.replicas_field(obj["apiVersion"]) or EMPTY
@@ -147,6 +151,13 @@ def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
         writer = _writer(entry, obj["apiVersion"])
         entries[writer.identity] = writer.entry(field, times.get(writer.identity, ""))
     return manager_entries.ordered(entries.values())
+
+
+def _is_kept(entry: Object, owner: Object | None) -> bool:
+    """Whether an entry keeps the count. An update that has just written it moves to its version."""
+    if owner is None:
+        return False
+    return entry["operation"] == APPLY or owner.get("time") == entry.get("time")
 
 
 def _writer(entry: Object, api_version: str) -> Writer:

@@ -226,6 +226,11 @@ async def test_a_scale_takes_the_count_from_its_manager_in_any_version(hooked: C
     await hooked.apply("a", "v1", count=1, k="x")
     await hooked.api.patch(f"{hooked.url('v2')}/scale?fieldManager=b", {"spec": {"replicas": 2}})
     assert owned(await hooked.get("v1")) == {"a v1": [".spec.k"], "b v2": [".spec.size"]}
+    await hooked.api.patch(f"{hooked.url('v1')}/scale?fieldManager=b", {"spec": {"replicas": 3}})
+    scaled = await hooked.get("v1")
+    assert owned(scaled) == {"a v1": [".spec.k"], "b v1": [".spec.count"]}
+    await hooked.api.patch(f"{hooked.url('v2')}/scale?fieldManager=b", {"spec": {"replicas": 3}})
+    assert await hooked.get("v1") == scaled
 
 
 async def test_a_scale_needs_a_count(plain: Client) -> None:

@@ -19,8 +19,8 @@ JSON = "application/json"
 MERGE = "application/merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 VARYING = re.compile(r"[0-9a-f]{8}-[-0-9a-f]{27}|uid-\d+|\d{4}-\d\d-\d\dT[\d:.]+Z")
-UNDECLARED = re.compile(r"(errors:\s+)?\S+: field not declared in schema.*", re.DOTALL)
-"""Upstream names one of several such fields at random."""
+UNDECLARED = re.compile(r"^.*: field not declared in schema.*", re.DOTALL)
+"""Upstream names one of several such fields at random, and may notice them at another step."""
 
 
 class Response(NamedTuple):
