@@ -97,6 +97,9 @@ class BuiltInSteps:
     async def _create(self) -> None:
         body = merge_patch.apply(self._first, {"metadata": self._metadata()})
         await self._pair.send("POST", f"{self._collection}?{self._query()}", body)
+        if self._kind == kinds.PERSISTENT_VOLUME_CLAIM:
+            # Upstream stores the default phase only with the first update, even an empty one.
+            await self._pair.send("PATCH", self._url, {"metadata": {"labels": {"y": "y"}}}, MERGE)
 
     async def _put(self) -> None:
         patch = self._some(metadata=self._metadata())
