@@ -109,7 +109,23 @@ def _is_delegated(directory: str) -> bool:
     with contextlib.suppress(OSError):
         if {"user.delegate", "trusted.delegate"} & set(os.listxattr(directory)):
             return True
-    return os.path.ismount(directory)
+    return os.path.ismount(directory) or _is_delegating_service(directory)
+
+
+def _is_delegating_service(directory: str) -> bool:
+    """Ask systemd, because a user's service manager may not mark the cgroups that it delegates.
+
+    Pods in a scope of their own would be ended at shutdown before the service can stop them.
+    """
+    if not directory.endswith(".service"):
+        return False
+    manager = "--user" if "/user@" in os.path.dirname(directory) else "--system"
+    command = ["systemctl", manager, "show", "--property=Delegate", os.path.basename(directory)]
+    try:
+        answer = subprocess.run(command, capture_output=True, timeout=SYSTEMD_SECONDS, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return answer.stdout.strip() == b"Delegate=yes"
 
 
 def _with_controllers(directory: str) -> Cgroup:
