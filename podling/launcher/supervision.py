@@ -38,6 +38,8 @@ UNIT = """\
 Description=Podling
 Wants=network-online.target
 After=network-online.target time-sync.target remote-fs.target
+# Pods may use this machine's exports until they have stopped.
+After=nfs-server.service
 ConditionPathExists={cluster_file}
 
 [Service]
