@@ -58,9 +58,11 @@ e2e/test_node_restarts.py
 e2e/test_graceful_down.py::a_pod_gets_its_hook
 e2e/test_rolling_update.py
 e2e/test_images.py::a_cluster_runs_only_what_its_image_policy_accepts
-e2e/test_streams.py::files_are_copied_there_and_back
+e2e/test_streams_after_hangup.py
 
 # Traffic
+proxy/http_core/test_streaming.py
+proxy/http_core/test_beside_nginx.py
 e2e/test_ingress.py::a_rolling_update_fails_no_request
 e2e/test_mesh.py::there_is_no_way_around_the_allowed_callers[auto]
 e2e/test_network_policy.py::policies_stay_in_force_without_the_node_process_and_can_be_turned_off[a

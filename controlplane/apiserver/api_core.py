@@ -122,9 +122,7 @@ class ApiCore:
         self._keys = config.encryption and Keyring(
             config.encryption, self.catalogue, dependencies.entropy
         )
-        if config.elects_leaders:
-            storage = FencedStorage(storage)
-        self.storage = storage = EncryptedStorage(storage, self._keys) if self._keys else storage
+        self.storage = storage = self._wrapped(storage)
         self._audit = AuditLog(config.audit, self.clock.real, dependencies.metrics)
         self.cache = WatchCache(
             storage, self.catalogue, config.watch_cache, self._backoff(), dependencies.on_death
@@ -310,6 +308,11 @@ class ApiCore:
 
     def _backoff(self) -> Backoff:
         return Backoff(RETRY_FIRST, RETRY_CAP, self._dependencies.rng)
+
+    def _wrapped(self, storage: Storage) -> Storage:
+        if self._config.elects_leaders:
+            storage = FencedStorage(storage)
+        return EncryptedStorage(storage, self._keys) if self._keys else storage
 
     def _registry(self) -> Registry:
         config, dependencies, storage = self._config, self._dependencies, self.storage

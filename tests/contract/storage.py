@@ -16,7 +16,6 @@ from podling.controlplane.apiserver.storage.interface import (
     Compacted,
     Event,
     FutureRevision,
-    Guard,
     KeyValue,
     Put,
     Storage,
@@ -25,6 +24,7 @@ from podling.controlplane.apiserver.storage.interface import (
     WatchBatch,
     WriteResult,
 )
+from tests.contract.storage_guards import GuardsContract
 
 T = TypeVar("T")
 
@@ -223,20 +223,6 @@ class KeysContract:
             (key("c"), b"8", second, 1),
         ]
         assert found.revision == second
-
-    async def test_a_guarded_write_needs_the_other_key_unchanged(self, storage: Storage) -> None:
-        stale = Guard(key("fence"), -1)
-        guard = Guard(key("fence"), (await create(storage, "fence")).revision)
-        revision = (await create(storage, "a")).revision
-        refused = await storage.put(key("a"), b"1", expected_revision=revision, guard=stale)
-        assert (refused.succeeded, refused.current.value) == (False, b"value")
-        assert not await storage.put_all([Put(key("b"), b"2", 0)], stale)
-        refused = await storage.delete(key("a"), expected_revision=revision, guard=stale)
-        assert (refused.succeeded, refused.current.value) == (False, b"value")
-
-        assert await storage.put_all([Put(key("b"), b"2", 0)], guard)
-        assert (await storage.put(key("c"), b"3", expected_revision=0, guard=guard)).succeeded
-        assert (await storage.delete(key("a"), expected_revision=revision, guard=guard)).succeeded
 
 
 class RangesContract:
@@ -505,5 +491,7 @@ class LeasesContract:
         assert (await storage.get(key("a"))).kv is None
 
 
-class StorageContract(KeysContract, RangesContract, WatchesContract, LeasesContract):
+class StorageContract(
+    KeysContract, RangesContract, WatchesContract, LeasesContract, GuardsContract
+):
     """Everything above; derive from this one."""
