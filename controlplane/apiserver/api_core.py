@@ -346,6 +346,7 @@ class ApiCore:
                 rng=dependencies.rng,
                 heavy=self.heavy,
                 values_max=config.values_max,
+                marked_seconds=config.marked_seconds,
             )
         )
 

@@ -90,6 +90,9 @@ class ApiCoreConfig:
     values_max: int = 125_000
     """The most JSON values in a stored object, defaults included; a dense CRD of 1.5 MiB has
     110,000. A request body may have more, so that any object that was read can be sent back."""
+    marked_seconds: float = 0.0
+    """The pause between marking a pod for deletion and removing it, for a store that takes no time.
+    Without one, a controller that reads from a cache never sees the marked pod."""
     in_flight: InFlightConfig = field(default_factory=InFlightConfig)
     watch_cache: WatchCacheConfig = field(default_factory=WatchCacheConfig)
     audit: AuditConfig = field(default_factory=AuditConfig)

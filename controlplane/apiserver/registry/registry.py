@@ -15,6 +15,7 @@ are confirmed against the store, as in kube-apiserver's GuaranteedUpdate. A writ
 see begins with the store instead, so that the webhook is not asked twice or about an old state.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -102,6 +103,7 @@ class RegistryDependencies:
     rng: Random
     heavy: HeavyWork
     values_max: int
+    marked_seconds: float = 0.0
 
 
 class Registry:
@@ -351,6 +353,8 @@ class Registry:
         marked = _at(kv.mod_revision, plan.marked)
         if not plan.is_final:
             return Deleted(marked, gone=False)
+        if self._dependencies.marked_seconds and not dry_run:
+            await asyncio.sleep(self._dependencies.marked_seconds)
         result = await self._remove(resource, kv, marked, dry_run=dry_run)
         if not result.succeeded:
             return Deleted(marked, gone=result.current is None)

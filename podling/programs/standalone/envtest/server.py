@@ -17,6 +17,8 @@ from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSe
 from podling.programs.standalone.envtest.etcd import PARENT_SECONDS
 from podling.programs.standalone.envtest.flags import Mode
 
+MARKED_SECONDS = 0.05
+"""Stands in for the time that etcd takes between the two writes of a pod's deletion."""
 NAME = "kube-apiserver"
 CONTROLLERS = "podling.programs.standalone.envtest.controllers"
 OFF_UPSTREAM = frozenset({"NodeRestriction"})
@@ -30,6 +32,7 @@ def run(settings: ApiServerSettings, mode: Mode, parent: int, *, advertises: boo
     core = replace(
         config.core,
         advertised=config.core.advertised if advertises else None,
+        marked_seconds=MARKED_SECONDS,
         storage_classes=mode == "cluster",
         disabled_plugins=settings.disabled_plugins | OFF_UPSTREAM - settings.enabled_plugins,
     )

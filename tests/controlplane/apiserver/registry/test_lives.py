@@ -1,14 +1,25 @@
 """What a watcher sees over the life of an object. The expected values are kube-apiserver's."""
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 from podling.kube.patches import manager_entries
 from tests.controlplane.apiserver.admission.dynamic.hooks import DEPLOYMENTS, deployment
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, Watching, config_map, pod
+from tests.controlplane.apiserver.api import (
+    CONFIG,
+    CONFIG_MAPS,
+    PODS,
+    Api,
+    Watching,
+    config_map,
+    pod,
+    running_api,
+)
 from tests.controlplane.apiserver.custom_resources.definitions import CRDS, definition
 
 NAMESPACES = "/api/v1/namespaces"
@@ -41,6 +52,18 @@ async def test_a_pod_is_marked_before_it_goes(api: Api, spec: dict[str, Any], qu
     deleted = (await api.delete(f"{PODS}/a{query}")).json
     assert await seen(watch, 2) == [("MODIFIED", True, 0, 2), ("DELETED", True, 0, 2)]
     assert deleted == (await watch.events(2))[1][1]
+
+
+async def test_a_pod_can_stay_marked_for_controllers_to_see() -> None:
+    async with running_api(config=replace(CONFIG, marked_seconds=3600)) as api:
+        watch = await watched(api, PODS, pod("a"))
+        async with TaskSet("test") as tasks:
+            tasks.spawn(api.delete(f"{PODS}/a"), name="delete")
+            assert await seen(watch, 1) == [("MODIFIED", True, 0, 2)]
+            assert (await api.get(f"{PODS}/a")).status == 200
+            # Any write finishes a deletion that was interrupted at this point.
+            await api.patch(f"{PODS}/a", {"metadata": {}})
+            assert (await seen(watch, 2))[1] == ("DELETED", True, 0, 2)
 
 
 async def test_the_end_of_a_grace_period_is_an_event(api: Api) -> None:
