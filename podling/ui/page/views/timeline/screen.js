@@ -159,7 +159,10 @@ class Screen {
     const { isCurrent, problem } = this.state;
     if (!isCurrent) {
       return problem
-        ? emptyState("Waiting for the cluster", "The writes appear as soon as the cluster can be read.")
+        ? emptyState(
+            "Waiting for the cluster",
+            "The writes appear as soon as the cluster can be read.",
+          )
         : emptyState("Reading the history", "It begins with what the store still has.");
     }
     if (this.parameters.name) {
