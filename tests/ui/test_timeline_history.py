@@ -1,5 +1,7 @@
 """What the timeline makes of the trace's records."""
 
+import pickle
+
 from podling.ui import export
 from podling.ui.views.timeline import history as limits
 from podling.ui.views.timeline.following import Follower
@@ -83,6 +85,18 @@ def test_large_objects_are_bounded_by_their_size(monkeypatch):
     for revision in range(1, 11):
         write(history, revision, None, state("ConfigMap", "m", data={"k": "x" * 1000}))
     assert [row["revision"] for row in history.rows_since(0)] == [10, 9, 8]
+
+
+def test_nothing_is_kept_about_objects_whose_writes_are_gone(monkeypatch):
+    monkeypatch.setattr(limits, "WRITES_MAX", 10)
+    history = History()
+
+    def size_after(revisions):
+        for revision in revisions:
+            write(history, revision, None, state("Service", f"s{revision}", f"o{revision}"))
+        return len(pickle.dumps(history._inference))
+
+    assert size_after(range(1000, 1100)) == size_after(range(1100, 1500))
 
 
 def test_a_difference_marks_the_lines_of_both_states():

@@ -110,6 +110,8 @@ class History:
             gone = shelf.popleft()
             shelf.size -= len(gone.states)
             del self._writes[gone.row["id"]]
+            if not is_routine:
+                self._inference.forget_before(gone.row["revision"])
         if writer := self._early.get(record["revision"]):
             self._attribute(write, writer)
 

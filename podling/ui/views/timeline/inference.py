@@ -9,7 +9,6 @@ from podling.controlplane.apiserver.activity.changes import Path
 from podling.kube.objects.meta import Object
 from podling.ui.views.timeline.summaries import at
 
-OBJECTS_MAX: Final = 20_000
 _TOOLS: Final = ("kubectl", "helm", "k9s")
 _OWN_TOOLS: Final = ("podling", "podling-test")
 
@@ -38,6 +37,10 @@ class _Latest:
     intent: int = 0
     of_dependent: int = 0
     loss_of_dependent: int = 0
+
+    @property
+    def last(self) -> int:
+        return max(self.write, self.of_dependent)
 
 
 _NOTHING: Final = _Latest()
@@ -69,10 +72,17 @@ class Inference:
             if old and not _is_leaving(old) and (new is None or _is_leaving(new)):
                 owner.loss_of_dependent = revision
         if obj["kind"] == "Service":
-            self._names[metadata.get("namespace", ""), metadata["name"]] = revision
-            if len(self._names) > OBJECTS_MAX:
-                self._names.popitem(last=False)
+            name = metadata.get("namespace", ""), metadata["name"]
+            self._names[name] = revision
+            self._names.move_to_end(name)
         return cause
+
+    def forget_before(self, revision: int) -> None:
+        """Forget the objects that no write has concerned since `revision`."""
+        while self._objects and next(iter(self._objects.values())).last < revision:
+            self._objects.popitem(last=False)
+        while self._names and next(iter(self._names.values())) < revision:
+            self._names.popitem(last=False)
 
     def _cause(self, old: Object | None, new: Object | None, paths: Sequence[Path]) -> int:
         obj = new or old or {}
@@ -102,8 +112,6 @@ class Inference:
 
     def _touch(self, uid: str) -> _Latest:
         latest = self._objects[uid] = self._objects.pop(uid, _Latest())
-        if len(self._objects) > OBJECTS_MAX:
-            self._objects.popitem(last=False)
         return latest
 
 

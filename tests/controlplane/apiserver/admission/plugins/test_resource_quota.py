@@ -108,9 +108,9 @@ async def test_the_sum_is_right_whatever_became_of_a_write(api: Api, applied: bo
     storage = api.storage
     put_all = storage.put_all
 
-    async def lost(puts: Any) -> int:
+    async def lost(puts: Any, guard: Any = None) -> int:
         if applied:
-            await put_all(puts)
+            await put_all(puts, guard)
         raise OutcomeUnknown("timed out")
 
     storage.put_all = lost  # type: ignore[method-assign]
