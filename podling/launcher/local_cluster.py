@@ -204,8 +204,9 @@ class LocalCluster:
             return False
         FaultBoard(self.layout).clear()  # first, so that the pods can stop gracefully
         graceful = not purge or keep_volumes or grace_period is not None
-        if self.layout.service.exists():
-            # Its ExecStop is another `down`, which knows neither our options nor our terminal.
+        if self.layout.service.exists() and not supervision.is_exec_stop():
+            # Its ExecStop is another `down`, which knows neither our options nor our terminal. That
+            # one must not come here: when this block ends, the kubelets would start the pods again.
             with (
                 self._pods.stopped(grace_period if graceful else 0),
                 reported(lambda: "systemd to stop the service", self._say),

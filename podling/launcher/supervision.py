@@ -93,8 +93,12 @@ def stop_service(layout: Layout) -> None:
     """Stop the service and wait for it, or its ExecStop could stop the next cluster in this
     directory.
     """
-    if "SERVICE_RESULT" not in os.environ:  # systemd.exec(5): set for ExecStop
-        _control(layout, "stop")
+    _control(layout, "stop")
+
+
+def is_exec_stop() -> bool:
+    """Whether systemd runs this process to stop the service: see systemd.exec(5)."""
+    return "SERVICE_RESULT" in os.environ
 
 
 def _control(layout: Layout, verb: str) -> bool:

@@ -3,7 +3,9 @@
 It has a cgroup of its own, sees the host read-only, and knows none of the host's units.
 """
 
+import json
 import os
+import shlex
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -13,6 +15,7 @@ import pytest
 
 from tests.e2e.waiting import eventually
 from tests.machines.lan import HOME, USER, Lan, Machine
+from tests.vm.service import pod
 
 SYSTEMD = "/lib/systemd/systemd"
 pytestmark = [
@@ -132,8 +135,13 @@ def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     check_runs_in_service()
     other = "mkdir other; cp .podling/cluster.yaml other; podling install --dir other"
     assert "choose another --unit" in machine.refuses(other)
+    volume = {"hostPath": {"path": f"{HOME}/diaries", "type": "DirectoryOrCreate"}}
+    machine(f"echo {shlex.quote(json.dumps(pod('web', volume)))} | podling kubectl create -f -")
     for stop in ("podling down", f"{systemctl} stop podling"):
-        machine(f"{stop} && podling up")
+        eventually(lambda: "started" in machine("cat diaries/web; true"), 90, lambda: "the pod")
+        assert machine(f"{stop} >&2 && cat diaries/web").split()[-2:] == ["started", "stopped"]
+        assert machine("grep -c started diaries/web").strip() == "1"
+        machine("rm diaries/web && podling up")
         check_runs_in_service()
     machine.crash()
     machine.start()

@@ -2,16 +2,36 @@
 
 from collections.abc import Iterator, Mapping
 
+from podling.controlplane.apiserver.admission.attributes import Admission
 from podling.controlplane.apiserver.admission.dynamic.matching import Criteria
-from podling.kube.kinds import POD
+from podling.kube.kinds import ENDPOINT_SLICE, LEASE, POD
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+
+CONTROLLER_MANAGER = "system:kube-controller-manager"
 
 
 def selects(service: Object, labels: Mapping[str, str]) -> bool:
     """Whether a pod with these labels would be a backend of the Service."""
     selector = (service.get("spec") or {}).get("selector")
     return bool(selector and selector.items() <= labels.items())
+
+
+def brings_back(admission: Admission, service: Object) -> bool:
+    """Whether a request is one without which the Service of a webhook gets no endpoint again.
+
+    Those are the controller manager's writes of its Lease, and of that Service's EndpointSlices.
+    """
+    if admission.user.name != CONTROLLER_MANAGER:
+        return False
+    if admission.kind == LEASE:
+        return (admission.namespace, admission.name) == ("kube-system", "kube-controller-manager")
+    labels = meta.labels(admission.obj or admission.old or {})
+    return (
+        admission.kind == ENDPOINT_SLICE
+        and admission.namespace == service["namespace"]
+        and labels.get("kubernetes.io/service-name") == service["name"]
+    )
 
 
 def guarding_services(configuration: Object) -> Iterator[tuple[Object, Object]]:

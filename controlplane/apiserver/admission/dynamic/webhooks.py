@@ -119,7 +119,9 @@ class _Webhooks:
     def _failed(self, admission: Admission, hook: Hook, error: Exception, place: str) -> None:
         """Apply the failure policy to a failed call. `place` ends the audit annotation's key."""
         is_unreachable = isinstance(error, WebhookError)
-        if hook.fails_open:
+        reference = hook.spec["clientConfig"].get("service")
+        is_needed = is_unreachable and reference and self_blocking.brings_back(admission, reference)
+        if hook.fails_open or is_needed:
             # What a webhook responds may quote the object, which may be a Secret.
             why = error.summary if isinstance(error, WebhookError) else "invalid response"
             log.warning("failed calling webhook %s, failing open: %s", hook.name, why)
