@@ -7,6 +7,9 @@ from hypothesis import HealthCheck, settings
 
 from tests import leaks, properties, quick, second_tier
 
+SLOW_TEST_SECONDS = 900
+"""When a slow test counts as hung. On a busy machine, one can take five times its usual time."""
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--slow", action="store_true", help="also run the tests marked `slow`")
@@ -47,3 +50,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
     items[:] = filter(is_chosen, items)
+    for item in items:
+        if item.get_closest_marker("slow") and not item.get_closest_marker("timeout"):
+            item.add_marker(pytest.mark.timeout(SLOW_TEST_SECONDS))

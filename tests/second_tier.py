@@ -1,7 +1,8 @@
 """Chooses CI's second tier: the most telling slow tests of each subsystem, in about 15 minutes.
 
 An entry is a file, for all its slow tests, or a file with the beginning of a test's name. They run
-in this order, so the longest come first. A test joins only if it is steady on a busy machine.
+in this order: the longest first, and those with the shortest deadlines after the busy minutes of
+the conformance suite. A test joins only if it is steady on a busy machine.
 """
 
 from pathlib import Path
@@ -13,10 +14,12 @@ CHOSEN = """
 # Conformance. Its last test waits ten minutes for a compaction.
 machines/test_conformance.py
 
-# The guides
-docs/test_guides.py::testing_an_operator
-docs/test_guides.py::chaos
-docs/test_guides.py::learning
+# The store and the controllers under faults, in the simulation
+podling/simulate/store/test_seeds.py::floods_commit
+podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
+podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
+podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-volumes]
+controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_recorded
 
 # Several machines
 machines/test_guide.py::the_guide_works_as_written[Three machines-1234]
@@ -38,13 +41,11 @@ faults/test_partitions.py::cuts_of_one_direction
 e2e/test_store_membership.py::members_join_and_leave_while_others_write
 e2e/test_store_tls.py::members_and_clients_show_certificates
 e2e/test_replica_failure.py::everything_killed_at_once
-podling/simulate/store/test_seeds.py::floods_commit
 
-# Controllers under faults, in the simulation
-podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
-podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
-podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-volumes]
-controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_recorded
+# The guides
+docs/test_guides.py::testing_an_operator
+docs/test_guides.py::chaos
+docs/test_guides.py::learning
 
 # The API server on a real cluster
 e2e/test_aggregation.py::workers_follow_the_length_of_their_queue

@@ -8,7 +8,7 @@ import pytest
 from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 ECHO = """
 import socketserver

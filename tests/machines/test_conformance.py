@@ -34,6 +34,6 @@ def test_three_nodes_conform(lan: Lan) -> None:
 
     # In one run, the tests that need the cluster to themselves would wait for the compaction.
     with ThreadPoolExecutor() as threads:
-        counts = threads.map(count_passed, (1, 4), ("compaction", "not compaction"))
+        counts = threads.map(count_passed, (1, 3), ("compaction", "not compaction"))
         assert sum(counts) == 462
     assert not machine.run("grep -h -B1 -A40 Traceback .podling/logs/node-*.log").stdout

@@ -7,7 +7,7 @@ from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
 from tests.proxy.gateway import objects
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)

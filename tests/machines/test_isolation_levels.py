@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 CLASSES = Path(__file__).parents[2] / "examples" / "runtime-classes.yaml"
 READ_ONLY = {"readOnlyRootFilesystem": True}

@@ -8,7 +8,7 @@ import pytest
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, join_line
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.slow
 
 
 def test_two_replicas_join_at_once(lan: Lan) -> None:

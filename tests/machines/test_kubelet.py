@@ -16,7 +16,6 @@ from tests.node.images import made_images
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.timeout(400),
     pytest.mark.skipif(not shutil.which("busybox"), reason="busybox is not installed"),
 ]
 

@@ -13,7 +13,7 @@ from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine
 from tests.node.images import made_images
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.slow
 
 MANIFESTS = Path(__file__).with_name("servers")
 CLIENTS = {

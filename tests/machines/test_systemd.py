@@ -20,7 +20,6 @@ from tests.vm.service import pod
 SYSTEMD = "/lib/systemd/systemd"
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.timeout(600),
     pytest.mark.skipif(
         not (
             os.path.exists("/usr/bin/dbus-daemon")

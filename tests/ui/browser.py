@@ -1,8 +1,11 @@
 """Runs `podling ui`, and opens its page in headless Chromium."""
 
 import contextlib
+import shlex
 import shutil
 import subprocess
+import sys
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -11,6 +14,7 @@ from playwright.sync_api import expect, sync_playwright
 from tests.e2e.shell import PODLING
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
+WITHOUT_NETLINK = Path(__file__).with_name("without_netlink.py")
 AXE = Path(__file__).with_name("node_modules") / "axe-core" / "axe.min.js"
 PATIENCE_MILLISECONDS = 60_000
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server"]
@@ -23,11 +27,14 @@ def chromium():
     """Playwright runs an event loop in this thread until the block ends: keep it to a module."""
     if CHROMIUM is None:
         pytest.skip("Chromium is not installed (apt install chromium)")
-    with (
-        sync_playwright() as playwright,
-        contextlib.closing(playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS)) as own,
-    ):
-        yield own
+    with tempfile.TemporaryDirectory() as folder, sync_playwright() as playwright:
+        script = Path(folder, "chromium")
+        command = shlex.join([sys.executable, "-I", str(WITHOUT_NETLINK), CHROMIUM])
+        script.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+        script.chmod(0o755)
+        own = playwright.chromium.launch(executable_path=script, args=FLAGS)
+        with contextlib.closing(own):
+            yield own
 
 
 @contextlib.contextmanager

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from dataclasses import replace
 
 import pytest
 from aiohttp import web
@@ -171,3 +172,25 @@ async def test_a_webhook_that_blocks_its_own_pods_says_the_way_out(api: Api, hoo
         message = (await api.post(url, body)).json["message"]
         assert message.startswith(FAILED)
         assert message.endswith("kubectl edit validatingwebhookconfiguration hooks") == is_own
+
+
+async def test_an_unreachable_webhook_lets_only_its_own_endpoints_be_restored(
+    api: Api, hooks: Hooks
+) -> None:
+    config = {"service": {"namespace": "default", "name": "hook"}, "caBundle": hooks.bundle}
+    await register(api, "validating", hooks.webhook(ALLOWED, rule("*"), clientConfig=config))
+
+    async def statuses() -> list[int]:
+        slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
+        leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+        found = []
+        for name in ("hook", "other"):
+            metadata = {"name": name, "labels": {"kubernetes.io/service-name": name}}
+            found.append(await api.post(slices, {"metadata": metadata, "addressType": "IPv4"}))
+        for name in ("kube-controller-manager", "other"):
+            found.append(await api.post(leases, {"metadata": {"name": name}}))
+        return [reply.status for reply in found]
+
+    assert await statuses() == [500, 500, 500, 500]
+    api.user = replace(api.user, name="system:kube-controller-manager")
+    assert await statuses() == [201, 500, 201, 500]
