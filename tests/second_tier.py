@@ -68,7 +68,10 @@ e2e/test_ingress.py::a_rolling_update_fails_no_request
 e2e/test_mesh.py::there_is_no_way_around_the_allowed_callers[auto]
 e2e/test_network_policy.py::policies_stay_in_force_without_the_node_process_and_can_be_turned_off[a
 
-# Upgrades, the page, and the tests themselves
+# The package, the in-memory cluster, upgrades, the page, and the tests themselves
+releases/test_packages.py::the_wheel_runs_a_pod
+e2e/test_in_memory.py::the_command_starts_a_cluster
+e2e/test_buggy_operator.py::each_planted_bug_is_found
 e2e/test_status_problems.py
 e2e/test_operating.py::up_restarts_old_code_and_keeps_the_pods
 releases/test_stored_clusters.py::a_backup_with_a_passphrase_is_restored

@@ -27,6 +27,7 @@ def outcomes(folder: Path, *arguments: str) -> dict[str, str]:
     return {case.attrib["name"]: "".join(each.attrib["message"] for each in case) for case in cases}
 
 
+@pytest.mark.slow
 def test_each_planted_bug_is_found(tmp_path: Path) -> None:
     found = outcomes(tmp_path, *(f"test_faults.py::{name}" for name in FOUND))
     for name, text in FOUND.items():

@@ -186,6 +186,7 @@ def test_the_marker_chooses_the_settings_of_the_prepared_cluster(podling_api):
     assert podling_api.get_all("nodes") == []
 
 
+@pytest.mark.slow
 def test_the_command_starts_a_cluster_that_keeps_its_objects_only_while_it_runs(podling):
     podling("up", "--in-memory", "--nodes=2")
     podling("kubectl", "create", "configmap", "kept")

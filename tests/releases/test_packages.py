@@ -94,6 +94,7 @@ def runs_a_pod(python, directory):
 
 
 @pytest.mark.e2e
+@pytest.mark.slow
 def test_the_wheel_runs_a_pod(wheel, tmp_path):
     """It borrows the dependencies of the tests, so that nothing is downloaded."""
     run(sys.executable, "-m", "venv", "--without-pip", tmp_path / "venv")
