@@ -39,6 +39,8 @@ STATUS = ("Umask", "Uid", "Gid", "Groups", "Cap", "NoNewPrivs", "Seccomp", "Cpus
 """Prefixes of the lines in /proc/self/status that describe what a child process inherits."""
 READ_AT_START = ("GRPC_", "LANG", "LC_", "LD_", "MALLOC_", "OPENSSL_", "PYTHON", "SSL_", "TZ")
 """Prefixes of the environment variables that libraries read only when they are loaded."""
+SIGNAL_SECONDS = 0.2
+"""The longest delay before Ctrl-C is passed on to a command."""
 STREAMS = (0, 1, 2)
 
 
@@ -130,10 +132,13 @@ def _exit_code(connection: socket.socket, pid: int) -> int:
     with contextlib.suppress(OSError):
         while True:
             try:
-                connection.settimeout(None)
+                # A signal that arrives just before `recv` blocks is handled only when it returns.
+                connection.settimeout(SIGNAL_SECONDS)
                 if code := connection.recv(1):
                     return code[0]
                 break
+            except TimeoutError:
+                continue
             except KeyboardInterrupt:
                 connection.sendall(bytes([signal.SIGINT]))
     sys.exit(f"Error: process {pid}, which ran this command, was killed")

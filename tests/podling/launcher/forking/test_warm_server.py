@@ -17,7 +17,7 @@ from podling.launcher.forking import process_lock, warm_client
 from podling.launcher.forking.warm_server import Descriptors
 
 PROGRAM = """
-import json, os, sys
+import json, os, select, sys
 sys.path.insert(0, sys.argv[3])
 import imported
 from podling.launcher.forking import warm_server
@@ -32,7 +32,9 @@ def serve(root, descriptors):
 def command(arguments):
     try:
         print(os.getppid(), os.getcwd(), os.environ["COLOUR"], *arguments, input(), flush=True)
-        input()
+        # Python would miss a signal that arrives just before it blocks for good.
+        while not select.select([0], [], [], 0.1)[0]:
+            pass
     except KeyboardInterrupt:
         sys.exit(4)
     sys.exit(3)
