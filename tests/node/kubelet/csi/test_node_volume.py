@@ -1,7 +1,10 @@
 """What becomes of volumes when a driver, the kubelet or the machine fails."""
 
 import asyncio
+import errno
+import os
 import shutil
+import tempfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -205,11 +208,17 @@ async def test_a_link_that_the_driver_failed_to_remove_counts_as_published(node,
 
 
 @pytest.mark.slow
-async def test_a_full_disk_stops_new_mounts_but_no_deletion(node, driver):
+async def test_a_full_disk_stops_new_mounts_but_no_deletion(node, driver, monkeypatch):
     await node.run("one")
     await node.run("two")
-    (record,) = node.root.glob("csi/*.json")
-    record.with_suffix(".new").symlink_to("/dev/full")
+    make_file = tempfile.mkstemp
+
+    def full_for_records(suffix, prefix, folder):
+        if folder == node.root / "csi":
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        return make_file(suffix, prefix, folder)
+
+    monkeypatch.setattr(tempfile, "mkstemp", full_for_records)
     await node.create_pod("three")
     assert "No space left" in await node.until_message("FailedMount", "three")
     for name in ("one", "three", "two"):
