@@ -77,6 +77,7 @@ e2e/test_operating.py::up_restarts_old_code_and_keeps_the_pods
 releases/test_stored_clusters.py::a_backup_with_a_passphrase_is_restored
 ui/test_without_quorum.py
 ui/test_traffic.py
+ui/test_timeline.py::markup_stays_text_and_secrets_stay_hidden_also_in_the_export
 test_leaks.py
 """
 ENTRIES = [line for line in CHOSEN.splitlines() if line and not line.startswith("#")]

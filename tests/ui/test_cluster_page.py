@@ -89,7 +89,7 @@ def test_only_members_are_targets_and_read_only_has_no_buttons_or_routes(browser
     with shown(podling_cluster, "--read-only") as link, opened(browser, link) as page:
         assert leader_of(page) == "replica-1"
         expect(page.locator("[data-node=node-1]")).to_be_visible()
-        expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
+        expect(page.get_by_role("main").get_by_role("button")).to_have_text(["Freeze"])
         for verb in ("kill", "pause", "cut", "heal"):
             assert post(page, link, verb, "replica-1")[0] == 404
     assert podling_cluster.chaos.list() == ()
@@ -116,5 +116,5 @@ def test_many_nodes_in_memory_have_a_map_and_no_raft(browser, podling_api):
         page.locator(f'[data-tile="{name}"]').click()
         expect(page.locator('[data-node]:not([data-node=""])')).to_have_count(1)
         expect(page.locator(f'[data-node="{name}"] [data-pod]').first).to_be_visible()
-        expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
+        expect(page.get_by_role("main").get_by_role("button")).to_have_text(["Freeze"])
         assert serious_violations(page) == []

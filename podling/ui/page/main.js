@@ -1,4 +1,5 @@
 import { frame } from "./shell/frame.js";
+import { healthBanner } from "./shell/health.js";
 import { run } from "./shell/router.js";
 import * as cluster from "./views/cluster/view.js";
 import * as timeline from "./views/timeline/view.js";
@@ -12,4 +13,4 @@ const views = [
   { id: "traffic", title: "Traffic", mount: traffic.mount },
 ];
 
-run(views, frame(views));
+run(views, frame(views, healthBanner()));

@@ -1,13 +1,15 @@
 // The header around all views: navigation, the size of the text, and light or dark.
 
 import { h, svg } from "./dom.js";
-import { healthBanner } from "./health.js";
 import { link } from "./router.js";
 
 /** @typedef {import("./router.js").View} View */
 
-/** @param {View[]} views */
-export function frame(views) {
+/**
+ * @param {View[]} views
+ * @param {Element[]} banners
+ */
+export function frame(views, ...banners) {
   const tabs = views.map((view) => h("a", { href: link(view.id) }, view.title));
   const main = h("main", { tabindex: -1 });
   const isDark = matchMedia("(prefers-color-scheme: dark)").matches;
@@ -25,7 +27,7 @@ export function frame(views) {
       toggle("Large text", "size", ["normal", "large"], false),
       toggle("Dark", "theme", ["light", "dark"], isDark),
     ),
-    healthBanner(),
+    ...banners,
     main,
   );
   /** @param {View} view */
