@@ -28,8 +28,8 @@ import uvloop
 from http_load import Endpoint, Request
 from measuring import cpu_seconds, fresh_cluster
 
+from podling.cluster.identity.tls import client_context
 from podling.cluster.layout import ADMIN
-from podling.cluster.tls import client_context
 from podling.testing.cluster import TestCluster
 
 CLIENTS = 16

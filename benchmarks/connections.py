@@ -23,8 +23,8 @@ from dataclasses import dataclass
 import uvloop
 from measuring import Goal, cpu_seconds, fresh_cluster, memory, report
 
+from podling.cluster.identity.tls import client_context
 from podling.cluster.layout import ADMIN
-from podling.cluster.tls import client_context
 from podling.testing.cluster import TestCluster
 
 SECONDS = Goal(10, "s")  # after which Go's clients give a handshake up

@@ -22,9 +22,9 @@ import uvloop
 from measuring import Goal, fresh_cluster, report
 
 from podling.aiokit.tasks import TaskSet
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.identity.tls import client_context
 from podling.cluster.layout import ADMIN
-from podling.cluster.timings import PROFILES
-from podling.cluster.tls import client_context
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport

@@ -26,10 +26,10 @@ from measuring import fresh_cluster, percentile
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import allow_many_files
-from podling.cluster import credentials
-from podling.cluster.certificates import Subject
+from podling.cluster.identity import credentials
+from podling.cluster.identity.certificates import Subject
+from podling.cluster.identity.tls import client_context
 from podling.cluster.layout import Layout
-from podling.cluster.tls import client_context
 from podling.testing.cluster import TestCluster
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"

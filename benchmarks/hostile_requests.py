@@ -29,8 +29,8 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
 from podling.controlplane.apiserver.frontends.pipe import Pipe
 from podling.controlplane.apiserver.request.messages import ApiRequest
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
-from podling.simulate.memory_storage import MemoryStorage
 
 HELD = Goal(10, "ms")
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))

@@ -19,7 +19,7 @@ import uvloop
 from measuring import Goal, ProcessorTime, fresh_cluster, patient_client, report
 
 from podling.aiokit import ids
-from podling.cluster.cluster_file import store_of
+from podling.cluster.state.cluster_file import store_of
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import Put
 from podling.kube.client.client import Client

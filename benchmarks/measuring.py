@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from podling.cluster.identity.tls import replicas_transport
 from podling.cluster.layout import ADMIN
-from podling.cluster.tls import replicas_transport
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransportConfig
 from podling.testing.cluster import TestCluster

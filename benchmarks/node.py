@@ -21,10 +21,10 @@ import uvloop
 from measuring import Goal, fresh_cluster, memory, patient_client, report
 
 from podling.aiokit.tasks import TaskSet
-from podling.cluster import tls
-from podling.cluster.cluster_file import shim_of
+from podling.cluster.identity import tls
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import ADMIN
+from podling.cluster.state.cluster_file import shim_of
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.encoding.watch_frames import DELETED

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.cluster.identity.tls import client_context
 from podling.cluster.layout import ADMIN
-from podling.cluster.tls import client_context
 from podling.testing.cluster import TestCluster
 from tests.ports import free_ports
 

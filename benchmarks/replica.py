@@ -27,7 +27,7 @@ from pathlib import Path
 import uvloop
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig

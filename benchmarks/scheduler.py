@@ -18,9 +18,9 @@ import orjson
 import uvloop
 from measuring import ProcessorTime, fresh_cluster, memory, patient_client, report
 
-from podling.cluster import tls
-from podling.cluster.cluster_file import HOLLOW_NODES
+from podling.cluster.identity import tls
 from podling.cluster.layout import ADMIN
+from podling.cluster.state.cluster_file import HOLLOW_NODES
 from podling.controlplane.scheduler.batch import Batch
 from podling.controlplane.scheduler.decide import Placement
 from podling.controlplane.scheduler.node_info import node_facts

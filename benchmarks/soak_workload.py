@@ -11,7 +11,7 @@ from typing import Any
 
 import aiohttp
 
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.kinds import Kind

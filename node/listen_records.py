@@ -8,8 +8,8 @@ import contextlib
 import os
 from pathlib import Path
 
-from podling.aiokit import packet_rules
 from podling.aiokit.file_trees import remove_tree
+from podling.firewall import packet_rules
 
 LATEST = "latest"
 NOT_REDIRECTED = "not-redirected"

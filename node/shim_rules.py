@@ -10,8 +10,8 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from podling.aiokit import packet_rules
-from podling.aiokit.packet_rules import Call, Rules
+from podling.firewall import packet_rules
+from podling.firewall.packet_rules import Call, Rules
 
 log = logging.getLogger(__name__)
 

@@ -19,7 +19,8 @@ LEFT_OUT = """
     controlplane/replica controlplane/store/etcd controlplane/wal
     kube/cel/test_program.py kube/client kube/test_real_api_server.py kube/test_stopped_server.py
     node
-    podling/cli/test_conformance.py podling/cli/test_help.py podling/cluster/test_docker_logins.py
+    podling/cli/test_conformance.py podling/cli/test_help.py
+    podling/cluster/identity/test_docker_logins.py podling/programs/node podling/programs/store
     podling/launcher podling/programs/adapters podling/simulate
 """
 """Directories and files whose tests start processes or take long."""

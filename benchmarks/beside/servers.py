@@ -19,7 +19,7 @@ from urllib.parse import urlsplit
 
 from beside.client import PATIENCE, POLL_SECONDS, Connection
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.encoding import config_files
 from podling.launcher.forking import process_lock
 from tests.ports import free_ports

@@ -10,7 +10,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit import addresses
-from podling.aiokit.packet_rules import Call, Rules
+from podling.firewall.packet_rules import Call, Rules
 from podling.node import shim_rules
 from podling.node.listen_records import ListenRecords
 from podling.node.network import policy_table

@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address
 from typing import Protocol
 
-from podling.aiokit import address_sets, addresses
-from podling.aiokit.address_sets import AddressSet
+from podling.aiokit import addresses
+from podling.firewall import address_sets
+from podling.firewall.address_sets import AddressSet
 from podling.node.network.address_pool import AddressPool, NetworkError, parse_range
 from podling.node.network.host_ports import HostPort, HostPorts
 from podling.node.network.kernel.namespaces import Namespace

@@ -9,8 +9,8 @@ import struct
 from collections.abc import Mapping
 from ipaddress import IPv4Network
 
-from podling.aiokit.address_sets import IPV4, AddressSet
-from podling.aiokit.packet_rules import PORT_MAX, Call, Direction, Permit, Ports, Rules
+from podling.firewall.address_sets import IPV4, AddressSet
+from podling.firewall.packet_rules import PORT_MAX, Call, Direction, Permit, Ports, Rules
 from podling.node.network.kernel import nftables as nft
 from podling.node.network.kernel.nftables import Chain, Sets
 from podling.node.network.router import policy_table_name, veth_name

@@ -14,10 +14,11 @@ import aiohttp
 from yarl import URL
 
 from podling.aiokit.tls import verifying_context
-from podling.cluster import cluster_file, kubectl_program
-from podling.cluster.cluster_file import Cluster
-from podling.cluster.cluster_network import AUTO, ClusterNetwork
+from podling.cluster.clients import kubectl_program
 from podling.cluster.layout import Layout
+from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
 from podling.launcher import machine_limits
 from podling.launcher.machine_limits import Abilities
 from podling.node.images import references

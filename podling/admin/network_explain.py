@@ -5,13 +5,14 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from podling.aiokit import address_sets, addresses
-from podling.aiokit.packet_rules import PORT_MAX, Call
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster
+from podling.aiokit import addresses
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.policy_topology import topology
+from podling.cluster.network.policy_topology import topology
+from podling.cluster.state.cluster_file import Cluster
+from podling.firewall import address_sets
+from podling.firewall.packet_rules import PORT_MAX, Call
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta

@@ -5,10 +5,10 @@ from dataclasses import replace
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
-from podling.cluster import optional_parts
-from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
-from podling.cluster.cluster_file import Cluster
+from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.config import optional_parts
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
 
 REQUEST_SECONDS = 10.0
 NAMES_MAX = 10

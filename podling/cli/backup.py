@@ -16,11 +16,12 @@ from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, duration
 from podling.cli.progress import progress, say
 from podling.cli.value_types import UserPath
-from podling.cluster import cluster_file, roster
-from podling.cluster.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
 from podling.cluster.private_files import LOCK_SECONDS, locked
+from podling.cluster.state import cluster_file
 from podling.cluster.waiting import Deadline
 from podling.kube import kinds
 from podling.kube.objects.errors import ApiError

@@ -15,14 +15,14 @@ from podling.cli import chaos_api
 from podling.cli.cluster import local_cluster
 from podling.cli.options import completing, directory, duration, output_format
 from podling.cli.value_types import WholeDuration
-from podling.cluster import cluster_file, faults
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file, faults
 from podling.launcher.chaos import injector, targets
 from podling.launcher.chaos.injector import Chaos
 from podling.node.runtime.shim.sockets import pod_cuts
 
 BUGS = ("stale-read", "commit-without-quorum")
-"""The names in `podling.programs.injected_bugs`, which takes long to import."""
+"""The names in `podling.programs.store.injected_bugs`, which takes long to import."""
 
 _complete = completing(lambda layout: targets.names(cluster_file.load(layout.cluster_file)))
 _target = click.argument("target", shell_complete=_complete)

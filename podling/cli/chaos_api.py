@@ -9,8 +9,8 @@ import click
 
 from podling.cli.options import directory, duration, output_format
 from podling.cli.value_types import WholeDuration
-from podling.cluster.admin_client import AdminClient
 from podling.cluster.api_faults import Faults
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object

@@ -8,7 +8,7 @@ import click
 
 from podling.aiokit import durations
 from podling.cli.options import directory, duration, output_format
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 
 MARGIN = 10.0

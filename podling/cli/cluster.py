@@ -19,21 +19,18 @@ from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
 from podling.cli.value_types import Timeout, UserPath, WholeDuration
-from podling.cluster import (
-    cluster_file,
-    reconfiguration,
-    roster,
-    security_files,
-    settings,
-    user_kubeconfig,
-)
-from podling.cluster.api_client import ProbeError
-from podling.cluster.cluster_file import Cluster
+from podling.cluster import reconfiguration
+from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.config import security_files, settings
+from podling.cluster.config.setting_rows import Section
 from podling.cluster.errors import ClusterError, LauncherError
+from podling.cluster.identity import user_kubeconfig
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
 from podling.cluster.private_files import LOCK_SECONDS
-from podling.cluster.setting_rows import Section
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
 from podling.cluster.waiting import Deadline
 from podling.launcher import machine_limits, outdated
 from podling.launcher.local_cluster import LocalCluster

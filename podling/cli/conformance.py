@@ -10,7 +10,7 @@ import click
 import podling
 from podling.cli.options import directory
 from podling.cli.value_types import UserPath
-from podling.cluster import kubectl_program
+from podling.cluster.clients import kubectl_program
 from podling.cluster.layout import Layout
 
 TEST_SECONDS = 300

@@ -7,8 +7,8 @@ from podling.aiokit import ids
 from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cli.value_types import Timeout
-from podling.cluster import secret_keys
 from podling.cluster.errors import LauncherError
+from podling.cluster.identity import secret_keys
 from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.encryption import configuration
 from podling.controlplane.apiserver.encryption.configuration import PLAIN, TYPES, Key, Kms, Provider

@@ -10,7 +10,7 @@ import click
 
 import podling
 from podling.aiokit.durable_files import UNFINISHED
-from podling.cluster import kubectl_program
+from podling.cluster.clients import kubectl_program
 from podling.programs.standalone.envtest import etcd, flags
 
 VERSION = "podling"

@@ -17,10 +17,11 @@ from podling.aiokit.file_trees import remove_tree
 from podling.cli.options import directory
 from podling.cli.progress import progress
 from podling.cli.value_types import UserPath
-from podling.cluster import cluster_file, docker_logins
 from podling.cluster.errors import LauncherError
+from podling.cluster.identity import docker_logins
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from podling.launcher import stored_images
 from podling.node.images import archives, layers, references, unfinished_pulls
 from podling.node.images.descriptors import Descriptor, InvalidImage

@@ -9,8 +9,10 @@ import yaml
 from podling.admin.machines.administration import check_administers
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory
-from podling.cluster import cluster_file, credentials, roster, user_kubeconfig
+from podling.cluster.identity import credentials, user_kubeconfig
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import cluster_file
 
 
 @click.command()

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from podling.cli.options import directory
-from podling.cluster import kubectl_program
+from podling.cluster.clients import kubectl_program
 from podling.cluster.layout import Layout
 from podling.launcher import strays
 from podling.launcher.forking import process_lock

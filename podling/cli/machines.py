@@ -11,9 +11,9 @@ from podling.cli.options import directory, duration
 from podling.cli.progress import progress, say
 from podling.cli.status import aligned
 from podling.cli.value_types import Timeout
-from podling.cluster import membership, roster
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
+from podling.cluster.machines import membership, roster
 from podling.cluster.waiting import Deadline
 from podling.kube.objects import timestamps
 

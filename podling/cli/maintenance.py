@@ -16,11 +16,12 @@ from podling.aiokit import durable_files
 from podling.cli.cluster import announcing_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
-from podling.cluster import cluster_file, membership
-from podling.cluster.api_client import ProbeError
+from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
+from podling.cluster.machines import membership
 from podling.cluster.private_files import write_private
+from podling.cluster.state import cluster_file
 from podling.controlplane.store.machine import commands
 from podling.launcher import outdated, supervision
 from podling.launcher.forking.process_lock import AlreadyRunning

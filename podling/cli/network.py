@@ -7,8 +7,9 @@ import click
 from podling.admin import network_explain
 from podling.cli.options import directory, output_format
 from podling.cli.progress import say
-from podling.cluster import cluster_file, optional_parts
+from podling.cluster.config import optional_parts
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 
 
 @click.group()

@@ -13,13 +13,13 @@ import click
 
 from podling.aiokit import logs
 from podling.cli.options import directory
-from podling.cluster import cluster_file
-from podling.cluster.cluster_file import shim_of, store_of
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import shim_of, store_of
 from podling.launcher.forking import process_lock, running_code
 from podling.launcher.forking.fork_server import redirect_output
-from podling.launcher.forking.processes import Processes
+from podling.programs.fork_server.processes import Processes
 
 
 @click.command()

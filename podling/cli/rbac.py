@@ -5,8 +5,8 @@ from typing import Any
 import click
 
 from podling.cli.options import directory
-from podling.cluster.admin_client import AdminClient
 from podling.cluster.client_activity import Rbac
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 
 

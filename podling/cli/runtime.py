@@ -9,7 +9,7 @@ import click
 from podling.cli.options import directory
 from podling.cli.setting_options import setting_options
 from podling.cli.value_types import UserPath
-from podling.cluster import image_policy_file
+from podling.cluster.config import image_policy_file
 from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.shim import read_only_python

@@ -9,9 +9,9 @@ from click.core import ParameterSource
 
 from podling.cli.sections import SectionOption
 from podling.cli.value_types import UserPath
-from podling.cluster import settings, settings_file
-from podling.cluster.flag_values import SettingsError
-from podling.cluster.setting_rows import Flag, Setting
+from podling.cluster.config import settings, settings_file
+from podling.cluster.config.flag_values import SettingsError
+from podling.cluster.config.setting_rows import Flag, Setting
 
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 

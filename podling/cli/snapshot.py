@@ -6,7 +6,7 @@ from urllib.parse import quote
 import click
 
 from podling.cli.options import directory
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
 

@@ -14,10 +14,13 @@ from podling.aiokit import durations
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.cluster import local_cluster
 from podling.cli.options import directory, output_format
-from podling.cluster import clock_file, cluster_file, optional_parts, roster, secret_keys
-from podling.cluster.admin_client import AdminClient, Unreachable
-from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
+from podling.cluster.config import optional_parts
+from podling.cluster.identity import secret_keys
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import clock_file, cluster_file
+from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.kube.objects.errors import ApiError
 from podling.launcher import health, machine_limits, stored_images, strays, stuck_objects
 from podling.launcher.chaos import api_rules

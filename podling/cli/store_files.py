@@ -14,7 +14,7 @@ import click
 from podling.admin.backups import snapshot_download
 from podling.admin.backups.snapshot_download import Endpoint
 from podling.cli.value_types import Timeout, UserPath
-from podling.cluster import etcd_urls
+from podling.cluster.config import etcd_urls
 from podling.cluster.errors import LauncherError
 from podling.controlplane.store.offline import (
     force_new_cluster,

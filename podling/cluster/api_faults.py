@@ -7,7 +7,7 @@ from typing import Any, Self, TypedDict, Unpack
 from urllib.parse import quote
 
 from podling.aiokit import durations
-from podling.cluster.admin_client import TIMEOUT, AdminClient
+from podling.cluster.clients.admin_client import TIMEOUT, AdminClient
 from podling.cluster.waiting import wait_for
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-from podling.cluster.admin_client import TIMEOUT, AdminClient
+from podling.cluster.clients.admin_client import TIMEOUT, AdminClient
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects.meta import Object
 

@@ -9,23 +9,17 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
-from podling.cluster import (
-    addresses,
-    cluster_file,
-    etcd_urls,
-    in_memory,
-    membership,
-    roster,
-    secret_keys,
-    security_files,
-    settings,
-)
-from podling.cluster.cluster_file import Cluster
-from podling.cluster.cluster_network import ClusterNetwork, check_pool
+from podling.cluster.config import etcd_urls, in_memory, security_files, settings
 from podling.cluster.errors import LauncherError
+from podling.cluster.identity import secret_keys
 from podling.cluster.layout import ETCD_FILES, Layout
+from podling.cluster.machines import membership, roster
+from podling.cluster.machines.roster import Machine, Roster
+from podling.cluster.network import addresses
+from podling.cluster.network.cluster_network import ClusterNetwork, check_pool
 from podling.cluster.private_files import write_private
-from podling.cluster.roster import Machine, Roster
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
 from podling.compat import old_names
 from podling.kube.objects import own_volumes
 

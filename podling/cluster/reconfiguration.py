@@ -5,11 +5,12 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from podling.cluster import admission_flags, membership, settings
-from podling.cluster.cluster_file import HOLLOW_NODES, Cluster
 from podling.cluster.cluster_spec import ClusterSpec, etcd_files
+from podling.cluster.config import admission_flags, settings
+from podling.cluster.config.setting_rows import Restart
 from podling.cluster.layout import Layout
-from podling.cluster.setting_rows import Restart
+from podling.cluster.machines import membership
+from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 
 
 def requested(spec: ClusterSpec, say: Callable[[str], None]) -> dict[str, Any]:

@@ -2,9 +2,27 @@
 
 _API = "controlplane.apiserver"
 _MOVES = {
+    ("aiokit", "firewall"): "address_sets packet_rules",
+    ("cluster", "cluster.clients"): "admin_client api_client idle_connections kubectl_program",
+    ("cluster", "cluster.config"): (
+        "admission_flags allowed_clients etcd_urls flag_values image_policy_file in_memory "
+        "ingress_ports optional_parts scheduler_config security_files setting_rows settings "
+        "settings_file timings user_flags"
+    ),
+    ("cluster", "cluster.identity"): (
+        "certificates credentials docker_logins kubeconfigs roster_watch secret_keys tls "
+        "user_kubeconfig"
+    ),
+    ("cluster", "cluster.machines"): "machine_messages machine_reports membership roster",
+    ("cluster", "cluster.network"): "addresses cluster_network policy_topology recent_networks",
+    ("cluster", "cluster.state"): "clock_file cluster_file faults",
     (_API, _API): "access:authorization documents:discovery service_claims:allocators",
     (_API, f"{_API}.bootstrap"): "cluster_dns default_policy new_objects published_objects",
     (_API, f"{_API}.frontends"): "cluster_grpc:grpc",
+    (_API, "controls"): (
+        "activity client_controls control_surroundings:surroundings faults snapshots "
+        "write_trace:traces"
+    ),
     (f"{_API}.access", _API): "authn:users",
     (f"{_API}.access", f"{_API}.admission.rules"): (
         "escalation node_restriction:node_writes pod_credentials signer_permissions"
@@ -18,32 +36,35 @@ _MOVES = {
     (f"{_API}.access.bootstrap_policy", f"{_API}.authorization.bootstrap_policy"): (
         "cluster_roles controller_roles namespace_roles policy rules"
     ),
+    (f"{_API}.activity", "controls.activity"): "changes least_roles quiet suggestions usage",
     (f"{_API}.cluster_grpc", f"{_API}.frontends.grpc"): (
         "health message_budget objects server status_codes"
     ),
     (f"{_API}.documents", f"{_API}.discovery"): "discovery gnostic issuer openapi swagger",
+    (f"{_API}.faults", "controls.faults"): "ledger requests rules service views watches",
     (f"{_API}.registry", f"{_API}.admission"): (
-        "access_plugins:built_in admission:chain admission_plugins:built_in class_plugins:built_in "
-        "existing:listers storage_plugins:built_in"
+        "access_plugins:built_in admission:chain admission_plugins:built_in "
+        "class_plugins:built_in existing:listers storage_plugins:built_in"
     ),
-    (f"{_API}.registry", f"{_API}.admission.rules"): "quota_charge",
     (f"{_API}.registry", f"{_API}.admission.plugins"): (
         "limit_ranger resource_quota service_account_admission:service_account"
     ),
+    (f"{_API}.registry", f"{_API}.admission.rules"): "quota_charge",
     (f"{_API}.rest", f"{_API}.frontends"): (
         "http_server inprocess_transport pipe request_bodies stream_sink web_socket_body"
     ),
     (f"{_API}.rest", f"{_API}.rest.handlers"): (
-        "component_statuses evictions kubelet_logs:node_client logs own_usage proxied_links "
-        "proxy proxy_targets resource_metrics reviews streams subresources token_requests "
-        "unstored"
+        "component_statuses evictions kubelet_logs:node_client logs own_usage proxied_links proxy "
+        "proxy_targets resource_metrics reviews streams subresources token_requests unstored"
     ),
     (f"{_API}.service_claims", f"{_API}.allocators"): (
         "claim_repair node_ports service_addresses service_node_ports"
     ),
+    (f"{_API}.snapshots", "controls.snapshots"): "control plan restoring",
+    (f"{_API}.write_trace", "controls.traces"): "records subscriptions writers writes",
     ("controlplane.controllers", "kube.objects"): "pod_state",
-    ("controlplane.store.machine", "controlplane.store.machine"): "later_commands:flat_commands",
     ("controlplane.replica.members", "controlplane.replica"): "membership_changes",
+    ("controlplane.store.machine", "controlplane.store.machine"): "later_commands:flat_commands",
     ("kube", "kube.client"): "http_transport kubeconfig transport",
     ("kube", "kube.control"): (
         "async_workqueue event_recorder event_series informer leader_election lease_record "
@@ -57,24 +78,26 @@ _MOVES = {
     ("kube", "kube.patches"): "json_patch merge_patch strategic_merge",
     ("launcher", ""): "programs",
     ("launcher", "admin"): "backups machines",
-    ("launcher", "cluster"): (
-        "addresses api_probe:api_client certificates cluster_file cluster_network cluster_spec "
-        "credentials docker_logins errors flag_values images kubeconfigs layout private_files "
-        "recent_networks scheduler_config timings tls waiting"
-    ),
+    ("launcher", "cluster"): "cluster_spec errors images layout private_files waiting",
+    ("launcher", "cluster.clients"): "api_probe:api_client",
+    ("launcher", "cluster.config"): "flag_values scheduler_config timings",
+    ("launcher", "cluster.identity"): "certificates credentials docker_logins kubeconfigs tls",
+    ("launcher", "cluster.network"): "addresses cluster_network recent_networks",
+    ("launcher", "cluster.state"): "cluster_file",
     ("launcher", "launcher.forking"): "preloading",
     ("launcher", "programs.adapters"): "storage_socket this_machine:local_cloud_provider",
     ("launcher", "programs.standalone"): "apiserver kubelet runtime store",
     ("launcher", "programs.standalone.store"): "made_certificates:auto_tls",
-    ("launcher.apiserver", "cluster"): "user_flags",
+    ("launcher.apiserver", "cluster.config"): "user_flags",
     ("launcher.apiserver", "programs.standalone.apiserver"): (
         "apiserver_certificates apiserver_process apiserver_settings authentication_files "
         "authentication_flags"
     ),
     ("launcher.backups", "admin.backups"): "archive inheritance schedule",
-    ("launcher.kubelet", "node.kubelet.shutdown"): "logind power_signal",
     ("launcher.chaos", "launcher.chaos"): "processes:injector",
-    ("launcher.kubelet", "programs.adapters"): "halt_server",
+    ("launcher.forking", "programs.fork_server"): "processes",
+    ("launcher.kubelet", "node.kubelet.shutdown"): "logind power_signal",
+    ("launcher.kubelet", "programs.node"): "halt_server",
     ("launcher.kubelet", "programs.standalone.kubelet"): (
         "configuration_file kubelet_process kubelet_settings"
     ),
@@ -82,25 +105,28 @@ _MOVES = {
     ("launcher.machines", "admin.machines"): (
         "administration diagnosis joining tokens tunnel_probe upgrades"
     ),
-    ("launcher.machines", "cluster"): "membership messages:machine_messages roster roster_watch",
+    ("launcher.machines", "cluster.identity"): "roster_watch",
+    ("launcher.machines", "cluster.machines"): "membership messages:machine_messages roster",
     ("launcher.machines", "launcher.chaos"): "link_faults:links",
     ("launcher.machines.agent", "admin.agent"): (
         "address_checks agent_client agent_server forwarder lifecycle registrar remote_volumes "
         "replica_monitor reporter store_members"
     ),
-    ("launcher.programs", "programs"): (
-        "agent_process:machine_agent hollow_process:hollow_nodes node_network node_process:node "
-        "server_process:replica shim_process:shim store_process:store"
+    ("launcher.programs", "programs.machine"): "agent_process:process",
+    ("launcher.programs", "programs.node"): (
+        "hollow_process:hollow_nodes node_network:network node_process:process shared_watches "
+        "shim_process:shim"
     ),
-    ("launcher.programs", "programs.adapters"): (
-        "cluster_report embedded_storage external_etcd shared_watches"
+    ("launcher.programs", "programs.replica"): (
+        "cluster_report external_etcd server_process:process"
     ),
+    ("launcher.programs", "programs.store"): "embedded_storage store_process:process",
     ("launcher.runtime", "programs.standalone.runtime"): "cri_server runtime_process",
     ("launcher.storage_socket", "programs.adapters.storage_socket"): (
         "frame_writer messages storage_client storage_server"
     ),
     ("launcher.store", "admin.backups"): "snapshot_download",
-    ("launcher.store", "cluster"): "member_urls:etcd_urls",
+    ("launcher.store", "cluster.config"): "member_urls:etcd_urls",
     ("launcher.store", "programs.standalone.store"): (
         "config_file store_certificates store_flags store_identity store_process store_settings "
         "token_keys token_options"
@@ -112,9 +138,34 @@ _MOVES = {
     ("node.kubelet.streaming", "node.kubelet.server"): "stream_handlers stream_requests",
     ("node.runtime", "node.runtime.cri"): "nri",
     ("node.runtime.nri", "node.runtime.cri.nri"): "messages plugins ttrpc",
+    ("node.runtime.shim.stdio", "node.runtime.shim"): "attachments",
+    ("programs", "controls"): "clock fault_watch",
+    ("programs", "controls.snapshots"): "replica_snapshots:stored",
+    ("programs", "controls.traces"): "replica_raft:raft",
+    ("programs", "programs.in_memory"): "memory_cluster:cluster memory_server:api_server",
+    ("programs", "programs.machine"): "machine_agent:process",
+    ("programs", "programs.node"): (
+        "hollow_nodes node_enforcer:enforcer node_http:http_proxy node_mesh:mesh "
+        "node_network:network node_policies:policies policy_context shim"
+    ),
+    ("programs", "programs.replica"): (
+        "managers replica_api:api_settings replica_audit:audit_settings replica_controls:controls "
+        "replica_managers:manager_settings replica_peers:peers "
+        "replica_traffic:traffic_controllers type_tables"
+    ),
+    ("programs", "programs.store"): "injected_bugs",
+    ("programs.adapters", "controls"): "forks simulated_pods",
+    ("programs.adapters", "controls.snapshots"): "snapshot_files",
+    ("programs.adapters", "programs.node"): "halt_server shared_watches",
+    ("programs.adapters", "programs.replica"): "cluster_report external_etcd",
+    ("programs.adapters", "programs.store"): "embedded_storage",
+    ("programs.clock", "controls.clock"): "control history member sockets stepping wiring",
+    ("simulate", f"{_API}.storage"): "memory_storage",
+    ("simulate", "node.hollow"): (
+        "hollow_nodes hollow_runtime pod_commands pod_rules runtime:memory_runtime"
+    ),
     ("simulate", "simulate.checkers"): "histories linearizability revision_order store_model",
     ("simulate", "simulate.store"): "disk disk_content network snapshot_stream",
-    ("node.runtime.shim.stdio", "node.runtime.shim"): "attachments",
 }
 """(old package, new package) -> the modules that moved, as `name` or `old_name:new_name`."""
 

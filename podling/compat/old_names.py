@@ -23,6 +23,10 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
+    "podling.programs.in_memory": {"run": "podling.programs.in_memory.process:run"},
+    "podling.programs.node": {"run": "podling.programs.node.process:run"},
+    "podling.programs.replica": {"run": "podling.programs.replica.process:run"},
+    "podling.programs.store": {"run": "podling.programs.store.process:run"},
 }
 """Module -> old name -> current `module:name`, which is imported on first use."""
 

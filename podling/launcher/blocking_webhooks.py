@@ -5,7 +5,7 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 
-from podling.cluster.api_client import ProbeError
+from podling.cluster.clients.api_client import ProbeError
 from podling.controlplane.apiserver.admission.dynamic import self_blocking
 from podling.kube import kinds
 from podling.kube.objects import label_selectors, meta, pod_state

@@ -5,9 +5,9 @@ import os
 import signal
 from collections.abc import Callable, Sequence
 
-from podling.cluster.cluster_file import SHIM_SUFFIX
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import SHIM_SUFFIX
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher.forking import process_lock
 from podling.node.kubelet.volumes import node_mounts

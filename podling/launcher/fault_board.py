@@ -6,11 +6,11 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import faults
-from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX
-from podling.cluster.faults import Fault, FaultFile
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import locked
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX
+from podling.cluster.state.faults import Fault, FaultFile
 from podling.cluster.waiting import wait_for
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.node.runtime.shim import process_table

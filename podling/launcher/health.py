@@ -4,10 +4,10 @@ import shutil
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from podling.cluster import membership
-from podling.cluster.cluster_file import Cluster, member_of
-from podling.cluster.faults import Fault
 from podling.cluster.layout import Layout
+from podling.cluster.machines import membership
+from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.cluster.state.faults import Fault
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.fault_board import FaultBoard

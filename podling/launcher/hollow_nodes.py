@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 from typing import Any
 
-from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
-from podling.cluster.cluster_file import HOLLOW_LABEL, HOLLOW_NODES, Cluster
+from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import HOLLOW_LABEL, HOLLOW_NODES, Cluster
 from podling.kube.kinds import NODE
 from podling.kube.objects import conditions, meta
 from podling.launcher.forking import process_lock

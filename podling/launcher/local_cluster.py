@@ -18,21 +18,16 @@ import podling
 from podling.aiokit.durable_files import UNFINISHED
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
-from podling.cluster import (
-    addresses,
-    clock_file,
-    cluster_file,
-    cluster_network,
-    cluster_spec,
-    in_memory,
-    membership,
-    reconfiguration,
-)
-from podling.cluster.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster import cluster_spec, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.config import in_memory
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
+from podling.cluster.machines import membership
+from podling.cluster.network import addresses, cluster_network
 from podling.cluster.private_files import try_lock
+from podling.cluster.state import clock_file, cluster_file
+from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
 from podling.launcher import hollow_nodes, outdated, strays, supervision

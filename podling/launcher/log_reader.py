@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import BinaryIO
 
 from podling.aiokit.logs import OLDER_FILES
-from podling.cluster.cluster_file import member_of
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import member_of
 
 COMPONENTS = {
     "apiserver": ("controlplane.apiserver",),

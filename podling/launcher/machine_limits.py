@@ -4,8 +4,8 @@ import contextlib
 import socket
 from dataclasses import dataclass
 
-from podling.cluster.cluster_file import Cluster, shim_of
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster, shim_of
 from podling.node.runtime.shim import protocol
 
 ASK_SECONDS = 1.0

@@ -5,8 +5,8 @@ import shlex
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from podling.cluster.cluster_file import Cluster
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
 from podling.kube.objects import meta, own_volumes
 from podling.kube.objects.meta import Object
 

@@ -4,10 +4,10 @@ import contextlib
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from podling.cluster import cluster_file
-from podling.cluster.cluster_file import SHIM_SUFFIX, Cluster
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import SHIM_SUFFIX, Cluster
 from podling.kube.objects.errors import ApiError
 from podling.launcher.forking import fork_client, running_code
 

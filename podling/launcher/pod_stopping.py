@@ -1,6 +1,6 @@
 """Asks the node agents to stop their pods gracefully before any other process is stopped.
 
-`podling.programs.adapters.halt_server` describes the protocol. If an agent does not take part, for
+`podling.programs.node.halt_server` describes the protocol. If an agent does not take part, for
 example because it is of an older release, its shim stops the pods and gives them 5 seconds.
 """
 
@@ -15,9 +15,9 @@ import socket
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from podling.cluster.cluster_file import SHIM_SUFFIX, shim_of
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import SHIM_SUFFIX, shim_of
 from podling.cluster.waiting import Deadline, wait_for
 from podling.launcher.forking import fork_client, process_lock
 from podling.node.runtime.shim import process_table

@@ -5,11 +5,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from podling.cluster import cluster_file, membership
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
+from podling.cluster.machines import membership
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
 from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
 from podling.launcher import hollow_nodes

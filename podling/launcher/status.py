@@ -8,10 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
-from podling.cluster import addresses, cluster_file
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster, NodeEntry, ReplicaEntry, shim_of, store_of
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.layout import Layout
+from podling.cluster.network import addresses
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster, NodeEntry, ReplicaEntry, shim_of, store_of
 from podling.compat import old_names
 from podling.kube.objects import conditions, meta
 from podling.launcher import hollow_nodes

@@ -8,9 +8,9 @@ from functools import cache, partial
 from http import HTTPStatus
 from itertools import islice
 
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, timestamps

@@ -13,9 +13,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
+from podling.cluster.state import cluster_file
 from podling.launcher.forking import fork_client, process_lock
 
 NAME = "supervisor"

@@ -1,9 +1,13 @@
 """The programs that a cluster's processes run, each assembled from its components.
 
-    replica, store, node, shim     the processes of `podling up`
-    machine_agent, hollow_nodes    the processes of clusters with several machines or hollow nodes
-    adapters/                      what connects components that do not know each other
-    standalone/                    `podling store`, `apiserver`, `kubelet` and `runtime`
+    fork_server/    imports the other programs, and forks their processes
+    replica/        an API server with the scheduler and the controllers
+    store/          one Raft member
+    node/           a node process, its shim, and the process of all hollow nodes
+    machine/        the machine agent of a cluster of several machines
+    in_memory/      a whole cluster in one process
+    standalone/     `podling store`, `apiserver`, `kubelet`, `runtime` and `envtest`
+    adapters/       what several of these programs use to connect their components
 
-Only this package puts different components together. Their logic does not belong here.
+Real processes are assembled only here. The logic of a component does not belong here.
 """

@@ -30,13 +30,13 @@ from podling.controlplane.apiserver.frontends.inprocess_transport import InProce
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.client.transport import Transport
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.simulate.api_link import ApiLink
-from podling.simulate.memory_storage import MemoryStorage
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 

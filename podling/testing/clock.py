@@ -3,7 +3,7 @@
 import math
 from datetime import datetime, timedelta
 
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 
 TIMEOUT = 120.0
 MARGIN = 10.0

@@ -6,10 +6,10 @@ import random
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.identity.tls import replicas_transport
 from podling.cluster.layout import ADMIN
-from podling.cluster.tls import replicas_transport
 from podling.compat import old_names
 from podling.controlplane.controllers import selection
 from podling.kube.client.client import Client

@@ -13,13 +13,13 @@ from urllib.parse import quote
 
 from podling.aiokit import ids
 from podling.aiokit.file_trees import remove_tree
-from podling.cluster import kubectl_program
-from podling.cluster.admin_client import TIMEOUT, AdminClient, Unreachable
-from podling.cluster.api_client import ProbeError
 from podling.cluster.api_faults import Faults
 from podling.cluster.client_activity import Rbac, wait_until_quiet
-from podling.cluster.faults import IN_MEMORY, ChaosError
+from podling.cluster.clients import kubectl_program
+from podling.cluster.clients.admin_client import TIMEOUT, AdminClient, Unreachable
+from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.private_files import write_private
+from podling.cluster.state.faults import IN_MEMORY, ChaosError
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.private_files import write_private
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Self, TypedDict, Unpack
 
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 
 
 class Match(TypedDict, total=False):

@@ -11,7 +11,7 @@ from http import HTTPStatus
 import aiohttp
 
 from podling.aiokit.tasks import TaskSet
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 
 PROTOCOL = "v4.channel.k8s.io"
 DATA = b"\0"

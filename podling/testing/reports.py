@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from urllib.parse import urlencode
 
-from podling.cluster.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.kube import kinds
 from podling.kube.encoding import yaml_writer
 from podling.kube.kinds import Kind

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
 from podling.kube.kinds import Kind

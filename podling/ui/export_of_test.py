@@ -8,9 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
-from podling.cluster import cluster_file, roster
-from podling.cluster.admin_client import AdminClient
+from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import cluster_file
 from podling.kube.client import kubeconfig
 from podling.ui import export, session
 from podling.ui.views.timeline.following import WRITERS

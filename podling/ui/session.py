@@ -8,8 +8,9 @@ from random import Random
 
 from podling.aiokit import ids
 from podling.aiokit.tasks import TaskSet
-from podling.cluster import cluster_file, roster
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import cluster_file
 from podling.kube.client import kubeconfig
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig

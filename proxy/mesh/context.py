@@ -4,8 +4,8 @@ from collections.abc import Set
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.aiokit.address_sets import AddressSet
 from podling.aiokit.clock import WallClock
+from podling.firewall.address_sets import AddressSet
 from podling.proxy.guard import Guard
 from podling.proxy.pods import PodDirectory
 from podling.proxy.routes.node_context import NodeContext

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Mapping
 
-from podling.aiokit import address_sets
+from podling.firewall import address_sets
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.objects import meta

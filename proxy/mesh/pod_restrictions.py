@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 
-from podling.aiokit.packet_rules import Ports
+from podling.firewall.packet_rules import Ports
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.proxy.mesh import callers, names, settings

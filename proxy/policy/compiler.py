@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 
-from podling.aiokit import address_sets
-from podling.aiokit.address_sets import EVERYTHING, AddressSet
-from podling.aiokit.packet_rules import Direction, Permit, Ports, Rules
+from podling.firewall import address_sets
+from podling.firewall.address_sets import EVERYTHING, AddressSet
+from podling.firewall.packet_rules import Direction, Permit, Ports, Rules
 from podling.proxy.pods import Pod
 from podling.proxy.policy.policies import EGRESS, INGRESS, NamedPort, PodPeer, Policy, Rule
 from podling.proxy.policy.restrictions import Restriction, limits, narrowed

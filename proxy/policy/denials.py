@@ -1,6 +1,6 @@
 """Records Events about denied connections, within limits."""
 
-from podling.aiokit.packet_rules import Call
+from podling.firewall.packet_rules import Call
 from podling.kube.control.event_recorder import WARNING, EventRecorder
 from podling.kube.objects.meta import Object
 from podling.proxy.pods import Pod

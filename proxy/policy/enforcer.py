@@ -8,8 +8,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NoReturn, Protocol
 
-from podling.aiokit import address_sets, addresses
-from podling.aiokit.packet_rules import Call, Rules
+from podling.aiokit import addresses
+from podling.firewall import address_sets
+from podling.firewall.packet_rules import Call, Rules
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING, EventRecorder
 from podling.kube.control.informer import InformerFactory

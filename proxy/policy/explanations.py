@@ -4,8 +4,8 @@ from collections.abc import Iterable, Sequence
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
-from podling.aiokit.address_sets import IPV4
-from podling.aiokit.packet_rules import Call
+from podling.firewall.address_sets import IPV4
+from podling.firewall.packet_rules import Call
 from podling.proxy.policy.compiler import FROM_NODES, World
 from podling.proxy.policy.frontends import Frontend
 from podling.proxy.policy.policies import EGRESS, INGRESS

@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from podling.aiokit import address_sets
-from podling.aiokit.address_sets import AddressSet
-from podling.aiokit.packet_rules import Direction, Permit, Ports, Rules
+from podling.firewall import address_sets
+from podling.firewall.address_sets import AddressSet
+from podling.firewall.packet_rules import Direction, Permit, Ports, Rules
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.proxy.policy.topology import CLUSTER_DNS, DNS_PORT, INGRESS_PROXY, Topology

@@ -3,8 +3,8 @@
 from ipaddress import ip_network
 from typing import NamedTuple
 
-from podling.aiokit.address_sets import AddressSet
-from podling.aiokit.packet_rules import PORT_MAX, Ports
+from podling.firewall.address_sets import AddressSet
+from podling.firewall.packet_rules import PORT_MAX, Ports
 from podling.kube.objects import label_selectors, meta
 from podling.kube.objects.label_selectors import LabelSelector
 from podling.kube.objects.meta import Object

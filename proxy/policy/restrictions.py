@@ -10,8 +10,8 @@ from functools import reduce
 from itertools import pairwise
 from typing import NamedTuple
 
-from podling.aiokit.address_sets import EVERYTHING, AddressSet
-from podling.aiokit.packet_rules import PORT_MAX, Call, Direction, Permit, Ports
+from podling.firewall.address_sets import EVERYTHING, AddressSet
+from podling.firewall.packet_rules import PORT_MAX, Call, Direction, Permit, Ports
 from podling.proxy.pods import Pod
 from podling.proxy.policy.policies import NamedPort
 from podling.proxy.policy.topology import INGRESS_PROXY, Topology

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from ipaddress import IPv4Network
 
-from podling.aiokit.address_sets import AddressSet
+from podling.firewall.address_sets import AddressSet
 from podling.proxy.pods import Pod
 
 INGRESS_PROXY, CLUSTER_DNS = -1, -2

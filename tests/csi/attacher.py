@@ -14,8 +14,8 @@ from pathlib import Path
 from grpc import StatusCode
 
 from podling.aiokit.tasks import TaskSet
+from podling.cluster.identity.tls import replicas_transport
 from podling.cluster.layout import ADMIN, Layout
-from podling.cluster.tls import replicas_transport
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects.errors import Conflict, NotFound

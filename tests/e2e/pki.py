@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 
 
 class Pki:

@@ -7,7 +7,7 @@ import pytest
 
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
-from tests.podling.cluster.test_admission_flags import file_with, inline
+from tests.podling.cluster.config.test_admission_flags import file_with, inline
 
 pytestmark = pytest.mark.e2e
 

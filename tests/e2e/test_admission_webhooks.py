@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from podling.testing.cluster import ClusterNamespace, KubectlError
 from tests.controlplane.apiserver.admission.dynamic.hooks import rule
 from tests.controlplane.apiserver.server import HOST, Certificates

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
 from podling.testing.cluster import TestCluster

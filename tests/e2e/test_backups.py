@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually
 

@@ -6,8 +6,9 @@ import subprocess
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import cluster_file, credentials
+from podling.cluster.identity import credentials
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from tests.e2e.shell import Shell
 from tests.e2e.test_rough_use import SMALL, run_pod
 

@@ -7,10 +7,10 @@ from random import Random
 
 import pytest
 
-from podling.cluster import faults
-from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
+from podling.cluster.state import faults
 from podling.kube import kinds
 from podling.launcher.chaos import Chaos, ChaosError
 from podling.launcher.fault_board import FaultBoard

@@ -11,8 +11,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from podling.controls.clock.history import KEPT_REVISIONS
 from podling.kube.objects.errors import ApiError
-from podling.programs.clock.history import KEPT_REVISIONS
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 from podling.testing.handle import ClusterHandle

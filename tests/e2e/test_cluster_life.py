@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from podling.launcher.forking import process_lock
 from podling.node.runtime.shim import process_table
 from tests.e2e.inner_pytest import inner_pytest

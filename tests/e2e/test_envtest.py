@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.admin_client import AdminClient, Unreachable
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.objects import errors
 from podling.testing.objects import ObjectHelpers
 from tests.e2e.shell import PODLING

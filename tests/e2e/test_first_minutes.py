@@ -11,7 +11,7 @@ import sys
 import pytest
 import yaml
 
-from podling.cluster import kubectl_program
+from podling.cluster.clients import kubectl_program
 from tests.e2e.shell import PODLING
 from tests.node.images import made_images
 from tests.node.images.registry import serving

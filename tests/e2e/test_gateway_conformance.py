@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from podling.cluster import cluster_file
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually

@@ -5,7 +5,7 @@ import urllib.request
 
 import pytest
 
-from podling.cluster.api_client import ProbeError
+from podling.cluster.clients.api_client import ProbeError
 from podling.kube.objects import errors, meta
 from podling.testing.cluster import ManifestError, UnknownKind, WaitError
 from tests.e2e.test_in_memory import CRD, GREETING, config_map, pod, workload

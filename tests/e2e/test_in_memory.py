@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.waiting import wait_for
 from podling.kube import kinds
 from podling.kube.objects import errors, meta

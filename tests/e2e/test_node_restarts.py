@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.cluster_file import shim_of
 from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import shim_of
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.waiting import eventually
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster import cluster_file
+from podling.cluster.state import cluster_file
 from podling.launcher.forking import process_lock
 from tests.e2e.shell import Shell
 from tests.e2e.waiting import eventually

@@ -8,8 +8,8 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 
-from podling.cluster import cluster_file
-from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.state import cluster_file
 from podling.simulate.checkers import linearizability
 from podling.simulate.checkers.histories import Recorder
 from tests.e2e.waiting import eventually

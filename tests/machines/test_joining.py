@@ -14,11 +14,12 @@ from podling import __version__
 from podling.admin.machines import joining
 from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import certificates, credentials, roster, tls
-from podling.cluster.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.machine_messages import JoinRequest
-from podling.cluster.roster import MachineError
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.identity import certificates, credentials, tls
+from podling.cluster.machines import roster
+from podling.cluster.machines.machine_messages import JoinRequest
+from podling.cluster.machines.roster import MachineError
+from podling.cluster.network.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
 from podling.cluster.waiting import Deadline
 from podling.controlplane.store.machine import commands
 from tests.e2e.waiting import eventually

@@ -10,8 +10,8 @@ from contextlib import closing
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import addresses
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
+from podling.cluster.network import addresses
 from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.table import Certificate
 from podling.proxy.mesh import authority, names

@@ -5,7 +5,9 @@ import shutil
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import certificates, cluster_file, credentials, roster
+from podling.cluster.identity import certificates, credentials
+from podling.cluster.machines import roster
+from podling.cluster.state import cluster_file
 from tests.e2e.pki import Pki
 from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, join_line

@@ -4,7 +4,7 @@ import base64
 
 import pytest
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.waiting import eventually
 

@@ -1,4 +1,4 @@
-from podling.aiokit.packet_rules import Call
+from podling.firewall.packet_rules import Call
 from podling.node.shim_rules import ShimRules
 
 FORMAT_1 = """/no/such/pipe

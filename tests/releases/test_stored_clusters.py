@@ -6,8 +6,8 @@ from functools import partial
 
 import pytest
 
-from podling.cluster import roster
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
 from tests.e2e.conftest import podling
 from tests.e2e.waiting import eventually
 from tests.proxy.policy.objects import policy

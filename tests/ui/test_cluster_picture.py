@@ -1,7 +1,7 @@
 """What the view Cluster makes of reports, faults, nodes and pods."""
 
-from podling.cluster import faults
-from podling.cluster.faults import Fault
+from podling.cluster.state import faults
+from podling.cluster.state.faults import Fault
 from podling.kube.objects import meta
 from podling.ui.views.cluster import node_board
 from podling.ui.views.cluster.consensus import ELECTION_SECONDS, Consensus

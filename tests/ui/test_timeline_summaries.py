@@ -1,6 +1,6 @@
 import pytest
 
-from podling.controlplane.apiserver.activity import changes
+from podling.controls.activity import changes
 from podling.ui.views.timeline import summaries
 
 

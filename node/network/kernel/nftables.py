@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network
 
-from podling.aiokit.address_sets import IPV4, AddressSet
+from podling.firewall.address_sets import IPV4, AddressSet
 from podling.node.network.kernel import netlink
 from podling.node.network.kernel.netlink import Message, attribute, nested
 

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
 
-from podling.cluster.cluster_file import Cluster
-from podling.cluster.roster import Machine, MachineError
+from podling.cluster.machines.roster import Machine, MachineError
+from podling.cluster.state.cluster_file import Cluster
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 

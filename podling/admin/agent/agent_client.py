@@ -5,10 +5,10 @@ from typing import TypeVar
 import aiohttp
 import msgspec
 
-from podling.cluster import tls
-from podling.cluster.addresses import AGENT_PORT
+from podling.cluster.identity import tls
 from podling.cluster.layout import Layout
-from podling.cluster.roster import Machine
+from podling.cluster.machines.roster import Machine
+from podling.cluster.network.addresses import AGENT_PORT
 
 T = TypeVar("T")
 

@@ -12,12 +12,12 @@ from podling.admin.agent.registrar import Registrar
 from podling.admin.agent.reporter import Reporter
 from podling.admin.encryption.key_file import KeyFile
 from podling.aiokit.web_server import WebServer
-from podling.cluster.addresses import AGENT_PORT
-from podling.cluster.cluster_file import AGENT
-from podling.cluster.credentials import ADMINISTRATOR, MACHINE_UID, MACHINES, MASTERS
+from podling.cluster.identity.credentials import ADMINISTRATOR, MACHINE_UID, MACHINES, MASTERS
 from podling.cluster.layout import Layout
-from podling.cluster.machine_messages import JoinRequest
-from podling.cluster.roster import Machine, MachineError, TryAgain
+from podling.cluster.machines.machine_messages import JoinRequest
+from podling.cluster.machines.roster import Machine, MachineError, TryAgain
+from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.state.cluster_file import AGENT
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError

@@ -13,11 +13,12 @@ from podling.admin.agent import agent_client
 from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.cluster import certificates, credentials, membership
-from podling.cluster.cluster_file import AGENT, Cluster
+from podling.cluster.identity import certificates, credentials
 from podling.cluster.layout import Layout
+from podling.cluster.machines import membership
+from podling.cluster.machines.roster import Machine
 from podling.cluster.private_files import write_private
-from podling.cluster.roster import Machine
+from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.launcher import supervision
 
 log = logging.getLogger(__name__)

@@ -20,11 +20,19 @@ from podling.admin.machines import tokens, upgrades
 from podling.admin.machines.tokens import Grant, Token
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.cluster import certificates, credentials, membership
-from podling.cluster.cluster_file import AGENT, HOLLOW_LABEL, Cluster
+from podling.cluster.identity import certificates, credentials
 from podling.cluster.layout import ADMIN, Layout
-from podling.cluster.machine_messages import JoinRequest, Offer, Report
-from podling.cluster.roster import CONFIG_MAP, KEY, NAMESPACE, Machine, MachineError, Roster
+from podling.cluster.machines import membership
+from podling.cluster.machines.machine_messages import JoinRequest, Offer, Report
+from podling.cluster.machines.roster import (
+    CONFIG_MAP,
+    KEY,
+    NAMESPACE,
+    Machine,
+    MachineError,
+    Roster,
+)
+from podling.cluster.state.cluster_file import AGENT, HOLLOW_LABEL, Cluster
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError

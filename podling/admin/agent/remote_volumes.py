@@ -1,9 +1,9 @@
 """Volume directories across machines: the agent of the machine that has the disk does the work."""
 
 from podling.admin.agent import agent_client
-from podling.cluster import roster
 from podling.cluster.layout import ADMIN, Layout
-from podling.cluster.roster import Machine
+from podling.cluster.machines import roster
+from podling.cluster.machines.roster import Machine
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.objects import own_volumes
 from podling.kube.objects.meta import Object

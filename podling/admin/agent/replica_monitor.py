@@ -13,11 +13,11 @@ import aiohttp
 
 from podling.admin.agent import agent_client
 from podling.aiokit.tasks import OnDeath, TaskSet
-from podling.cluster import roster
-from podling.cluster.addresses import API_PORT
 from podling.cluster.layout import Layout
-from podling.cluster.machine_messages import Hello
-from podling.cluster.roster import Machine, Roster
+from podling.cluster.machines import roster
+from podling.cluster.machines.machine_messages import Hello
+from podling.cluster.machines.roster import Machine, Roster
+from podling.cluster.network.addresses import API_PORT
 
 log = logging.getLogger(__name__)
 

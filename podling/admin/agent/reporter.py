@@ -14,12 +14,14 @@ from podling.admin.agent.store_members import StoreMembers
 from podling.admin.backups import schedule
 from podling.admin.machines import tunnel_probe
 from podling.aiokit.clock import WallClock
-from podling.cluster import addresses, certificates, membership
-from podling.cluster.cluster_file import AGENT, Cluster
-from podling.cluster.credentials import MACHINE_UID
+from podling.cluster.identity import certificates
+from podling.cluster.identity.credentials import MACHINE_UID
 from podling.cluster.layout import Layout
-from podling.cluster.machine_messages import Hello, Link, Report
-from podling.cluster.roster import Machine
+from podling.cluster.machines import membership
+from podling.cluster.machines.machine_messages import Hello, Link, Report
+from podling.cluster.machines.roster import Machine
+from podling.cluster.network import addresses
+from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError

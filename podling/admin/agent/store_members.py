@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 
 import grpc.aio
 
-from podling.cluster.roster import Machine, MachineError, TryAgain
+from podling.cluster.machines.roster import Machine, MachineError, TryAgain
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
 from podling.controlplane.store import errors
 

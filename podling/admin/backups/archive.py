@@ -34,13 +34,15 @@ from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
 from podling.aiokit.durable_files import replacing, sync_folder
 from podling.aiokit.file_trees import remove_tree
-from podling.cluster import clock_file, cluster_file, cluster_spec, secret_keys
-from podling.cluster.cluster_file import Cluster, store_of
-from podling.cluster.cluster_network import ClusterNetwork
+from podling.cluster import cluster_spec
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
+from podling.cluster.identity import secret_keys
 from podling.cluster.layout import RESTORING, Layout
+from podling.cluster.network.cluster_network import ClusterNetwork
 from podling.cluster.private_files import write_private
+from podling.cluster.state import clock_file, cluster_file
+from podling.cluster.state.cluster_file import Cluster, store_of
 from podling.cluster.waiting import reported
 from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
 from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub

@@ -6,10 +6,10 @@ import dataclasses
 from collections.abc import Set
 from typing import Any
 
-from podling.cluster.cluster_file import Cluster
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.config.settings import STORED
 from podling.cluster.errors import LauncherError
-from podling.cluster.settings import STORED
+from podling.cluster.state.cluster_file import Cluster
 
 
 def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:

@@ -5,11 +5,12 @@ from typing import Any
 import grpc
 
 from podling.aiokit import ids
-from podling.cluster import cluster_file, secret_keys
+from podling.cluster.identity import secret_keys
+from podling.cluster.identity.secret_keys import KEY_BYTES
 from podling.cluster.layout import Layout
+from podling.cluster.machines.roster import MachineError, TryAgain
 from podling.cluster.private_files import locked
-from podling.cluster.roster import MachineError, TryAgain
-from podling.cluster.secret_keys import KEY_BYTES
+from podling.cluster.state import cluster_file
 from podling.controlplane.apiserver.encryption import configuration
 from podling.controlplane.apiserver.encryption.configuration import Kms
 from podling.controlplane.kmspb import kms_pb2

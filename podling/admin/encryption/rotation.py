@@ -10,12 +10,13 @@ from podling.admin.encryption import plan
 from podling.admin.encryption.key_file import KeyFile
 from podling.admin.encryption.plan import Providers
 from podling.admin.machines.administration import check_administers
-from podling.cluster import cluster_file, roster
-from podling.cluster.addresses import AGENT_PORT
-from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.roster import MachineError, Roster, TryAgain
+from podling.cluster.machines import roster
+from podling.cluster.machines.roster import MachineError, Roster, TryAgain
+from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.state import cluster_file
 from podling.cluster.waiting import Deadline
 from podling.controlplane.apiserver.encryption import configuration
 from podling.controlplane.apiserver.encryption.configuration import Provider

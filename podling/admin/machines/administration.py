@@ -8,11 +8,12 @@ from podling.admin.machines import tokens
 from podling.admin.machines.tokens import Grant, Token
 from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
-from podling.cluster import cluster_file, membership, roster
-from podling.cluster.addresses import AGENT_PORT
-from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.layout import Layout
-from podling.cluster.roster import Machine, MachineError, Roster
+from podling.cluster.machines import membership, roster
+from podling.cluster.machines.roster import Machine, MachineError, Roster
+from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.state import cluster_file
 from podling.cluster.waiting import reported
 
 SECRETS = f"/api/v1/namespaces/{roster.NAMESPACE}/secrets"

@@ -4,12 +4,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from podling.cluster import machine_reports
-from podling.cluster.api_client import ApiProbe
-from podling.cluster.cluster_file import Cluster
+from podling.cluster.clients.api_client import ApiProbe
 from podling.cluster.layout import Layout
-from podling.cluster.machine_messages import CLOCK_SKEW_MAX, Report
-from podling.cluster.roster import Machine
+from podling.cluster.machines import machine_reports
+from podling.cluster.machines.machine_messages import CLOCK_SKEW_MAX, Report
+from podling.cluster.machines.roster import Machine
+from podling.cluster.state.cluster_file import Cluster
 from podling.kube.objects import timestamps
 from podling.launcher import status
 

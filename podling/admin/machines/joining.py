@@ -19,15 +19,18 @@ from podling.admin.machines import tokens, tunnel_probe
 from podling.admin.machines.tokens import Token
 from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
-from podling.cluster import addresses, certificates, cluster_file, credentials, membership, roster
-from podling.cluster.addresses import AGENT_PORT
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster
-from podling.cluster.cluster_network import ClusterNetwork
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.identity import certificates, credentials
 from podling.cluster.layout import Layout
-from podling.cluster.machine_messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
+from podling.cluster.machines import membership, roster
+from podling.cluster.machines.machine_messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
+from podling.cluster.machines.roster import Machine, MachineError
+from podling.cluster.network import addresses
+from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.network.cluster_network import ClusterNetwork
 from podling.cluster.private_files import write_private
-from podling.cluster.roster import Machine, MachineError
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster
 from podling.cluster.waiting import Deadline
 
 PROBE_SECONDS = 8.0

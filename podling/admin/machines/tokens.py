@@ -12,7 +12,7 @@ import re
 from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
-from podling.cluster.roster import NAMESPACE, Machine, MachineError
+from podling.cluster.machines.roster import NAMESPACE, Machine, MachineError
 from podling.kube.objects import timestamps
 
 SECRET_TYPE = "podling.io/join-token"

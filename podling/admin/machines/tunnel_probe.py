@@ -12,7 +12,7 @@ import socket
 import threading
 from collections.abc import Iterator
 
-from podling.cluster.roster import MachineError
+from podling.cluster.machines.roster import MachineError
 from podling.node.network.firewall import VXLAN_PORT, VXLAN_PROBE_REPLY
 
 REQUEST = b"ping"

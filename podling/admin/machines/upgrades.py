@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from podling.admin.machines.diagnosis import MachineState
-from podling.cluster import settings
-from podling.cluster.machine_messages import version_skew
-from podling.cluster.roster import Machine, MachineError
-from podling.cluster.settings import Settings
+from podling.cluster.config import settings
+from podling.cluster.config.settings import Settings
+from podling.cluster.machines.machine_messages import version_skew
+from podling.cluster.machines.roster import Machine, MachineError
 
 PROTECTIONS = (
     "admission_control_config_file",

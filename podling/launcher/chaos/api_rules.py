@@ -4,12 +4,12 @@ import logging
 from collections.abc import Callable, Sequence
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import faults
-from podling.cluster.admin_client import AdminClient, Unreachable
-from podling.cluster.api_client import ApiProbe
 from podling.cluster.api_faults import Faults
-from podling.cluster.cluster_file import member_of
-from podling.cluster.faults import Fault
+from podling.cluster.clients.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.api_client import ApiProbe
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import member_of
+from podling.cluster.state.faults import Fault
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object

@@ -15,11 +15,11 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import faults
-from podling.cluster.cluster_file import member_of, store_of
 from podling.cluster.errors import LauncherError
-from podling.cluster.faults import ChaosError as ChaosError
-from podling.cluster.faults import Fault
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import member_of, store_of
+from podling.cluster.state.faults import ChaosError as ChaosError
+from podling.cluster.state.faults import Fault
 from podling.compat import old_names
 from podling.launcher.chaos import api_rules, links, signals, targets
 from podling.launcher.chaos.targets import ROLES, Target

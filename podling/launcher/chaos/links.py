@@ -27,10 +27,10 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from podling.aiokit import ids
-from podling.cluster import membership, roster
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import Cluster
-from podling.cluster.roster import Machine, MachineError
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.machines import membership, roster
+from podling.cluster.machines.roster import Machine, MachineError
+from podling.cluster.state.cluster_file import Cluster
 from podling.launcher.forking import process_lock
 from podling.launcher.local_cluster import LocalCluster
 

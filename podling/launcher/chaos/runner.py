@@ -15,14 +15,14 @@ from typing import Any, TypeVar
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_stopwatch
-from podling.cluster import faults
-from podling.cluster.api_client import ApiProbe, ProbeError
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
-from podling.cluster.faults import ChaosError
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import try_lock
+from podling.cluster.state import faults
+from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
 from podling.kube.objects import meta, pod_state

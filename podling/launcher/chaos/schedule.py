@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from random import Random
 
-from podling.cluster.faults import CUT, DELAY, FULL_DISK, KILL, PAUSE, SLOW_DISK
+from podling.cluster.state.faults import CUT, DELAY, FULL_DISK, KILL, PAUSE, SLOW_DISK
 
 FAULT_SECONDS = (2.0, 8.0)
 """The longest faults outlast a node's grace period, and all of them an election timeout."""

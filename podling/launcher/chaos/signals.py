@@ -4,8 +4,8 @@ import os
 import signal
 from collections.abc import Callable, Collection, Iterable
 
-from podling.cluster.cluster_file import member_of
-from podling.cluster.faults import ChaosError
+from podling.cluster.state.cluster_file import member_of
+from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import wait_for
 from podling.launcher.chaos.targets import Target
 from podling.launcher.fault_board import is_stopped

@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
-from podling.cluster import machine_reports
-from podling.cluster.api_client import ApiProbe, ProbeError
-from podling.cluster.cluster_file import (
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.machines import machine_reports
+from podling.cluster.state.cluster_file import (
     AGENT,
     HOLLOW_NODES,
     Cluster,
@@ -20,7 +20,7 @@ from podling.cluster.cluster_file import (
     shim_of,
     store_of,
 )
-from podling.cluster.faults import IN_MEMORY, ChaosError
+from podling.cluster.state.faults import IN_MEMORY, ChaosError
 from podling.kube.kinds import LEASE, POD
 from podling.launcher import hollow_nodes, outdated
 from podling.launcher.local_cluster import LocalCluster

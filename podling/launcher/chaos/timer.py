@@ -11,8 +11,8 @@ from pathlib import Path
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster import faults
 from podling.cluster.layout import Layout
+from podling.cluster.state import faults
 from podling.cluster.waiting import Deadline
 from podling.launcher.chaos.injector import Chaos
 from podling.launcher.local_cluster import LocalCluster

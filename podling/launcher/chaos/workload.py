@@ -17,8 +17,8 @@ from random import Random
 from typing import Any
 
 from podling.aiokit.clock import system_stopwatch
-from podling.cluster.api_client import ApiProbe, ProbeError, ProbeSession
-from podling.cluster.cluster_file import HOLLOW_LABEL, ReplicaEntry
+from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
+from podling.cluster.state.cluster_file import HOLLOW_LABEL, ReplicaEntry
 from podling.kube import kinds
 from podling.launcher.chaos.verdict import INITIAL, Access
 from podling.simulate.checkers.histories import Recorder

@@ -12,4 +12,4 @@ import sys
 
 from podling.launcher.forking.preloading import preload
 
-sys.exit(preload("podling.launcher.forking.processes").main(*sys.argv[1:]))
+sys.exit(preload("podling.programs.fork_server.processes").main(*sys.argv[1:]))

@@ -12,10 +12,12 @@ import signal
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.file_trees import remove_tree
-from podling.cluster import addresses, cluster_file, credentials
-from podling.cluster.cluster_file import Cluster, NodeEntry, shim_of
+from podling.cluster.identity import credentials
 from podling.cluster.layout import LAUNCHER, Layout
+from podling.cluster.network import addresses
 from podling.cluster.private_files import locked
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster, NodeEntry, shim_of
 from podling.cluster.waiting import wait_for
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.fork_client import ForkClient

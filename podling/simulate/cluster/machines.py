@@ -16,12 +16,12 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.node.hollow.hollow_nodes import HollowNodesConfig, kubelet_configs
+from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.hollow import HOLLOW_PARTS
 from podling.node.kubelet.kubelet import Kubelet
 from podling.simulate.api_server import MemoryApiServer, report_death
-from podling.simulate.hollow_nodes import HollowNodesConfig, kubelet_configs
-from podling.simulate.runtime import MemoryRuntime
 
 RUNS_FOR = "simulate.podling.io/seconds"
 """Pod annotation: seconds after which its containers exit. Without it they run until stopped."""

@@ -1,6 +1,6 @@
 """The simulated control plane: processes with an API server, a scheduler and controllers.
 
-They are assembled the same way as the real ones in `podling.programs.replica`.
+They are assembled the same way as the real ones in `podling.programs.replica.process`.
 """
 
 import asyncio

@@ -11,6 +11,7 @@ from pathlib import Path
 from random import Random
 
 from podling.aiokit.tasks import TaskSet
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.controllers.manager import ControllerConfig
 from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
 from podling.kube import kinds
@@ -25,7 +26,6 @@ from podling.simulate.cluster.state import State
 from podling.simulate.cluster.user import User
 from podling.simulate.cluster.wall_clock import SteppingClock
 from podling.simulate.event_loop import Stuck, VirtualTime
-from podling.simulate.memory_storage import MemoryStorage
 from podling.simulate.traces import Trace, Violation
 
 #: Raises Violation or AssertionError if the cluster does not do what it should.

@@ -21,9 +21,9 @@ from podling.controlplane.apiserver.request.messages import ApiRequest, ApiRespo
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.interface import Storage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 NOW = 1_700_000_000.0

@@ -14,7 +14,7 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
     ApiServerConfig,
@@ -22,7 +22,7 @@ from podling.controlplane.apiserver.api_server import (
 )
 from podling.controlplane.apiserver.frontends.http_server import HttpServerConfig, TlsFiles
 from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClientFiles
-from podling.simulate.memory_storage import MemoryStorage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, never
 
 HOST = "127.0.0.1"

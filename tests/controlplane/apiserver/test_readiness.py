@@ -3,7 +3,7 @@
 import asyncio
 
 from podling.controlplane.apiserver.storage.interface import GetResult, Unavailable
-from podling.simulate.memory_storage import MemoryStorage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import Api, running_api
 
 

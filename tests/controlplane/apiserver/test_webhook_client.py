@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from podling.controlplane.apiserver.webhook_client import WebhookClient, WebhookError
 from tests.controlplane.apiserver.custom_resources.webhook import Webhook, running_webhook
 

@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCor
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
@@ -35,7 +36,6 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import TOKEN_KEY, FakeNodeLogs
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, GrpcTransportConfig

@@ -6,10 +6,10 @@ from dataclasses import replace
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube import kinds
 from podling.kube.objects import meta, resource_claims
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.controllers.world import CONFIG, World, running
 from tests.controlplane.scheduler.devices.objects import GPUS, a_claim, a_slice, gpu, typed
 from tests.controlplane.scheduler.objects import node, pod

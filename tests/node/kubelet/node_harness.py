@@ -18,11 +18,11 @@ from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
+from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.simulate.api_server import MemoryApiServer
-from podling.simulate.runtime import MemoryRuntime
 from tests.node.kubelet.certificates import Certificates
 
 DEADLINE = 30.0

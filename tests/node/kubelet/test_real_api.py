@@ -13,15 +13,15 @@ import aiohttp
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects.meta import Object
+from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
-from podling.simulate.runtime import MemoryRuntime
 from tests.controlplane.apiserver.server import Certificates, Kubectl, Server, running_server
 from tests.waiting import until
 

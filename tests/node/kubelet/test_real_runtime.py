@@ -16,11 +16,11 @@ from podling.aiokit.ids import random_uuid, system_rng
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects.meta import Object
+from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.logs.container_logs import LogRequestError
 from podling.node.network.pod_network import LoopbackNetwork
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.simulate.api_server import MemoryApiServer
-from podling.simulate.runtime import MemoryRuntime
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.certificates import Certificates
 from tests.node.kubelet.node_harness import Node, condition, phase_is, state_of

@@ -8,8 +8,8 @@ from ipaddress import IPv4Address, IPv4Network
 
 import pytest
 
-from podling.aiokit.address_sets import EVERYTHING, AddressSet, parse
-from podling.aiokit.packet_rules import Call, Direction, Permit, Ports, Rules
+from podling.firewall.address_sets import EVERYTHING, AddressSet, parse
+from podling.firewall.packet_rules import Call, Direction, Permit, Ports, Rules
 from podling.node.listen_records import ListenRecords
 from podling.node.network.kernel.rtnetlink import mac_of
 from podling.node.network.packet_filter import NodeFilter

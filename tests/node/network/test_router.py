@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.cluster_network import AUTO, ClusterNetwork
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
 from podling.node.network import shared_router
 from podling.node.network.host_ports import HostPort
 from podling.node.network.kernel import netlink, nftables

@@ -9,10 +9,12 @@ from click.testing import CliRunner
 from podling.cli.cluster import up
 from podling.cli.main import main
 from podling.cli.setting_options import given_settings
-from podling.cluster import cluster_file, reconfiguration, settings
-from podling.cluster.cluster_file import Cluster, NodeEntry, ReplicaEntry
+from podling.cluster import reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.config import settings
 from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster, NodeEntry, ReplicaEntry
 
 CLUSTER = Cluster(
     1, 2, "127.9.0.0/16", "127.9.0.1", 6443, "127.9.0.10", "local",

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from podling.cli.main import main
 from podling.cli.value_types import Duration, Timeout, UserPath, WholeDuration
-from podling.cluster import flag_values
+from podling.cluster.config import flag_values
 
 
 def parameters(command=main, path="podling"):

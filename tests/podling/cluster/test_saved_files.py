@@ -6,11 +6,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from podling.cluster import cluster_file, scheduler_config
+from podling.cluster.config import scheduler_config
+from podling.cluster.config.user_flags import read_token_file
 from podling.cluster.errors import LauncherError
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
-from podling.cluster.user_flags import read_token_file
+from podling.cluster.state import cluster_file
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.scheduler.configuration import loading
 from podling.kube.client import kubeconfig

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster import addresses
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import DirectoryError, Layout
+from podling.cluster.network import addresses
 from podling.cluster.private_files import locked
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher.forking import fork_client, process_lock

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object

@@ -15,10 +15,10 @@ import aiohttp
 from aiohttp import web
 
 from podling.aiokit import addresses
-from podling.aiokit.address_sets import AddressSet
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
+from podling.firewall.address_sets import AddressSet
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder

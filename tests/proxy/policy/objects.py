@@ -2,7 +2,7 @@
 
 from ipaddress import IPv4Network
 
-from podling.aiokit.address_sets import AddressSet
+from podling.firewall.address_sets import AddressSet
 from podling.proxy.pods import read_pod
 from podling.proxy.policy.compiler import World
 from podling.proxy.policy.policies import read_policy

@@ -6,9 +6,9 @@ from random import Random
 
 import pytest
 
-from podling.aiokit import packet_rules
-from podling.aiokit.address_sets import AddressSet, parse
-from podling.aiokit.packet_rules import Call
+from podling.firewall import packet_rules
+from podling.firewall.address_sets import AddressSet, parse
+from podling.firewall.packet_rules import Call
 from podling.proxy.policy import explanations, frontends
 from podling.proxy.policy.compiler import ENTRIES_MAX
 from podling.proxy.policy.frontends import Frontend

@@ -1,4 +1,4 @@
-from podling.aiokit.packet_rules import Call
+from podling.firewall.packet_rules import Call
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.proxy.policy.denials import PER_CALLER, PER_NODE, PERIOD, Denials

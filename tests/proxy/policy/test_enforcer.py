@@ -9,9 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from podling.aiokit.address_sets import parse
-from podling.aiokit.packet_rules import Call
 from podling.aiokit.tasks import TaskSet
+from podling.firewall.address_sets import parse
+from podling.firewall.packet_rules import Call
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder

@@ -5,8 +5,8 @@ import itertools
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.aiokit.address_sets import AddressSet, parse
-from podling.aiokit.packet_rules import Call, Direction, Permit, Ports, Rules
+from podling.firewall.address_sets import AddressSet, parse
+from podling.firewall.packet_rules import Call, Direction, Permit, Ports, Rules
 from podling.proxy.mesh import pod_restrictions
 from podling.proxy.pods import read_pod
 from podling.proxy.policy import explanations

@@ -5,7 +5,7 @@ The pod that is called has no filter of its own, so both ends are judged here.
 
 from collections.abc import Sequence
 
-from podling.aiokit.packet_rules import Call, Rules
+from podling.firewall.packet_rules import Call, Rules
 
 _DNS_PORT = 53
 _PROBE_PORTS = (0, 65535)

@@ -16,10 +16,10 @@ import select
 import socket
 from ipaddress import IPv4Address
 
-from podling.aiokit import address_sets, packet_rules
 from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, actual_port
 from podling.aiokit.pidfds import copy_descriptor
+from podling.firewall import address_sets, packet_rules
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.sockets import outgoing, pod_addresses, seccomp

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.aiokit import pem_files
-from podling.cluster import flag_values
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config import flag_values
+from podling.cluster.config.flag_values import SettingsError
 from podling.controlplane.apiserver.aggregation import front_proxy
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 

@@ -15,8 +15,8 @@ import ssl
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
-from podling.cluster import credentials, kubeconfigs
-from podling.cluster.certificates import Authority, CredentialsError, Subject
+from podling.cluster.identity import credentials, kubeconfigs
+from podling.cluster.identity.certificates import Authority, CredentialsError, Subject
 from podling.cluster.layout import ADMIN
 from podling.cluster.private_files import locked
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles, server_context

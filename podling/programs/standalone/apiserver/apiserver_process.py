@@ -8,7 +8,7 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
-from podling.cluster.certificates import CredentialsError
+from podling.cluster.identity.certificates import CredentialsError
 from podling.controlplane.apiserver.api_server import (
     ApiServer,
     ApiServerConfig,

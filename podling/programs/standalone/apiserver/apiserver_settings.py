@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.aiokit import user_paths
-from podling.cluster import admission_flags, etcd_urls, flag_values
-from podling.cluster.etcd_urls import Url
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config import admission_flags, etcd_urls, flag_values
+from podling.cluster.config.etcd_urls import Url
+from podling.cluster.config.flag_values import SettingsError
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.admission.pod_security import policy as pod_security
 from podling.programs.standalone.apiserver.aggregation_flags import AggregationFlags

@@ -6,9 +6,9 @@ CERT-DIR/sa.key     signs the tokens of service accounts; all servers of a clust
 from pathlib import Path
 
 from podling.aiokit import pem_files, user_paths
-from podling.cluster.certificates import CredentialsError, ensure_token_key
+from podling.cluster.config.user_flags import read_token_file
+from podling.cluster.identity.certificates import CredentialsError, ensure_token_key
 from podling.cluster.private_files import locked
-from podling.cluster.user_flags import read_token_file
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.authentication.service_accounts import ServiceAccountConfig

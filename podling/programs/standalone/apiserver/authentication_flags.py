@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from podling.cluster import flag_values
-from podling.cluster.flag_values import SettingsError
-from podling.cluster.user_flags import OidcFlags, check_https
+from podling.cluster.config import flag_values
+from podling.cluster.config.flag_values import SettingsError
+from podling.cluster.config.user_flags import OidcFlags, check_https
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 EXPIRATION_MIN, EXPIRATION_MAX = 3600, 1 << 32

@@ -3,8 +3,8 @@
 import logging
 
 from podling.aiokit import user_paths
-from podling.cluster import flag_values, security_files
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config import flag_values, security_files
+from podling.cluster.config.flag_values import SettingsError
 from podling.controlplane.apiserver.audit import policy
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.audit.log_file import STANDARD_OUTPUT, LogFileConfig

@@ -8,11 +8,11 @@ from podling.aiokit.components import Component
 from podling.aiokit.forkable_loop import ForkableLoop
 from podling.controlplane.apiserver.api_server import ApiServerConfig
 from podling.controlplane.controllers.manager import ControllerConfig
-from podling.programs.managers import Managers, ManagersConfig
-from podling.programs.memory_server import MemoryServer
+from podling.programs.in_memory.api_server import MemoryServer
+from podling.programs.replica.managers import Managers, ManagersConfig
 from podling.programs.standalone.envtest.flags import Mode
 
-CLUSTER = "podling.programs.memory_cluster"
+CLUSTER = "podling.programs.in_memory.cluster"
 DELETING = "garbagecollector,namespace,pvc-protection,pv-protection"
 """The last two remove finalizers that would keep a namespace from being deleted."""
 POD_NETWORK, LOAD_BALANCERS = "240.0.0.0/8", "241.0.0.0/24"

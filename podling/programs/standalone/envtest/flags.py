@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config.flag_values import SettingsError
 
 Mode = Literal["api", "gc", "cluster"]
 

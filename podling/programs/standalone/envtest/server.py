@@ -11,7 +11,7 @@ from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.forkable_loop import ForkableLoop
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_server import ApiServerConfig
-from podling.programs.memory_server import MemoryServer
+from podling.programs.in_memory.api_server import MemoryServer
 from podling.programs.standalone.apiserver import apiserver_config
 from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSettings
 from podling.programs.standalone.envtest.etcd import PARENT_SECONDS

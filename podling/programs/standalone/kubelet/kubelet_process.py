@@ -8,7 +8,7 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.systemd_notifier import SystemdNotifier
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config.flag_values import SettingsError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import try_lock
 from podling.kube.client import kubeconfig

@@ -17,12 +17,13 @@ from urllib.parse import urlsplit
 
 from podling.aiokit import durations
 from podling.aiokit.clock import WallClock
-from podling.cluster import cluster_file, flag_values
-from podling.cluster.certificates import Authority, Subject
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config import flag_values
+from podling.cluster.config.flag_values import SettingsError
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
-from podling.cluster.timings import PROFILES
+from podling.cluster.state import cluster_file
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import Kubeconfig, KubeconfigError
 from podling.kube.objects import names

@@ -21,7 +21,7 @@ from podling.node.network import shared_router
 from podling.node.network.router import Router
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.main import ShimConfig, run_shim
-from podling.programs.shim import node_files
+from podling.programs.node.shim import node_files
 
 SERVER = "podling.programs.standalone.runtime.cri_server"
 """The CRI server's module. It is imported after the fork, so that the shim does not load gRPC."""

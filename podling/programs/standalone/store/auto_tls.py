@@ -11,8 +11,8 @@ import ipaddress
 from collections.abc import Iterable
 
 from podling.aiokit.clock import WallClock
-from podling.cluster.certificates import Authority, Subject
-from podling.cluster.etcd_urls import Url
+from podling.cluster.config.etcd_urls import Url
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.private_files import locked, write_private
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 
 from podling.aiokit import user_paths
-from podling.cluster import etcd_urls, flag_values
-from podling.cluster.etcd_urls import Url
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config import etcd_urls, flag_values
+from podling.cluster.config.etcd_urls import Url
+from podling.cluster.config.flag_values import SettingsError
 from podling.controlplane.store import compaction_policy
 from podling.programs.standalone.store import token_options
 from podling.programs.standalone.store.store_flags import WITHOUT_EFFECT, StoreFlags

@@ -11,8 +11,8 @@ No I/O: `token_keys` reads the files. Unlike in etcd, unknown options are errors
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.cluster import flag_values
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config import flag_values
+from podling.cluster.config.flag_values import SettingsError
 
 FLAG = "auth-token"
 SIMPLE = "simple"

@@ -5,9 +5,9 @@ from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from podling.cluster import faults
-from podling.cluster.cluster_file import member_of, store_of
-from podling.cluster.faults import Fault
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import member_of, store_of
+from podling.cluster.state.faults import Fault
 from podling.ui.views.cluster import injuries
 from podling.ui.views.cluster.log_writes import LogWrites, is_routine
 

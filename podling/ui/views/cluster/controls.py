@@ -8,10 +8,11 @@ from functools import partial
 from random import Random
 from typing import Any
 
-from podling.cluster import cluster_file, roster
-from podling.cluster.cluster_file import Cluster, member_of
-from podling.cluster.faults import Fault
 from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.cluster.state.faults import Fault
 from podling.launcher.chaos import Chaos
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.local_cluster import LocalCluster

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
-from podling.cluster import faults
-from podling.cluster.cluster_file import member_of
-from podling.cluster.faults import Fault
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import member_of
+from podling.cluster.state.faults import Fault
 
 KILLED, PAUSED, CUT_OFF = "Killed", "Paused", "Cut off"
 LABELS = {

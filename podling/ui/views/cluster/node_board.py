@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from typing import Any, Final, NamedTuple
 
-from podling.cluster.cluster_file import HOLLOW_LABEL
+from podling.cluster.state.cluster_file import HOLLOW_LABEL
 from podling.kube.objects import conditions, meta, quantity
 from podling.kube.objects.meta import Object
 from podling.ui.views.workloads import pod_summary

@@ -9,8 +9,8 @@ from typing import Final
 
 import orjson
 
-from podling.controlplane.apiserver.activity import changes
-from podling.controlplane.apiserver.activity.changes import Path
+from podling.controls.activity import changes
+from podling.controls.activity.changes import Path
 from podling.kube.encoding import kept_json
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object

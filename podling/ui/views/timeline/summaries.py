@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import orjson
 
-from podling.controlplane.apiserver.activity.changes import Path
+from podling.controls.activity.changes import Path
 from podling.kube.encoding import yaml_writer
 from podling.kube.objects.meta import Object
 

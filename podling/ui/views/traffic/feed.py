@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from podling.cluster.cluster_file import HOLLOW_LABEL
+from podling.cluster.state.cluster_file import HOLLOW_LABEL
 from podling.kube import kinds
 from podling.kube.client import discovery
 from podling.kube.client.transport import TransportError

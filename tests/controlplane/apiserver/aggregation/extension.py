@@ -9,7 +9,7 @@ from typing import Any
 
 from aiohttp import web
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.kube import kinds
 from podling.kube.client.client import Client

@@ -15,9 +15,9 @@ from podling.controlplane.apiserver.allocators.service_addresses import (
 )
 from podling.controlplane.apiserver.storage import interface as storage
 from podling.controlplane.apiserver.storage.compactor import KEY, Compactor
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.kinds import SERVICE
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, NOW, Api, Ids, running_api
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from podling.cluster.certificates import Authority
+from podling.cluster.identity.certificates import Authority
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.bootstrap import published_objects
-from podling.simulate.memory_storage import MemoryStorage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, TOKEN_KEY, Api, running_api
 
 SERVICE = "/api/v1/namespaces/default/services/kubernetes"

@@ -6,9 +6,9 @@ from typing import Any
 import orjson
 
 from podling.controlplane.apiserver.request import warning_headers
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import Api, Ids, running_api
 from tests.controlplane.apiserver.custom_resources.definitions import (
     CRDS,

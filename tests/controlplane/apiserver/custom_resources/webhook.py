@@ -9,7 +9,7 @@ from pathlib import Path
 import yaml
 from aiohttp import web
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.custom_resources.definitions import definition, version
 from tests.controlplane.apiserver.server import HOST, Certificates

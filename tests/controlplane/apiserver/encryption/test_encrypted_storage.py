@@ -8,7 +8,7 @@ import pytest
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
-from podling.simulate.memory_storage import MemoryStorage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, PATIENCE, config_map, running_api
 from tests.controlplane.apiserver.encryption.files import IDENTITY, kms, static, write
 from tests.controlplane.apiserver.encryption.plugin import Plugin

@@ -14,7 +14,7 @@ import pytest
 from aiohttp import web
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE, PODS, config_map, pod
 from tests.controlplane.apiserver.server import HOST, Certificates, Server, running_server
 from tests.waiting import until

@@ -2,8 +2,8 @@
 
 import asyncio
 
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.controllers.storage.attachment_plan import new_attachment
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import running_api
 
 ATTACHMENTS = "/apis/storage.k8s.io/v1/volumeattachments"

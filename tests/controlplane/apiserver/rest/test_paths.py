@@ -3,8 +3,8 @@
 import pytest
 
 from podling.controlplane.apiserver.storage.interface import Unavailable
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, config_map, running_api
 from tests.waiting import until
 

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from podling.controlplane.apiserver.storage.interface import WriteResult
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, Reply, config_map, running_api
 from tests.controlplane.apiserver.custom_resources import definitions
 from tests.controlplane.apiserver.smallest import smallest

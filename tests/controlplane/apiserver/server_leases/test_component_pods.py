@@ -10,7 +10,7 @@ from podling.controlplane.apiserver.server_leases.component_pods import (
     ReplicaComponents,
 )
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
-from podling.simulate.memory_storage import MemoryStorage
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, Api, running_api
 from tests.controlplane.apiserver.server_leases.test_endpoint_reconciler import (
     LEASE,

@@ -24,8 +24,8 @@ from podling.controlplane.apiserver.storage.interface import (
     Watch,
     WriteResult,
 )
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.simulate.event_loop import VirtualTime
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import (
     CONFIG,
     NOW,

@@ -8,11 +8,11 @@ import pytest
 from podling.aiokit.backoff import Backoff
 from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.storage.interface import Unavailable
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache, WatchCacheConfig
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import PATIENCE, config_map, never
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 

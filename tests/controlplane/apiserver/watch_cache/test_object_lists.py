@@ -9,8 +9,8 @@ import pytest
 
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.storage.interface import Unavailable
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import (
     CONFIG,
     CONFIG_MAPS,

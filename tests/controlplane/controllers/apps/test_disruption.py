@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.controllers.apps import disruption
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
@@ -14,7 +15,6 @@ from podling.kube.objects.errors import TooManyRequests
 from podling.kube.objects.meta import Object
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.controllers.objects import deployment, metadata, pod
 from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import World, running

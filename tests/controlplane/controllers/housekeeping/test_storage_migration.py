@@ -3,11 +3,11 @@
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.simulate.cluster.scenarios.housekeeping import WIDGET, WIDGETS
 from podling.simulate.cluster.user import User
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.aggregation.extension import until
 from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import running

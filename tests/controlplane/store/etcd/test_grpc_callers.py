@@ -8,7 +8,7 @@ import grpc.aio
 import pytest
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.etcdpb import auth_pb2, auth_pb2_grpc, rpc_pb2
 from podling.controlplane.store import auth_requests
 from podling.controlplane.store.config import StoreConfig

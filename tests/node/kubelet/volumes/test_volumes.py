@@ -8,7 +8,7 @@ import pytest
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
-from podling.cluster.certificates import Authority
+from podling.cluster.identity.certificates import Authority
 from podling.kube.objects.meta import Object
 from podling.node import disk_usage
 from podling.node.kubelet.containers import references

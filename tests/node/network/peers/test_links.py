@@ -14,7 +14,7 @@ import pytest
 from podling.aiokit.addresses import listen
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.node.listen_records import ListenRecords

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from podling.admin.backups import inheritance
-from podling.cluster.cluster_file import Cluster, MachineEntry, NodeEntry
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
+from podling.cluster.state.cluster_file import Cluster, MachineEntry, NodeEntry
 
 NEW = Cluster(1, 2, "127.9.0.0/16", "127.9.0.1", 6443, "127.9.0.10", "local", (), ())
 MACHINE = MachineEntry("vm1", "192.0.2.1", "uid", joined=False)

@@ -7,8 +7,8 @@ import pytest
 
 from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
-from podling.cluster.machine_messages import Link, Report
-from podling.cluster.roster import Machine
+from podling.cluster.machines.machine_messages import Link, Report
+from podling.cluster.machines.roster import Machine
 
 DAY = 24 * 3600.0
 MACHINES = (*(Machine(name, "", name) for name in "abc"), Machine("n", "", "n", "node"))

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from podling.admin.machines.tokens import Grant, Token
-from podling.cluster.roster import Machine, MachineError
+from podling.cluster.machines.roster import Machine, MachineError
 
 TOKEN = Token.parse(f"abc123.{'s' * 16}.{'0' * 32}")
 GRANT = Grant(TOKEN.id, TOKEN.digest, expiration=100.0, uses=1)

@@ -8,9 +8,9 @@ from podling.admin.agent.lifecycle import is_due
 from podling.admin.machines import upgrades
 from podling.admin.machines.diagnosis import MachineState
 from podling.admin.machines.upgrades import Release
-from podling.cluster.machine_messages import Report
-from podling.cluster.roster import Machine, MachineError
-from podling.cluster.settings import Settings
+from podling.cluster.config.settings import Settings
+from podling.cluster.machines.machine_messages import Report
+from podling.cluster.machines.roster import Machine, MachineError
 
 REPLICAS = A, B, C = tuple(Machine(name, "", name) for name in "abc")
 NODE = Machine("n", "", "n", "node")

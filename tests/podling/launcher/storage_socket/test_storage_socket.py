@@ -15,11 +15,11 @@ from podling.controlplane.apiserver.storage.interface import (
     Unavailable,
 )
 from podling.controlplane.store.store_server import StoreServer
-from podling.programs.adapters.embedded_storage import EmbeddedStorage
 from podling.programs.adapters.storage_socket import messages
 from podling.programs.adapters.storage_socket.messages import PART_BYTES
 from podling.programs.adapters.storage_socket.storage_client import StorageClient, StoreGone
 from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
+from podling.programs.store.embedded_storage import EmbeddedStorage
 from tests.contract.storage import StorageContract
 from tests.controlplane.store.members import Members
 from tests.waiting import until

@@ -8,9 +8,9 @@ import pytest
 
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.replica import tracing
-from podling.programs.adapters.embedded_storage import EmbeddedStorage
 from podling.programs.adapters.storage_socket import trace_client
 from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
+from podling.programs.store.embedded_storage import EmbeddedStorage
 from tests.controlplane.store.members import Members
 from tests.waiting import until
 

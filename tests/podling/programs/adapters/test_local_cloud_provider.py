@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster import addresses, cluster_file
 from podling.cluster.layout import Layout
+from podling.cluster.network import addresses
+from podling.cluster.state import cluster_file
 from podling.node.kubelet.volumes import node_mounts, sub_paths
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config.flag_values import SettingsError
 from podling.programs.standalone.envtest import flags
 
 KNOWN, SWITCHES = ("api-audiences", "event-ttl", "bootstrap"), ("bootstrap",)

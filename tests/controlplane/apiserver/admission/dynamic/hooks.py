@@ -11,7 +11,7 @@ from typing import Any
 import orjson
 from aiohttp import web
 
-from podling.cluster.certificates import Subject
+from podling.cluster.identity.certificates import Subject
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import Api
 from tests.controlplane.apiserver.server import HOST, Certificates

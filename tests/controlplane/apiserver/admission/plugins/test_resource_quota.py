@@ -7,8 +7,8 @@ import pytest
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.storage.interface import OutcomeUnknown
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod, running_api
 
 QUOTAS = "/api/v1/namespaces/default/resourcequotas"

@@ -15,8 +15,6 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from podling.aiokit.clock import system_wall_clock
-from podling.controlplane.apiserver.client_controls import ClientControls
-from podling.controlplane.apiserver.control_surroundings import Surroundings
 from podling.controlplane.apiserver.frontends.grpc.server import (
     ClusterReport,
     GrpcServer,
@@ -27,6 +25,8 @@ from podling.controlplane.apiserver.frontends.grpc.status_codes import STATUS_ME
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
+from podling.controls.client_controls import ClientControls
+from podling.controls.surroundings import Surroundings
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api
 from tests.controlplane.apiserver.server import HOST, Certificates
 

@@ -5,8 +5,8 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from podling.controlplane.apiserver.storage.interface import GetResult
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects.meta import Object
-from podling.simulate.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import PODS, Api, pod, running_api
 
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from podling.cluster.certificates import CredentialsError
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config.flag_values import SettingsError
+from podling.cluster.identity.certificates import CredentialsError
 from podling.programs.standalone.apiserver import authentication_files
 from podling.programs.standalone.apiserver.authentication_flags import ISSUER, AuthenticationFlags
 

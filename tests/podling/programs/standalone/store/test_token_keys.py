@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.certificates import Authority, Subject
+from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.store import errors
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.jwt_signer import JwtSigner

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from podling.cluster.flag_values import SettingsError
+from podling.cluster.config.flag_values import SettingsError
 from podling.programs.standalone.store.token_options import JwtOptions, parse
 
 

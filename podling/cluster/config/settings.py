@@ -1,0 +1,349 @@
+"""The table of a cluster's settings. Each setting is declared here and nowhere else.
+
+From a row follow its flag of `podling up`, its key in `--config` and in `cluster.yaml`, its field
+of `ClusterSpec` and of the pytest marker, and what `up` and a restore do with it. To add a setting,
+add a row to `Settings` and read `cluster.NAME` where it takes effect.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from podling.cluster.config import (
+    admission_flags,
+    allowed_clients,
+    image_policy_file,
+    optional_parts,
+    security_files,
+    user_flags,
+)
+from podling.cluster.config import ingress_ports as local_ports
+from podling.cluster.config import scheduler_config as scheduler_files
+from podling.cluster.config.setting_rows import Restart, Section, rows, setting
+from podling.cluster.config.timings import PROFILES
+from podling.controlplane.apiserver.admission import configuration as admission
+from podling.controlplane.apiserver.authentication import token_file
+from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.controlplane.controllers import selection
+from podling.node.images.registry_settings import RegistrySettings
+
+AUTO_NETWORK = "auto"
+HOLLOW_NODES_MAX = 20_000
+DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
+POD_ENCRYPTIONS = "none", "tls"
+
+
+def _check_pod_encryption(value: str) -> None:
+    if value not in POD_ENCRYPTIONS:
+        raise ValueError(f"must be {' or '.join(POD_ENCRYPTIONS)}")
+
+
+def _read_scheduler_config(path: Path | str, say: Callable[[str], None]) -> str | None:
+    return scheduler_files.read(Path(path), say) if path else None
+
+
+@dataclass(frozen=True, slots=True)
+class CreationSettings:
+    """Settings that only shape a new cluster. `cluster.yaml` has their results, such as names."""
+
+    replicas: int = setting(
+        3,
+        Section.COMMON,
+        "Number of control-plane replicas. Three survive the loss of one.",
+        limits=(1, 9),
+        current=lambda cluster: len(cluster.replicas),
+    )
+    nodes: int = setting(
+        3,
+        Section.COMMON,
+        "Number of nodes, which run the pods.",
+        limits=(0, 64),
+        current=lambda cluster: cluster.hollow_nodes if cluster.in_memory else len(cluster.nodes),
+    )
+    timings: str = setting(
+        "local",
+        Section.CONTROL_PLANE,
+        "Profile of heartbeats and timeouts: short ones for one machine, longer ones for several "
+        "machines, or those of upstream Kubernetes. With --advertise, the default is 'machines'.",
+        choices=sorted(PROFILES),
+    )
+    network: str = setting(
+        AUTO_NETWORK,
+        Section.NETWORK,
+        "Address range of pods and Services. A private /16 gives each pod a network namespace and "
+        "needs root; 'loopback' gives each pod a loopback address; 'auto' picks a private range "
+        "where that works, and 'loopback' elsewhere.",
+        metavar="auto|loopback|CIDR",
+        current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
+    )
+    advertise: str = setting(
+        "",
+        Section.MACHINES,
+        "Start a cluster that other machines can join at this IP address. This machine then runs "
+        "one replica and one node.",
+        metavar="ADDRESS",
+        current=lambda cluster: cluster.machine and cluster.machine.address,
+    )
+    name: str = setting(
+        "",
+        Section.MACHINES,
+        "Name of this machine; needs --advertise (default: its hostname).",
+        metavar="NAME",
+        current=lambda cluster: cluster.machine and cluster.machine.name,
+    )
+    encrypt_secrets: bool = setting(
+        True,
+        Section.SECURITY,
+        "Encrypt Secrets in the built-in store with a generated key. For an existing cluster or an "
+        "external etcd, use `podling encryption rotate`.",
+    )
+    encryption_provider_config: Path | None = setting(
+        None,
+        Section.SECURITY,
+        "EncryptionConfiguration to copy into the cluster and use instead of a generated key.",
+        path="file",
+    )
+    etcd_cafile: Path | None = setting(
+        None,
+        Section.ETCD,
+        "CA bundle that verifies the etcd servers (default: system trust store).",
+        path="file",
+    )
+    etcd_certfile: Path | None = setting(
+        None, Section.ETCD, "Client certificate to present to etcd (default: none).", path="file"
+    )
+    etcd_keyfile: Path | None = setting(
+        None, Section.ETCD, "Private key of --etcd-certfile.", path="file"
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settings:
+    """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
+
+    in_memory: bool = setting(
+        False,
+        Section.COMMON,
+        "Run the API server, scheduler and controllers in one process that stores nothing on disk, "
+        "with simulated nodes whose pods become Ready but run no process. This is for tests.",
+    )
+    max_nodes: int = setting(
+        0,
+        Section.CAPACITY,
+        "Autoscale up to N nodes while pods are unschedulable (default: no autoscaling).",
+        limits=(0, 64),
+    )
+    max_pods: int = setting(
+        110,
+        Section.CAPACITY,
+        "Maximum number of pods on each node. Above 253, there are enough addresses for only 32 "
+        "nodes, and above 509 for only 16.",
+        limits=(1, 1000),
+    )
+    hollow_nodes: int = setting(
+        0,
+        Section.CAPACITY,
+        "Number of simulated nodes to add. Their pods become Ready but run no process "
+        "(default: none).",
+        limits=(0, HOLLOW_NODES_MAX),
+        restarts=Restart.HOLLOW_NODES,
+    )
+    controllers: str = setting(
+        selection.ALL,
+        Section.CONTROL_PLANE,
+        "Controllers to run, such as '*,-deployment' for all but one, or '' for none.",
+        metavar="LIST",
+        check=selection.enabled,
+        restarts=Restart.REPLICAS,
+    )
+    aggregation: bool = setting(
+        True,
+        Section.CONTROL_PLANE,
+        "Forward requests to the aggregated API servers that APIService objects name.",
+        restarts=Restart.REPLICAS,
+    )
+    api_faults: bool = setting(
+        False,
+        Section.MACHINES,
+        "Let administrators inject faults with `podling chaos api` into this machine's replica. "
+        "On a cluster of one machine, they always may.",
+        restarts=Restart.REPLICAS,
+    )
+    scheduler_config: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "KubeSchedulerConfiguration file (default: the default profile of Kubernetes).",
+        path="file",
+        store=_read_scheduler_config,
+        restarts=Restart.REPLICAS,
+    )
+    """The path of the file in a `ClusterSpec`, and its text in a `Cluster`."""
+    enable_admission_plugins: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "Comma-separated admission plugins to turn on, such as AlwaysPullImages or "
+        "OwnerReferencesPermissionEnforcement (default: those of Kubernetes).",
+        metavar="LIST",
+        repeatable=True,
+        check=admission.enabled,
+        restarts=Restart.REPLICAS,
+    )
+    disable_admission_plugins: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "Comma-separated admission plugins to turn off, such as PodSecurity (default: none). "
+        "ServiceAccount and TaintNodesByCondition block pods unless their controllers run, so "
+        "`podling up` turns them off when --controllers leaves those out.",
+        metavar="LIST",
+        repeatable=True,
+        check=admission.disabled,
+        restarts=Restart.REPLICAS,
+    )
+    admission_control_config_file: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "AdmissionConfiguration file with the defaults and exemptions of Pod Security (default: "
+        "none, so only the labels of a namespace restrict its pods).",
+        path="file",
+        store=lambda path, _: admission_flags.read_config(path),
+        restarts=Restart.REPLICAS,
+    )
+    """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
+    load_balancer_pool: str = setting(
+        "",
+        Section.NETWORK,
+        "Unused addresses of this machine's network to assign to LoadBalancer Services (default: "
+        "addresses that only the cluster's machines can reach).",
+        metavar="CIDR",
+    )
+    ingress_ports: str = setting(
+        "",
+        Section.NETWORK,
+        "Ports on localhost at which Ingresses are served (default: 28000 and 29000 plus a number "
+        "that differs between clusters; `podling status` prints them).",
+        metavar="HTTP,HTTPS",
+        check=local_ports.parse,
+        restarts=Restart.NODES,
+    )
+    disable: str = setting(
+        "",
+        Section.NETWORK,
+        "Built-in part to turn off: ingress, gateway, network-policy or mesh (default: none).",
+        metavar="PART",
+        repeatable=True,
+        check=optional_parts.parse,
+        restarts=Restart.REPLICAS_AND_NODES,
+    )
+    registry_mirror: str = setting(
+        "",
+        Section.NETWORK,
+        "Mirror to try first for images of REGISTRY, which is docker.io if omitted, or '*' for "
+        "all registries.",
+        metavar="[REGISTRY=]URL",
+        repeatable=True,
+        check=lambda text: RegistrySettings.parse(text, ""),
+        restarts=Restart.NODES,
+    )
+    insecure_registry: str = setting(
+        "",
+        Section.NETWORK,
+        "Registry from which to accept any TLS certificate, or plain HTTP.",
+        metavar="HOST[:PORT]",
+        repeatable=True,
+        check=lambda text: RegistrySettings.parse("", text),
+        restarts=Restart.NODES,
+    )
+    image_policy: str = setting(
+        "",
+        Section.NETWORK,
+        "File that lists the allowed registries, and the cosign keys that must have signed their "
+        "images (default: none, so every image may run).",
+        path="file",
+        store=lambda path, _: image_policy_file.read(path),
+        restarts=Restart.NODES,
+    )
+    """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
+    pod_encryption: str = setting(
+        "none",
+        Section.MACHINES,
+        "How to encrypt pod traffic between machines in a private network. With --network "
+        "loopback, it always uses TLS. All machines need the same value.",
+        choices=POD_ENCRYPTIONS,
+        check=_check_pod_encryption,
+        restarts=Restart.NODES,
+    )
+    shared_volumes: str = setting(
+        "",
+        Section.MACHINES,
+        "Directory that all machines mount at the same path. It backs the StorageClass "
+        "podling-shared (default: none, so that class works only on a single machine).",
+        path="directory",
+    )
+    static_tokens: str = setting(
+        "",
+        Section.USERS,
+        flags=(user_flags.TOKEN_AUTH_FILE,),
+        read=lambda token_auth_file: user_flags.read_token_file(token_auth_file),
+        check=token_file.parse,
+        store=lambda text, _: token_file.hashed(text),
+        restarts=Restart.REPLICAS,
+    )
+    """The text of a token file. Only hashes are stored, since every machine reads them."""
+    oidc: OidcConfig = setting(
+        NO_OIDC,
+        Section.USERS,
+        flags=user_flags.OIDC_FLAGS,
+        read=user_flags.read_oidc,
+        restarts=Restart.REPLICAS,
+    )
+    anonymous_auth: bool = setting(
+        True,
+        Section.SECURITY,
+        "Let clients without credentials read the API's health and version.",
+        restarts=Restart.REPLICAS,
+    )
+    allow_from: str = setting(
+        "",
+        Section.SECURITY,
+        "Address range from which clients may connect to the API. The cluster's own machines and "
+        "pods always may (default: every address).",
+        metavar="CIDR",
+        repeatable=True,
+        check=allowed_clients.parse,
+        restarts=Restart.REPLICAS,
+    )
+    audit_log: bool = setting(
+        True,
+        Section.SECURITY,
+        "Write each replica's audit log to the directory `logs` of the cluster.",
+        restarts=Restart.REPLICAS,
+    )
+    audit_policy_file: str = setting(
+        "",
+        Section.SECURITY,
+        "Audit Policy file (default: the metadata of writes, of reads of Secrets and of access to "
+        "containers).",
+        path="file",
+        store=security_files.audit_policy,
+        restarts=Restart.REPLICAS,
+    )
+    """The path of the file in a `ClusterSpec`, and its text in a `Cluster`."""
+    audit_webhook_config_file: str = setting(
+        "",
+        Section.SECURITY,
+        "Kubeconfig of a webhook that also receives the audit events. Every machine with a replica "
+        "needs it at this path (default: none).",
+        path="file",
+        store=security_files.audit_webhook,
+        restarts=Restart.REPLICAS,
+    )
+    etcd_servers: str = setting(
+        "",
+        Section.ETCD,
+        "Comma-separated URLs of an etcd cluster to use instead of the built-in store.",
+        metavar="URL,...",
+    )
+
+
+STORED = rows(Settings)
+ALL = {row.name: row for row in (*rows(CreationSettings), *STORED)}

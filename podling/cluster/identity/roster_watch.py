@@ -1,0 +1,66 @@
+"""Follows this machine's copy of the roster, for processes that authenticate other machines.
+
+The machine agent keeps that file up to date, and it is available after a restart without a quorum.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.cluster.identity.credentials import MACHINE_UID
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.machines.roster import MachineError
+
+INTERVAL = 0.5
+
+
+class RosterWatch:
+    """A component that polls the roster and updates its sets in place; empty with one machine."""
+
+    name = "roster-watch"
+
+    def __init__(self, layout: Layout, fatal: OnDeath) -> None:
+        self._layout = layout
+        self._tasks = TaskSet(self.name, fatal)
+        self._roster: roster.Roster | None = None
+        self.revoked_groups: set[str] = set()
+        """The revoked groups. Every certificate of a removed machine has one of them."""
+        self.nodes: set[tuple[str, str]] = set()
+        """The name and address of each machine's node."""
+        self.replicas: set[str] = set()
+        """The name of each machine's replica."""
+        self.addresses: set[str] = set()
+        """The address of each machine."""
+        self.subscribers: list[Callable[[], None]] = []
+        """The callback that runs after each change."""
+
+    async def start(self) -> None:
+        """Load the roster and begin to follow it. Raises MachineError."""
+        if self._layout.roster.exists():
+            self._load()
+            self._tasks.spawn(self._follow(), name="follow")
+
+    async def stop(self) -> None:
+        await self._tasks.close()
+
+    async def _follow(self) -> None:
+        while True:
+            await asyncio.sleep(INTERVAL)
+            with contextlib.suppress(MachineError):  # `podling status` reports it.
+                self._load()
+
+    def _load(self) -> None:
+        current = roster.load(self._layout)
+        if current != self._roster:
+            self._roster = current
+            self.revoked_groups.update(MACHINE_UID + uid for uid in current.revoked)
+            self.nodes.clear()
+            self.nodes.update((m.node_name, m.address) for m in current.machines if m.has_node)
+            self.addresses.clear()
+            self.addresses.update(m.address for m in current.machines)
+            self.replicas.clear()
+            self.replicas.update(m.replica.name for m in current.replicas)
+            for subscriber in self.subscribers:
+                subscriber()

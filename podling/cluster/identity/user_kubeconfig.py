@@ -1,0 +1,125 @@
+"""Adds a cluster's context to the user's own kubeconfig, and removes it again.
+
+The entries name the files in the cluster's `pki` directory. So no key is copied, renewed
+certificates apply at once, and the paths tell which entries belong to the cluster.
+"""
+
+import contextlib
+import os
+import stat
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from podling.aiokit import user_paths
+from podling.aiokit.durable_files import replacing
+from podling.cluster.errors import LauncherError
+from podling.cluster.identity.kubeconfigs import Access
+from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.waiting import wait_for
+from podling.kube.encoding import config_files, yaml_writer
+
+LOCK_SECONDS = 5.0
+SECTIONS = ("cluster", "user", "context")
+
+
+def search_path(layout: Layout, environment: Mapping[str, str]) -> list[Path]:
+    """Return the user's kubeconfig files, beginning with the one that kubectl would write to."""
+    listed = [Path(each) for each in environment.get("KUBECONFIG", "").split(os.pathsep) if each]
+    others = [path for path in listed if path.resolve() != layout.kubeconfig.resolve()]
+    existing = [path for path in others if path.exists()]
+    return [*(existing or others[-1:]), user_paths.expand("~/.kube/config")]
+
+
+def merge(layout: Layout, server: str, path: Path, name: str) -> bool:
+    """Add or update the context `name`, and return whether it is the current one.
+
+    It becomes current only if no other context is. Raises LauncherError.
+    """
+    access = Access.files(layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN))
+    entries = {
+        "cluster": {"server": server, **access.cluster},
+        "user": dict(access.user),
+        "context": {"cluster": name, "user": name},
+    }
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with _editing(path) as config:
+        own = _own_names(layout, config)
+        for section, fields in entries.items():
+            listed = config[f"{section}s"] = config.get(f"{section}s") or []
+            entry = next((each for each in listed if each["name"] == name), None)
+            if entry is None:
+                listed.append({"name": name, section: fields})
+            elif name in own[section]:
+                entry[section].update(fields)
+            else:
+                raise LauncherError(
+                    f"{path} already has another {section} named {name}; choose a different --name"
+                )
+        config["current-context"] = config.get("current-context") or name
+        return bool(config["current-context"] == name)
+
+
+def remove(layout: Layout, path: Path) -> list[str]:
+    """Remove the cluster's entries, and return the names of its contexts. Raises LauncherError."""
+    if not path.is_file() or not any(_own_names(layout, _load(path)).values()):
+        return []
+    with _editing(path) as config:
+        own = _own_names(layout, config)
+        for section, names in own.items():
+            config[f"{section}s"] = [e for e in _entries(config, section) if e["name"] not in names]
+        if config.get("current-context") in own["context"]:
+            config["current-context"] = ""
+        return own["context"]
+
+
+def _own_names(layout: Layout, config: dict[str, Any]) -> dict[str, list[str]]:
+    def having(section: str, key: str, values: list[str]) -> list[str]:
+        return [e["name"] for e in _entries(config, section) if e[section].get(key) in values]
+
+    clusters = having("cluster", "certificate-authority", [str(layout.certificate("ca"))])
+    users = having("user", "client-key", [str(layout.key(ADMIN))])
+    return {"cluster": clusters, "user": users, "context": having("context", "cluster", clusters)}
+
+
+def _entries(config: dict[str, Any], section: str) -> list[Any]:
+    return config.get(f"{section}s") or []
+
+
+def _load(path: Path) -> dict[str, Any]:
+    try:
+        config = config_files.parse(path.read_bytes()) if path.exists() else None
+    except config_files.FileError as error:
+        raise LauncherError(f"{path}: {error}") from None
+    config = {"apiVersion": "v1", "kind": "Config"} if config is None else config
+    try:
+        for section in SECTIONS:
+            for entry in _entries(config, section):
+                entry.update({"name": entry["name"], section: dict(entry.get(section) or {})})
+    except (AttributeError, LookupError, TypeError, ValueError):
+        raise LauncherError(f"{path} is not a kubeconfig") from None
+    return dict(config)
+
+
+@contextlib.contextmanager
+def _editing(path: Path) -> Iterator[dict[str, Any]]:
+    """Yield the content under kubectl's lock, and save it with the file's mode and owner."""
+    lock, target = Path(f"{path}.lock"), path.resolve()
+
+    def take() -> bool:
+        with contextlib.suppress(FileExistsError):
+            lock.touch(0o600, exist_ok=False)
+            return True
+        return False
+
+    wait_for(take, LOCK_SECONDS, lambda: f"{lock} to go; remove it if no kubectl is running")
+    try:
+        yield (config := _load(path))
+        with replacing(target, durable=True) as file:
+            with contextlib.suppress(FileNotFoundError, PermissionError):
+                before = target.stat()
+                os.fchmod(file.fileno(), stat.S_IMODE(before.st_mode))
+                os.fchown(file.fileno(), before.st_uid, before.st_gid)
+            file.write(yaml_writer.dumps(config))
+    finally:
+        lock.unlink()

@@ -1,0 +1,107 @@
+"""The JSON requests and responses of the machine agent's HTTPS API.
+
+    GET    /v1/hello           anyone           Hello; also whether the caller was removed
+    POST   /v1/echo            anyone           the body again: do full-sized packets pass?
+    POST   /v1/preflight       a token          JoinRequest -> Offer; changes nothing
+    POST   /v1/join            a token          JoinRequest -> Offer, with credentials
+    GET    /v1/report          a machine        Report; with `?links`, they are tried
+    POST   /v1/certificates    a machine        CSRs by identity -> its renewed certificates
+    POST   /v1/dial            administrators   Machine -> those of its ports that are closed
+    DELETE /v1/machines/NAME   administrators
+    PUT    /v1/volumes         administrators   a volume's `csi`: make its folder; DELETE removes it
+    GET    /v1/encryption      kubernetes-admin the text of `pki/encryption.yaml`
+    PUT    /v1/encryption      kubernetes-admin {"expected": TEXT, "text": TEXT}: replace it
+
+An error is `{"message": ...}`; 503 means "try again". Machines of two versions talk to each other:
+unknown fields are ignored, so a new field needs a default.
+"""
+
+from dataclasses import dataclass, field
+
+from podling.cluster.machines.roster import Machine, Roster
+
+CLOCK_SKEW_MAX = 60.0
+"""The seconds by which clocks may differ: ServiceAccount tokens are valid only this much early."""
+
+
+@dataclass(frozen=True, slots=True)
+class Hello:
+    """The response to /v1/hello. It is public, and trusted only after the token's pin is
+    checked.
+    """
+
+    authority: str
+    """The cluster's CA certificate in PEM."""
+    time: float
+    has_store: bool
+    """False if the cluster keeps its objects in an external etcd."""
+    has_tunnel: bool = False
+    """Whether nodes need the UDP port of VXLAN."""
+    removed_from: int = 0
+    """The cluster's id if it has revoked the caller's certificate."""
+
+
+@dataclass(frozen=True, slots=True)
+class JoinRequest:
+    token: str = field(repr=False)
+    machine: Machine
+    version: str
+    signing_requests: dict[str, str] = field(default_factory=dict)
+    """A CSR in PEM for each identity of the joining machine."""
+    knows_protections: bool = False
+    """Whether its version reads encrypted Secrets, and follows the security settings."""
+
+
+@dataclass(frozen=True, slots=True)
+class Offer:
+    cluster: str
+    """The `cluster.yaml` of the machine that answers."""
+    roster: Roster
+    files: dict[str, str] = field(default_factory=dict, repr=False)
+    """The files to write to the `pki` directory, by name."""
+    running: tuple[str, ...] = ()
+    """The machines that are up and have reached the joining one, which must reach them too."""
+
+
+@dataclass(frozen=True, slots=True)
+class Link:
+    """The state of the connection from the reporting machine to another one."""
+
+    round_trip: float = 0.0
+    """The round-trip time in seconds."""
+    clock_offset: float = 0.0
+    """The seconds by which the other machine's clock is ahead."""
+    error: str = ""
+    closed_ports: tuple[int, ...] = ()
+    """The TCP ports that this machine needs there, and cannot connect to."""
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The status of one machine, as its agent reports it."""
+
+    version: str
+    """The version of Podling that the machine runs."""
+    shim_protocol: int = 0
+    store: str = ""
+    """The store's state: `leader`, `follower`, `learner`, `no leader` or `down`; empty if none."""
+    stopped: tuple[str, ...] = ()
+    """The machine's processes that should be running but are not."""
+    serving: tuple[str, ...] = ()
+    """The machines whose API servers respond to this one and have a quorum."""
+    links: dict[str, Link] = field(default_factory=dict)
+    certificates_expire: float = 0.0
+    """When the machine's certificates expire, in Unix time."""
+    backup_overdue: bool = False
+    unbound_ports: tuple[int, ...] = ()
+    """The machine's TCP ports on which nothing listens yet, for example while it starts."""
+    cluster_version: int = 0
+    """The cluster version in its store; 0 if it has no store, or the store does not respond."""
+
+
+def version_skew(ours: str, theirs: str) -> int:
+    """Return by how many minor versions `theirs` is ahead. Machines may differ by at most one."""
+    (major, minor), (their_major, their_minor) = (
+        map(int, version.split(".")[:2]) for version in (ours, theirs)
+    )
+    return (their_major - major) * 100 + their_minor - minor

@@ -1,0 +1,168 @@
+"""Chooses a cluster's addresses and ports on this machine, and proves them free by binding.
+
+On Linux all of 127.0.0.0/8 is the machine's own, so each cluster gets a /16 of it:
+
+    127.x.0.1          the API server, one listener that all replicas share; its port is the lock
+                       that keeps two clusters from taking the same network
+    127.x.0.10         cluster DNS; the rest of 127.x.0.0/18 are Services
+    127.x.64.0/18      pods, a /24 for each node
+    127.x.128.0/22     load balancers, unless a pool is configured
+    127.x.132.0 ...    up to 127.x.252.255: spare, for ServiceCIDRs
+    127.x.254.n        node n
+    127.x.255.n        replica n
+
+A private network (`cluster_network`) is divided in the same way. The API server's shared listener
+stays in 127.0.0.0/8 even then, where clients use no HTTP proxy.
+"""
+
+import random
+import socket
+from collections.abc import Callable
+from dataclasses import replace
+from ipaddress import IPv4Network
+
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET
+from podling.cluster.errors import LauncherError
+from podling.cluster.network import recent_networks
+from podling.cluster.state.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
+
+API_PORT = 6443
+PEER_PORT = 2380
+GRPC_PORT = 6444
+AGENT_PORT = 6445
+KUBELET_PORT = 10250
+DNS_PORT = 53
+DNS_PORT_UNPRIVILEGED = DNS_PORT + HIGH_PORT_OFFSET
+BACKLOG = 1024
+
+
+class AddressError(LauncherError):
+    """An address that the cluster needs is taken; the text says which, and what to do."""
+
+
+def design(
+    replicas: int,
+    nodes: int,
+    timings: str,
+    rng: random.Random,
+    new_id: Callable[[], int],
+    former: Cluster | None = None,
+    network: str = "",
+) -> tuple[Cluster, socket.socket]:
+    """Choose the addresses of a new cluster, and return it with its bound API listener.
+
+    `network` is a private /16, or empty for loopback. A restored cluster keeps the network of the
+    `former` one, because its Services have addresses there.
+    """
+    listener = _listen_anywhere(rng) if former is None else listen(former)
+    prefix = network.removesuffix(".0.0/16") or listener.getsockname()[0].removesuffix(".0.1")
+    cluster = Cluster(
+        version=VERSION,
+        cluster_id=new_id(),
+        network=f"{prefix}.0.0/16",
+        api_address=listener.getsockname()[0],
+        api_port=API_PORT,
+        dns_address=f"{prefix}.0.10",
+        timings=timings,
+        replicas=tuple(
+            _replica(f"replica-{n}", f"{prefix}.255.{n}", new_id()) for n in range(1, replicas + 1)
+        ),
+        nodes=tuple(_node(f"node-{n}", f"{prefix}.254.{n}") for n in range(1, nodes + 1)),
+        enforces_admission=former is None or former.enforces_admission,
+        enforces_network_policies=former is None or former.enforces_network_policies,
+        default_ingress_class=former is None or former.default_ingress_class,
+    )
+    return cluster, listener
+
+
+def another_node(cluster: Cluster) -> NodeEntry:
+    """Return the entry for an additional, autoscaled node."""
+    taken = {node.name for node in cluster.nodes}
+    number = next(n for n in range(1, 255) if f"node-{n}" not in taken)
+    address = f"{cluster.network.rpartition('.0.0/')[0]}.254.{number}"
+    return replace(_node(f"node-{number}", address), autoscaled=True)
+
+
+def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
+    """Return the entry for a machine's only node, at the address that the machine advertises."""
+    return replace(_node(name, cluster.api_address), address=address, kubelet_port=KUBELET_PORT)
+
+
+def grpc_target(cluster: Cluster) -> str:
+    """Return the address at which gRPC clients on this machine reach any running replica."""
+    return f"{cluster.api_address}:{GRPC_PORT}"
+
+
+def listen(cluster: Cluster) -> socket.socket:
+    """Bind the API listener of an existing cluster. Raises AddressError."""
+    listener = _try_listen(cluster.api_address, cluster.api_port)
+    if listener is None:
+        raise AddressError(
+            f"{cluster.api_address}:{cluster.api_port}, where this cluster's API server listens, "
+            "is in use by another program: end that one, or make another cluster with --dir"
+        )
+    return listener
+
+
+def _listen_anywhere(rng: random.Random) -> socket.socket:
+    networks = [IPv4Network((127 << 24 | n << 16, 16)) for n in range(2, 255)]
+    for network in recent_networks.in_turn(networks, rng):
+        if listener := _try_listen(str(network[1]), API_PORT):
+            return listener
+    raise AddressError(
+        f"no free network: port {API_PORT} is taken in every 127.x.0.0/16; "
+        "a server that listens on all addresses of this machine blocks it"
+    )
+
+
+def _replica(name: str, address: str, member_id: int) -> ReplicaEntry:
+    return ReplicaEntry(
+        name=name,
+        member_id=member_id,
+        address=address,
+        api_port=_free_port(address, API_PORT),
+        peer_port=_free_port(address, PEER_PORT),
+        grpc_port=_free_port(address, GRPC_PORT),
+    )
+
+
+def _node(name: str, address: str) -> NodeEntry:
+    return NodeEntry(
+        name=name,
+        address=address,
+        kubelet_port=_free_port(address, KUBELET_PORT),
+        dns_port=DNS_PORT if is_free(address, DNS_PORT) else DNS_PORT_UNPRIVILEGED,
+    )
+
+
+def _try_listen(address: str, port: int) -> socket.socket | None:
+    listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+    try:
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.bind((address, port))
+        listener.listen(BACKLOG)
+    except OSError:
+        listener.close()
+        return None
+    listener.setblocking(False)
+    return listener
+
+
+def is_free(address: str, port: int) -> bool:
+    """Return whether a TCP server could listen there. The test does not block such a server."""
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
+        try:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            probe.bind((address, port))
+        except OSError:
+            return False
+    return True
+
+
+def _free_port(address: str, preferred: int) -> int:
+    if is_free(address, preferred):
+        return preferred
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
+        probe.bind((address, 0))
+        port: int = probe.getsockname()[1]
+    return port

@@ -1,0 +1,147 @@
+"""Chooses and sets up a cluster's network: a private one with namespaces, or loopback.
+
+The choice is made once, at creation, since objects and certificates contain addresses. A private
+network exists on the machine as long as `podling up` or any process of the cluster holds it.
+"""
+
+import contextlib
+import functools
+import os
+import random
+from collections.abc import Callable
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from podling.cluster.config.settings import AUTO_NETWORK
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.network import recent_networks
+from podling.node.network import preflight, shared_router
+from podling.node.network.router import Router
+
+AUTO, LOOPBACK = AUTO_NETWORK, "loopback"
+PRIVATE = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")))
+POOL_PREFIX_MIN = 20
+
+
+class ClusterNetwork:
+    """Keeps a cluster's private network in existence, until `close`."""
+
+    def __init__(self, layout: Layout, rng: random.Random, say: Callable[[str], None]) -> None:
+        self._folder = _folder(layout)
+        self._rng = rng
+        self._say = say
+        self._router: Router | None = None
+
+    def choose(self, wanted: str) -> str:
+        """Set up the network of a new cluster and return it; empty for loopback.
+
+        `wanted`: AUTO, LOOPBACK or a private /16. Raises LauncherError if that one does not work.
+        """
+        if wanted == LOOPBACK or (wanted == AUTO and os.geteuid() != 0):
+            return ""
+        try:
+            return self._any() if wanted == AUTO else self._prove(_parse_network(wanted))
+        except OSError as error:
+            self.close()
+            self.remove()
+            if wanted != AUTO:
+                raise _unavailable(wanted, error) from None
+            self._say(f"pods get loopback addresses, not network namespaces: {error.strerror}")
+            return ""
+
+    def prove(self, network: str) -> str:
+        """Like `choose`, but for the given network of a cluster that this machine joins or
+        restores.
+        """
+        return network if IPv4Network(network).is_loopback else self.choose(network)
+
+    def hold(self, network: str) -> None:
+        """Set up the network that the cluster has, unless it is there. Raises LauncherError."""
+        if self._router is None:
+            self._router = _acquire(self._folder, network)
+            try:
+                if self._router is not None:
+                    if self._router.repair():
+                        self._say("restored the routes of the cluster's network")
+                    preflight.check(self._router)  # A firewall may have come since.
+            except OSError as error:
+                self._say(f"warning: {error.strerror}")
+
+    def close(self) -> None:
+        if self._router is not None:
+            self._router.close()
+            self._router = None
+
+    def remove(self) -> None:
+        """Remove the network's links. Call this after all processes have stopped."""
+        if self._folder.exists():
+            with contextlib.suppress(OSError):  # The kernel does the same a moment later.
+                shared_router.remove_links(self._folder)
+
+    def _any(self) -> str:
+        in_use = preflight.networks_in_use()
+        for network in recent_networks.in_turn(preflight.CANDIDATES, self._rng):
+            if not any(map(network.overlaps, in_use)):
+                with contextlib.suppress(FileExistsError):  # Another cluster was quicker.
+                    return self._prove(network)
+        raise OSError(0, "the machine has routes to all of 10.0.0.0/8; name a /16 with --network")
+
+    def _prove(self, network: IPv4Network) -> str:
+        self._router = shared_router.acquire(network, self._folder)
+        shared_router.check_sharing(self._folder)
+        preflight.check(self._router)
+        return str(network)
+
+
+def router(layout: Layout, network: str) -> Router | None:
+    """Return the network's router, held until this process exits; None in loopback mode.
+
+    Raises LauncherError.
+    """
+    return _acquire_once(_folder(layout), network)
+
+
+def check_pool(text: str) -> None:
+    """Raise LauncherError unless this is empty or can be a pool of load balancer addresses."""
+    with contextlib.suppress(ValueError):
+        if not text or (IPv4Network(text).prefixlen >= POOL_PREFIX_MIN and text[:2] != "0."):
+            return
+    raise LauncherError(
+        f"--load-balancer-pool {text}: expected an IPv4 range of at most /{POOL_PREFIX_MIN} "
+        "that is free on the machines' network, such as 192.168.1.240/28"
+    )
+
+
+def _parse_network(text: str) -> IPv4Network:
+    with contextlib.suppress(ValueError):
+        network = IPv4Network(text)
+        if network.prefixlen == 16 and any(map(network.subnet_of, PRIVATE)):
+            return network
+    raise LauncherError(
+        f"--network {text}: expected {AUTO}, {LOOPBACK} or a private /16, such as 10.44.0.0/16"
+    )
+
+
+def _folder(layout: Layout) -> Path:
+    return layout.root / "run" / "network"
+
+
+def _acquire(folder: Path, network: str) -> Router | None:
+    if IPv4Network(network).is_loopback:
+        return None
+    try:
+        return shared_router.acquire(IPv4Network(network), folder)
+    except OSError as error:
+        raise _unavailable(network, error) from None
+
+
+_acquire_once = functools.cache(_acquire)
+
+
+def _unavailable(network: str, error: OSError) -> LauncherError:
+    remedy = "run as root" if isinstance(error, PermissionError) else "remove that obstacle"
+    return LauncherError(
+        f"cannot set up the cluster's network {network}: {error.strerror}; "
+        f"{remedy}, or make the cluster with --network {LOOPBACK}"
+    )

@@ -1,0 +1,389 @@
+"""Reads and writes `cluster.yaml`, which lists a cluster's processes, addresses and settings.
+
+Every process of the cluster reads it. Ports and addresses are chosen at creation and then kept, so
+that kubeconfigs and bookmarks stay valid across restarts.
+"""
+
+import dataclasses
+import difflib
+import functools
+import ipaddress
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import yaml
+
+from podling.cluster.config import image_policy_file, ingress_ports
+from podling.cluster.config.settings import HOLLOW_NODES_MAX, STORED, Settings
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.errors import LauncherError
+from podling.cluster.private_files import write_private
+from podling.controlplane.apiserver.admission import configuration as admission
+from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.kube.encoding import config_files
+from podling.kube.objects import names
+from podling.node.images.registry_settings import RegistrySettings
+
+if TYPE_CHECKING:
+    from _typeshed import DataclassInstance
+
+VERSION = 1
+SHIM_SUFFIX = "-shim"
+STORE_SUFFIX = "-store"
+HOLLOW_NODES = "hollow-nodes"
+"""The name of the process that runs all hollow nodes, and of its certificate."""
+HOLLOW_LABEL = "podling.io/hollow"
+AGENT = "machine"
+"""The name of the machine agent's process, and of its certificate."""
+NETWORK_PREFIX_MAX = 24
+"""A smaller network cannot be divided among Services, pods, nodes and replicas."""
+PORT_MAX = 0xFFFF
+REMEDY = "restore it, or start over with: podling down --purge"
+"""The advice for a missing file. A file with a mistake should be corrected instead."""
+
+
+class ClusterFileError(LauncherError):
+    """The file is missing, damaged or newer than this program; the text says what to do."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaEntry:
+    """One control-plane replica."""
+
+    name: str
+    member_id: int
+    """The replica's Raft member ID, which is never reused."""
+    address: str
+    api_port: int
+    """The HTTPS port of this replica alone."""
+    peer_port: int
+    """The port on which the replica speaks Raft over gRPC."""
+    grpc_port: int
+    """The port of the gRPC API `podling.cluster.v1`, with health and reflection."""
+
+    @property
+    def api_url(self) -> str:
+        return f"https://{self.address}:{self.api_port}"
+
+    @property
+    def peer_url(self) -> str:
+        return f"https://{self.address}:{self.peer_port}"
+
+    @property
+    def etcd_socket(self) -> str:
+        """The name of the socket on which its store serves etcd's API (`Layout.socket`)."""
+        return f"{self.name}-etcd"
+
+
+@dataclass(frozen=True, slots=True)
+class NodeEntry:
+    """One node of the cluster."""
+
+    name: str
+    address: str
+    kubelet_port: int
+    dns_port: int
+    """The port of the node's DNS server: 53 if this user may bind it, as resolv.conf needs."""
+    autoscaled: bool = False
+    """Whether the autoscaler added this node, and so may remove it when it is idle."""
+
+
+@dataclass(frozen=True, slots=True)
+class MachineEntry:
+    """This machine's entry in a cluster of several machines."""
+
+    name: str
+    address: str
+    uid: str
+    joined: bool
+    """False on the machine that created the cluster."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cluster(Settings):
+    """The content of `cluster.yaml`."""
+
+    version: int
+    cluster_id: int
+    """The cluster's ID, which every data directory and peer connection is checked against."""
+    network: str
+    """The cluster's /16: a part of the loopback network, such as 127.23.0.0/16, or a private
+    one.
+    """
+    api_address: str
+    """The loopback address at which this machine reaches any replica."""
+    api_port: int
+    dns_address: str
+    timings: str
+    """A profile of `podling.cluster.config.timings`, such as `local`."""
+    replicas: tuple[ReplicaEntry, ...]
+    nodes: tuple[NodeEntry, ...]
+    machine: MachineEntry | None = None
+    """If set, `replicas` and `nodes` are only those of this machine; the roster has the others."""
+    established: bool = False
+    """Whether the cluster has been Ready before. From then on, an empty data directory means that a
+    replica lost its data, and it must not rejoin under its old identity.
+    """
+    enforces_admission: bool = False
+    """False in a cluster of a version that only stored webhooks, policies and APIServices, until
+    its administrator has been told which of them begin to act.
+    """
+    enforces_network_policies: bool = False
+    """The same for NetworkPolicies."""
+    default_ingress_class: bool = False
+    """False in a cluster of a version without an Ingress controller, where another controller may
+    be serving the Ingresses that have no class.
+    """
+
+    @property
+    def api_url(self) -> str:
+        return f"https://{self.api_address}:{self.api_port}"
+
+    @property
+    def local_ingress_ports(self) -> tuple[int, int]:
+        """The ports on localhost at which Ingresses are served, for HTTP and for HTTPS."""
+        return ingress_ports.of(self.ingress_ports, self.api_address)
+
+    @property
+    def has_private_network(self) -> bool:
+        """False if pods have loopback addresses."""
+        return not self.network.startswith("127.")
+
+    @property
+    def uses_vxlan(self) -> bool:
+        """Whether pod traffic between machines is left to the kernel, and so is not encrypted."""
+        return self.has_private_network and self.pod_encryption == "none"
+
+    @property
+    def service_network(self) -> str:
+        """The range of cluster IPs, which is the first quarter of the cluster's network."""
+        return str(next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2)))
+
+    @property
+    def routed_service_blocks(self) -> tuple[tuple[str, str], ...]:
+        """The first and last addresses of the Service range, and of the spare ones of the network,
+        which ServiceCIDRs may add to it.
+        """
+        whole, services = map(ipaddress.ip_network, (self.network, self.service_network))
+        return (str(services[0]), str(services[-1])), (str(whole[0x8400]), str(whole[0xFCFF]))
+
+    @property
+    def pod_network(self) -> str:
+        """The range of pod IPs, which is the second quarter. Each node gets a part of it."""
+        return str(list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1])
+
+    @property
+    def stores(self) -> tuple[ReplicaEntry, ...]:
+        """The replicas that have a store."""
+        return () if self.etcd_servers or self.in_memory else self.replicas
+
+    @property
+    def api_processes(self) -> tuple[str, ...]:
+        """The processes that accept connections at `api_url`."""
+        return (AGENT,) if self.machine else tuple(replica.name for replica in self.replicas)
+
+    @property
+    def node_cidr_mask_size(self) -> int:
+        """The prefix length of each node's pod range: 24, or less if `max_pods` needs more
+        addresses.
+        """
+        return min(24, 32 - (self.max_pods + 2).bit_length())
+
+    @property
+    def load_balancer_network(self) -> str:
+        """The range of LoadBalancer IPs: the pool, or else the start of the network's third
+        quarter.
+        """
+        third = list(ipaddress.IPv4Network(self.network).subnets(prefixlen_diff=2))[2]
+        return self.load_balancer_pool or str(next(third.subnets(prefixlen_diff=4)))
+
+    @property
+    def process_names(self) -> tuple[str, ...]:
+        """Every process of the cluster, in the order in which they are started."""
+        return (
+            *(store_of(replica.name) for replica in self.stores),
+            *(replica.name for replica in self.replicas),
+            *([AGENT] if self.machine else []),
+            *(shim_of(node.name) for node in self.nodes),
+            *(node.name for node in self.nodes),
+            *([HOLLOW_NODES] if self.hollow_nodes and not self.in_memory else []),
+        )
+
+    @property
+    def hollow_process(self) -> str:
+        """The name of the process that runs the hollow nodes."""
+        return self.replicas[0].name if self.in_memory else HOLLOW_NODES
+
+    @property
+    def registries(self) -> RegistrySettings:
+        policy = image_policy_file.load(self.image_policy)
+        return RegistrySettings.parse(self.registry_mirror, self.insecure_registry, policy)
+
+    @property
+    def hollow_node_names(self) -> tuple[str, ...]:
+        return tuple(f"hollow-{number}" for number in range(1, self.hollow_nodes + 1))
+
+    def replica(self, name: str) -> ReplicaEntry:
+        return _named(self.replicas, name)
+
+    def node(self, name: str) -> NodeEntry:
+        return _named(self.nodes, name)
+
+
+def store_of(replica: str) -> str:
+    """Return the name of the replica's store process, which holds its data and runs Raft."""
+    return f"{replica}{STORE_SUFFIX}"
+
+
+def shim_of(node: str) -> str:
+    """Return the name of the node's shim process, which owns the processes of its pods."""
+    return f"{node}{SHIM_SUFFIX}"
+
+
+def member_of(process: str) -> str:
+    """Return the replica or node that a process belongs to, as users name it in commands."""
+    return process.removesuffix(STORE_SUFFIX).removesuffix(SHIM_SUFFIX)
+
+
+Entry = TypeVar("Entry", ReplicaEntry, NodeEntry)
+Part = TypeVar("Part", bound="DataclassInstance")
+
+_PARSERS: dict[str, Callable[[str], object]] = {
+    **dict.fromkeys(("address", "api_address", "dns_address"), ipaddress.ip_address),
+    "network": ipaddress.ip_network,
+    "image_policy": image_policy_file.load,
+    "admission_control_config_file": admission.pod_security,
+    **{row.name: row.check for row in STORED if row.check},
+}
+"""For each key, a function that raises ValueError if its value is wrong."""
+
+
+def _named(entries: tuple[Entry, ...], name: str) -> Entry:
+    for entry in entries:
+        if entry.name == name:
+            return entry
+    known = ", ".join(entry.name for entry in entries) or "none"
+    raise ClusterFileError(f"the cluster has no {name!r}; it has: {known}")
+
+
+def load(path: Path) -> Cluster:
+    """Read the file; raises ClusterFileError."""
+    try:
+        return _parse_unless_known(path.read_bytes(), str(path))
+    except FileNotFoundError:
+        raise ClusterFileError(
+            f"no cluster in {path.parent} (there is no {path.name}); make one with: podling up"
+        ) from None
+    except OSError as error:
+        raise ClusterFileError(f"cannot read {path}: {error.strerror}") from error
+
+
+@functools.lru_cache(maxsize=1)
+def _parse_unless_known(text: bytes, path: str) -> Cluster:
+    """A starting cluster's processes load the file many times, and inherit this result."""
+    return parse(text, path)
+
+
+def parse(text: str | bytes, path: str, *, ignore_unknown: bool = False) -> Cluster:
+    """Parse the text of the cluster file at `path`. Raises ClusterFileError.
+
+    `ignore_unknown` is for the file of another machine, which may run the next release.
+    """
+    try:
+        content = config_files.parse(text, config_files.unambiguous)
+        if not isinstance(content, dict):
+            raise ValueError("it is empty" if content is None else "it is not a map")
+        version = content.get("version")
+        if type(version) is not int:
+            raise ValueError("version must be a number, without quotes")
+        if version != VERSION:
+            raise ClusterFileError(
+                f"{path} has version {version}, this Podling knows {VERSION}: use a matching one"
+            )
+        if ignore_unknown:
+            content = {key: content[key] for key in content.keys() & Cluster.__dataclass_fields__}
+        cluster = _cluster(content)
+        _check(cluster)
+    except ValueError as error:
+        remedy = "correct it, or restore it from a copy"
+        raise ClusterFileError(f"{path} is damaged ({error}); {remedy}") from error
+    return cluster
+
+
+def _cluster(content: dict[str, Any]) -> Cluster:
+    """Build a Cluster from parsed YAML. Raises ValueError, which names the key."""
+    parts: dict[str, Any] = {"machine": None, "oidc": NO_OIDC}
+    for key, entry_type in ("replicas", ReplicaEntry), ("nodes", NodeEntry):
+        if not isinstance(content.get(key), list):
+            raise ValueError(f"{key} must be a list")
+        entries = enumerate(content[key])
+        parts[key] = tuple(_build(entry_type, each, f"{key}[{at}].") for at, each in entries)
+    if content.get("machine"):
+        parts["machine"] = _build(MachineEntry, content["machine"], "machine.")
+    if content.get("oidc"):
+        oidc = _build(OidcConfig, content["oidc"], "oidc.")
+        algorithms: object = oidc.signing_algs
+        if not isinstance(algorithms, list | tuple) or not isinstance(oidc.required_claims, dict):
+            raise ValueError("oidc.signing_algs must be a list, and oidc.required_claims a map")
+        parts["oidc"] = dataclasses.replace(oidc, signing_algs=tuple(algorithms))
+    return _build(Cluster, content | parts, "")
+
+
+def _build(part: type[Part], content: Any, prefix: str) -> Part:
+    """Build one dataclass from a map. `prefix` is its path in error messages, such as
+    `nodes[0].`.
+    """
+    if not isinstance(content, dict):
+        raise ValueError(f"{prefix.rstrip('.')} must be a map")
+    fields = {field.name: field for field in dataclasses.fields(part)}
+    for key, value in content.items():
+        if key not in fields:
+            hint = "".join(f"; is it {each}?" for each in difflib.get_close_matches(key, fields, 1))
+            raise ValueError(f"unknown key {prefix}{key}{hint}")
+        wanted = fields[key].type
+        wrong_type = wanted in (int, str, bool) and type(value) is not wanted
+        if wrong_type or (key.endswith("port") and not 0 < value <= PORT_MAX):
+            raise ValueError(f"{prefix}{key} cannot be {value!r}")
+        if key in _PARSERS:
+            try:
+                _PARSERS[key](value)
+            except ValueError as error:
+                raise ValueError(f"{prefix}{key}: {error}") from None
+    for key, field in fields.items():
+        if key not in content and field.default is field.default_factory:  # Both are MISSING.
+            raise ValueError(f"{prefix}{key} is missing")
+    return part(**content)
+
+
+def _check(cluster: Cluster) -> None:
+    """Raise ValueError for values that would otherwise crash processes with less clear errors."""
+    entries: list[ReplicaEntry | NodeEntry] = [*cluster.replicas, *cluster.nodes]
+    known = [entry.name for entry in entries]
+    for name in known:
+        # Names become names of files, too.
+        if names.dns_subdomain_errors(name) or known.count(name) > 1:
+            raise ValueError(f"{name!r} cannot be a name")
+    if not cluster.replicas and cluster.machine is None:
+        raise ValueError("there is no replica")
+    if not 0 <= cluster.hollow_nodes <= HOLLOW_NODES_MAX:
+        raise ValueError(f"hollow_nodes cannot be {cluster.hollow_nodes}")
+    if cluster.max_pods < 1:
+        raise ValueError(f"max_pods cannot be {cluster.max_pods}")
+    if cluster.timings not in PROFILES:
+        raise ValueError(f"timings {cluster.timings!r} are none of {', '.join(sorted(PROFILES))}")
+    if ipaddress.ip_network(cluster.network).prefixlen > NETWORK_PREFIX_MAX:
+        raise ValueError(f"network {cluster.network} is too small")
+
+
+def save(cluster: Cluster, path: Path) -> None:
+    """Replace the file atomically, so that readers see either the old or the new content."""
+    content = dataclasses.asdict(cluster) | {
+        "replicas": [dataclasses.asdict(entry) for entry in cluster.replicas],
+        "nodes": [dataclasses.asdict(entry) for entry in cluster.nodes],
+    }
+    for row in STORED:  # Inherited fields come first, but the version and addresses should.
+        content[row.name] = content.pop(row.name)
+    dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+    write_private(path, yaml.dump(content, Dumper=dumper, sort_keys=False), durable=True)

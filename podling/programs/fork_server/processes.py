@@ -1,0 +1,193 @@
+"""The program of the fork server: loads programs, and forks the cluster's processes from them."""
+
+import gc
+import logging
+import os
+import socket
+import ssl
+from functools import partial
+from pathlib import Path
+from typing import Protocol, cast
+
+from setproctitle import setproctitle
+
+from podling import version
+from podling.aiokit import logs
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.file_trees import remove_tree
+from podling.cluster.identity import credentials
+from podling.cluster.identity.certificates import Authority, Subject
+from podling.cluster.layout import Layout
+from podling.cluster.network import cluster_network
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import (
+    AGENT,
+    HOLLOW_NODES,
+    SHIM_SUFFIX,
+    STORE_SUFFIX,
+    Cluster,
+)
+from podling.launcher.forking import (
+    fork_server,
+    preloading,
+    process_lock,
+    running_code,
+    warm_client,
+    warm_server,
+)
+from podling.launcher.forking.fork_server import ForkServer
+from podling.launcher.forking.warm_server import Descriptors
+from podling.node.kubelet.volumes import node_mounts
+from podling.node.runtime.shim import leftovers
+from podling.node.runtime.shim.process_files import StateError
+
+log = logging.getLogger(__name__)
+
+PROGRAMS = "podling.programs"
+COMMAND_LINE, UP = "podling.cli.main", "podling.cli.cluster"
+ON_FIRST_USE = "cryptography.hazmat.backends.openssl", "encodings.idna"
+"""Modules that libraries would import in the middle of each cluster's start."""
+COLLECT_AFTER = (50_000, 20, 50)
+"""Thresholds of Python's cyclic garbage collector. Podling creates few cycles, and each pass
+pauses.
+"""
+
+
+class Program(Protocol):
+    """The entry point that each program in `podling.programs` has."""
+
+    def run(self, layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
+        """Run the cluster process `name` until it ends, and return its exit code."""
+
+
+class Processes:
+    """Runs the process of a given name, in the process that was forked for it."""
+
+    def __init__(self, layout: Layout, listener: socket.socket | None) -> None:
+        self._layout = layout
+        self._listener = listener
+
+    def load(self, name: str) -> Program:
+        """Import the program of the process `name`. Raises ClusterFileError for an unknown name.
+
+        In the fork server, all processes forked later share the import. Stores are started first,
+        so the other programs are imported while they elect a leader.
+        """
+        program = _program(self._cluster(), name)
+        with preloading.without_system_authorities():
+            return cast(Program, preloading.preload(f"{PROGRAMS}.{program}"))
+
+    def prerequisites(self, name: str) -> list[str] | None:
+        """Return the processes that `name` needs: a replica's store or a node's shim. None if
+        unknown.
+        """
+        cluster = self._cluster()
+        names = cluster.process_names
+        # An in-memory cluster that came back empty would hide the loss of its objects.
+        if name not in names or cluster.in_memory:
+            return None
+        return [each for each in (name + STORE_SUFFIX, name + SHIM_SUFFIX) if each in names]
+
+    def load_first(self) -> None:
+        self.load(self._cluster().process_names[0])
+
+    def ensure_credentials(self) -> list[str]:
+        """Create or renew the cluster's credentials and return the messages. Raises
+        CredentialsError.
+        """
+        messages: list[str] = []
+        credentials.ensure(self._layout, self._cluster(), system_wall_clock, messages.append)
+        return messages
+
+    def run(self, name: str) -> int:
+        """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
+        program = self.load(name)
+        gc.set_threshold(*COLLECT_AFTER)
+        os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
+        cluster = self._cluster()
+        cluster_network.router(self._layout, cluster.network)  # It lasts while any process does.
+        listener = self._listener if name in cluster.api_processes else None
+        return program.run(self._layout, cluster, name, listener.fileno() if listener else None)
+
+    def ended(self, name: str) -> None:
+        """Kill the leftover pods of a shim that died. Called in the fork server when a process
+        ends.
+        """
+        if name.endswith(SHIM_SUFFIX):
+            state = self._layout.shim_state(name.removesuffix(SHIM_SUFFIX))
+            try:
+                leftovers.kill_leftovers(state)
+            except StateError as error:
+                log.error("cannot look for leftovers of %s: %s", name, error)
+
+    def keep_warm(self, address: str) -> None:
+        """Become a warm fork server, which offers the loaded imports to this user's next
+        cluster.
+        """
+        warm_server.serve(address, serve, _load_command_line)
+
+    def _cluster(self) -> Cluster:
+        """Load the cluster file. It is read on each call because processes can be added."""
+        return cluster_file.load(self._layout.cluster_file)
+
+
+def _load_command_line() -> warm_server.Command:
+    for module in (UP, *ON_FIRST_USE):
+        preloading.preload(module)
+    # OpenSSL sets up each algorithm at its first use. It reseeds its random numbers after a fork.
+    unused = Authority.create("unused", system_wall_clock)
+    unused.sign(Subject("unused"))
+    ssl.create_default_context(cadata=unused.pem.decode())
+    return partial(preloading.preload(COMMAND_LINE).main, prog_name="podling")
+
+
+def _program(cluster: Cluster, name: str) -> str:
+    if name.endswith(STORE_SUFFIX):
+        return "store.process"
+    if name.endswith(SHIM_SUFFIX):
+        return "node.shim"
+    if name == AGENT:
+        return "machine.process"
+    if name == HOLLOW_NODES:
+        return "node.hollow_nodes"
+    if any(replica.name == name for replica in cluster.replicas):
+        return "in_memory.process" if cluster.in_memory else "replica.process"
+    cluster.node(name)
+    return "node.process"
+
+
+def serve(root: Path, descriptors: Descriptors) -> int:
+    """Run as the fork server of the cluster in `root`, and return the exit code."""
+    layout = Layout.at(root)
+    os.chdir(layout.root)
+    fork_server.redirect_output(layout, fork_server.NAME)
+    logs.configure(fork_server.NAME, rotated=layout.log(fork_server.NAME))
+    running_code.record(layout, fork_server.NAME, os.getpid())
+    setproctitle(f"podling: {fork_server.NAME} ({layout.root})")
+    # gRPC would look for other threads at every fork, and say so; there are none.
+    os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
+    process_lock.name_holder(
+        descriptors.lock, process_lock.Holder(os.getpid(), descriptors.listener)
+    )
+    listener = socket.socket(fileno=descriptors.listener)
+    server = ForkServer(
+        layout,
+        listener,
+        Processes(layout, listener),
+        api_servers=cluster_file.load(layout.cluster_file).api_processes,
+        tether=descriptors.tether,
+    )
+    if server.serve() and all(map(node_mounts.release_node, layout.kubelet_directories())):
+        remove_tree(layout.root)
+    listener.close()  # first: without the lock held the address counts as free
+    os.close(descriptors.lock)
+    return 0
+
+
+def main(root: str, *descriptors: str) -> int:
+    """Call `serve` with the command-line arguments from `__main__`."""
+    if root == warm_client.AHEAD:
+        version.current()  # In a checkout this runs git, for which the cluster should not wait.
+        warm_server.serve_ahead(socket.socket(fileno=int(descriptors[0])), serve)
+        return 0
+    return serve(Path(root), Descriptors(*map(int, descriptors)))

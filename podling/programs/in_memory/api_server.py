@@ -1,0 +1,101 @@
+"""An API server on in-memory storage, with all controls for tests, in a process that can fork."""
+
+import importlib
+from collections.abc import Sequence
+from dataclasses import replace
+from random import SystemRandom
+
+from prometheus_client import CollectorRegistry, ProcessCollector
+
+from podling.aiokit import components, ids
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.cluster_clock import ClusterClock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Component, Shutdown
+from podling.aiokit.forkable_loop import ForkableLoop
+from podling.cluster.identity import kubeconfigs
+from podling.controlplane.apiserver.api_server import (
+    ApiServer,
+    ApiServerConfig,
+    ApiServerDependencies,
+)
+from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
+from podling.controlplane.apiserver.rest.controls import Control
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
+from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
+from podling.controls.client_controls import ClientControls
+from podling.controls.clock import wiring as clock_wiring
+from podling.controls.forks import Forks
+from podling.controls.surroundings import Surroundings
+
+SNAPSHOTS = "podling.controls.snapshots.control"
+
+
+class MemoryServer:
+    """The API server of a cluster that is one process. `run` starts it, and then the rest."""
+
+    def __init__(
+        self, config: ApiServerConfig, loop: ForkableLoop, kubelets: KubeletClient | None = None
+    ) -> None:
+        self.stop, self.rng = Shutdown(), ids.system_rng()
+        self.clock = ClusterClock(system_wall_clock)
+        self._loop = loop
+        self._metrics = CollectorRegistry()
+        ProcessCollector(registry=self._metrics)
+        dependencies = ApiServerDependencies(
+            self.clock,
+            ids.random_uuid,
+            self.rng,
+            self._metrics,
+            self.stop.fail,
+            kubelets=kubelets,
+            # Forks would lose the worker thread, and the other clients here can wait.
+            heavy=HeavyWork(light=WAITS - 1),
+        )
+        config = replace(config, core=replace(config.core, elects_leaders=False))
+        self._server = ApiServer(config, MemoryStorage(), dependencies)
+        self.core = self._server.core
+        clock_wiring.serve_alone(self.core)
+        self.core.handler.controls.on_first_use("snapshots", self._snapshots)
+
+    def offer_forks(self, address: str, access: kubeconfigs.Access | None) -> None:
+        """Serve forks that listen on `address`. With `access`, each comes with a kubeconfig."""
+        forks = Forks(self._loop, address, access, self._renew)
+        self.core.handler.controls.handlers["forks"] = forks.handle
+
+    async def run(self, others: Sequence[Component]) -> int:
+        """Run until a signal or `stop`, which loses all objects, and return the exit code."""
+        parts: list[Component] = [
+            ClientControls(self.core, Surroundings(system_wall_clock, SystemRandom())),
+            self._server,
+            _Bootstrapped(self._server),
+            *others,
+            ScheduledCollector(self._metrics),
+        ]
+        return await components.run(parts, self.stop)
+
+    def _snapshots(self) -> Control:
+        snapshots = importlib.import_module(SNAPSHOTS).Snapshots
+        core = self.core
+        handle: Control = snapshots(core.storage, {}, ids.random_uuid, core.lists.refresh).handle
+        return handle
+
+    def _renew(self) -> None:
+        """In a fork: stop repeating the parent's random names, and forget the parent's threads."""
+        self.rng.seed(ids.random_u64())
+        self.core.heavy.close()
+
+
+class _Bootstrapped:
+    """Holds back the later components, whose first requests would fail and then back off."""
+
+    name = "bootstrap"
+
+    def __init__(self, server: ApiServer) -> None:
+        self._server = server
+
+    async def start(self) -> None:
+        await self._server.core.ready()
+
+    async def stop(self) -> None:
+        pass

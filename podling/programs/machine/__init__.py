@@ -1,0 +1,1 @@
+"""The process of the machine agent, in a cluster of several machines."""

@@ -1,0 +1,66 @@
+"""The machine agent process of a multi-machine cluster (`podling.admin.agent`)."""
+
+import contextlib
+import socket
+
+import grpc.aio
+
+from podling.admin.agent import agent_client
+from podling.admin.agent.agent_server import AgentServer
+from podling.admin.agent.forwarder import Forwarder
+from podling.admin.agent.lifecycle import Lifecycle
+from podling.admin.agent.registrar import Registrar
+from podling.admin.agent.replica_monitor import ReplicaMonitor
+from podling.admin.agent.reporter import Reporter
+from podling.admin.agent.store_members import CHANNEL_OPTIONS, StoreMembers
+from podling.aiokit import components
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.components import Component, Shutdown
+from podling.cluster.identity import tls
+from podling.cluster.layout import ADMIN, Layout
+from podling.cluster.machines import membership
+from podling.cluster.network import addresses
+from podling.cluster.state.cluster_file import AGENT, Cluster
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransport
+
+REQUEST_SECONDS = 10.0
+
+
+def run(layout: Layout, cluster: Cluster, _name: str, listener: int | None) -> int:
+    """Run the machine agent until it is signaled to stop. `listener` is the local API address's
+    socket.
+    """
+    api = addresses.listen(cluster) if listener is None else socket.socket(fileno=listener)
+    return components.run_process(_serve(layout, cluster, api))
+
+
+async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
+    stop, clock, address = Shutdown(), system_wall_clock, membership.entry(cluster).address
+    async with contextlib.AsyncExitStack() as stack:
+        session = await stack.enter_async_context(agent_client.session(layout, AGENT))
+        monitor = ReplicaMonitor(layout, membership.entry(cluster).uid, session, stop.fail)
+        store = client = registrar = None
+        for replica in cluster.stores:
+            target = f"unix:{layout.socket(replica.etcd_socket)}"
+            channel = grpc.aio.insecure_channel(target, CHANNEL_OPTIONS)
+            stack.push_async_callback(channel.close)
+            store = StoreMembers(channel)
+        for replica in cluster.replicas:
+            transport = HttpTransport([replica.api_url], tls.client_context(layout, ADMIN))
+            stack.push_async_callback(transport.close)
+            client = Client(
+                transport, user_agent="podling-machine", request_timeout=REQUEST_SECONDS
+            )
+            registrar = Registrar(layout, cluster, client, monitor, store, clock, stop.fail)
+        reporter = Reporter(layout, cluster, session, monitor, store, client, clock)
+        watches = socket.create_server((cluster.api_address, addresses.GRPC_PORT))
+        parts: list[Component] = [
+            monitor,
+            Forwarder(api, address, monitor),
+            Forwarder(watches, address, monitor),
+            *([] if registrar is None else [registrar]),
+            AgentServer(layout, address, reporter, registrar),
+            Lifecycle(layout, cluster, session, monitor, clock, stop.fail),
+        ]
+        return await components.run(parts, stop)

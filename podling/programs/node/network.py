@@ -1,0 +1,194 @@
+"""The networking parts of a node's agent: pod network, service proxy, DNS, links to other
+machines.
+"""
+
+import importlib
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from prometheus_client import CollectorRegistry
+
+from podling.aiokit import ids
+from podling.aiokit.components import Component
+from podling.aiokit.links import Links as LinkFaults
+from podling.aiokit.on_demand import OnDemand
+from podling.aiokit.tasks import OnDeath
+from podling.cluster.config import optional_parts
+from podling.cluster.identity.roster_watch import RosterWatch
+from podling.cluster.layout import Layout
+from podling.cluster.machines.roster import Machine
+from podling.cluster.network import cluster_network
+from podling.cluster.state.cluster_file import Cluster, NodeEntry
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.kube.control.event_recorder import EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.launcher.forking import fork_client
+from podling.launcher.forking.shared_listeners import SharedListeners
+from podling.node.listen_records import ListenRecords
+from podling.node.network.firewall import VXLAN_PORT
+from podling.node.network.peers.links import Links
+from podling.node.network.peers.peer_network import Backend, PeerNetwork
+from podling.node.network.peers.routes import Routes
+from podling.node.network.peers.tls_link import NodeCredentials
+from podling.node.network.peers.tunnels import Tunnels
+from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from podling.node.network.route_keeper import RouteKeeper
+from podling.node.network.virtual_addresses import LocalRoutes
+from podling.node.runtime.shim.sockets import pod_addresses
+from podling.programs.node.policies import NodePolicies, WaitForGuard
+from podling.programs.node.policy_context import PolicyContext
+from podling.proxy.dns.dns_server import DnsConfig, DnsServer
+from podling.proxy.dns.upstream import MachineUpstream
+from podling.proxy.mesh.names import TUNNEL_PORT
+from podling.proxy.mesh.switch import Mesh, MeshSwitch
+from podling.proxy.pods import PodDirectory
+from podling.proxy.routes import entrances
+from podling.proxy.routes.node_context import NodeContext
+from podling.proxy.services.announcer import Announcer
+from podling.proxy.services.listeners import Callers
+from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.services.service_proxy import ServiceProxy
+from podling.proxy.traffic import TrafficCounts
+
+HTTP_PROXY = "podling.programs.node.http_proxy"
+MESH = "podling.programs.node.mesh"
+
+
+def internal_address(cluster: Cluster, node: NodeEntry) -> str:
+    """Return the address for the node's DNS server, which other machines cannot reach."""
+    return str(IPv4Network(cluster.network)[0xFE01]) if cluster.machine else node.address
+
+
+def machine_address(cluster: Cluster) -> str:
+    """The address of `host.podling.internal`."""
+    return str(pod_addresses.machine_address(IPv4Network(cluster.network)[0]))
+
+
+class NodeNetwork:
+    """Builds the networking components of a node. Its `pods` is the pod network for the runtime."""
+
+    def __init__(
+        self,
+        layout: Layout,
+        cluster: Cluster,
+        node: NodeEntry,
+        machines: RosterWatch,
+        informers: InformerFactory,
+        events: EventRecorder,
+        on_death: OnDeath,
+    ) -> None:
+        self.directory = PodDirectory(informers)
+        self.traffic = TrafficCounts()
+        self._machines = machines
+        self._layout = layout
+        self._cluster = cluster
+        self._node = node
+        self._router = cluster_network.router(layout, cluster.network)
+        address = "" if cluster.machine else node.address
+        self.pods = (
+            LoopbackNetwork(node_address=address)
+            if self._router is None
+            else BridgeNetwork(self._router, node_address=address)
+        )
+        context = PolicyContext(layout, cluster, node, self.pods, informers, self.directory, events)
+        self._context = context
+        self.guard = NodePolicies(context, on_death)
+
+    def components(
+        self,
+        informers: InformerFactory,
+        watches: Client,
+        events: EventRecorder,
+        metrics: CollectorRegistry,
+        on_death: OnDeath,
+        faults: LinkFaults,
+    ) -> Iterator[Component]:
+        """Yield the networking components in the order in which they are started."""
+        cluster, node = self._cluster, self._node
+        sockets = SharedListeners(self._layout.socket(fork_client.NAME), self.pods.source_socket)
+        backend = self._backend(informers) if cluster.machine else None
+        if isinstance(backend, Links):
+            sockets.ports = backend.moved_ports
+        if isinstance(self.pods, BridgeNetwork):
+            yield RouteKeeper(self.pods)
+        dns = DnsConfig(internal_address(cluster, node), node.dns_port)
+        proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
+        yield self.guard
+        rng, guard, traffic = ids.system_rng(), self.guard, self.traffic
+        context = NodeContext(proxy_node, informers, watches, events, rng, on_death, traffic)
+        if (mesh := self._mesh(context, sockets, metrics)) is not None:
+            yield mesh
+        callers = Callers(guard, guard.ready, self.pods.pod_source_socket, mesh, faults, traffic)
+        yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
+        yield self._http_proxy(context, sockets, metrics)
+        yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
+        if cluster.load_balancer_pool:
+            pool = IPv4Network(cluster.load_balancer_pool)
+            yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)
+        if backend is not None:
+            pods = IPv4Network(cluster.pod_network)
+            yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _mesh(
+        self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
+    ) -> MeshSwitch | None:
+        def load() -> Mesh:
+            build = importlib.import_module(MESH).build
+            mesh: Mesh = build(self._context, context, self._machines, self.guard, sockets, metrics)
+            return mesh
+
+        disabled = optional_parts.MESH in optional_parts.parse(self._cluster.disable)
+        return None if disabled else MeshSwitch(context.informers, load)
+
+    def _http_proxy(
+        self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
+    ) -> OnDemand:
+        """Return the HTTP proxy, which is not even imported until a Service needs it."""
+
+        def build() -> Iterator[Component]:
+            yield WaitForGuard(self.guard)
+            yield from importlib.import_module(HTTP_PROXY).components(
+                self._layout, self._cluster, context, sockets, self.guard, metrics
+            )
+
+        proxy = OnDemand("http", build, context.on_death)
+        services = context.informers.informer(kinds.SERVICE)
+
+        def service_changed(key: str) -> None:
+            if entrances.is_entrance(services.labels(key)):
+                proxy.need()
+
+        services.subscribe(service_changed)
+        return proxy
+
+    def _proxy_node(self) -> ProxyNode:
+        cluster, node = self._cluster, self._node
+        if cluster.machine is None:
+            networks = [IPv4Network(cluster.service_network), IPv4Network(cluster.pod_network)]
+            if self._router is not None:
+                networks.append(IPv4Network(self._router.host_address))
+            return ProxyNode(node.name, node.address, reserved_networks=tuple(networks))
+        machine = Machine(cluster.machine.name, node.address, cluster.machine.uid)
+        return ProxyNode(
+            node.name,
+            node.address,
+            own_machine=True,
+            reserved_ports=(*machine.ports(store=True), VXLAN_PORT, TUNNEL_PORT),
+            reserved_networks=(IPv4Network(cluster.network),),
+        )
+
+    def _backend(self, informers: InformerFactory) -> Backend:
+        if self._router is not None and self._cluster.uses_vxlan:
+            return Routes(self._router)
+        layout, name = self._layout, self._node.name
+        files = NodeCredentials(
+            layout.certificate(name),
+            layout.key(name),
+            layout.certificate("ca"),
+            self._machines.revoked_groups,
+        )
+        if self._router is not None:
+            return Tunnels(self._router, files)
+        return Links(files, informers, ListenRecords(layout.shim_state(name)))

@@ -1,0 +1,150 @@
+"""Turns the enforcement of NetworkPolicies on a node on and off, as the cluster has some or none.
+
+Until the first one exists, the node only watches that kind, and `node_enforcer` is not imported.
+"""
+
+import asyncio
+import importlib
+import logging
+from collections.abc import Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, cast
+
+from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.cluster.config import optional_parts
+from podling.kube import kinds
+from podling.kube.objects.meta import Object
+from podling.node.shim_rules import ShimRules
+from podling.programs.node.policy_context import PolicyContext
+from podling.proxy.guard import AllowAll, E, Guard
+from podling.proxy.mesh import names
+
+if TYPE_CHECKING:
+    from podling.programs.node.enforcer import NodeEnforcer
+
+log = logging.getLogger(__name__)
+
+ENFORCER = "podling.programs.node.enforcer"
+FIRST_LIST_SECONDS = 2.0
+"""How long pods wait for the first list of policies on a node that enforced none before. Static
+pods must be able to start without an API server.
+"""
+ADMIT_SECONDS = 10.0
+"""How long a pod waits for its rules before it gets an Event, and tries again."""
+
+
+class NodePolicies:
+    """The component that is the `Guard` of a node's proxies, and its kubelet's `NetworkGate`."""
+
+    name = "network-policy"
+
+    def __init__(self, context: PolicyContext, on_death: OnDeath) -> None:
+        self._context = context
+        self._file = ShimRules(context.layout.shim_state(context.node.name))
+        enabled = optional_parts.NETWORK_POLICY not in optional_parts.parse(context.cluster.disable)
+        self._policies = context.informers.informer(kinds.NETWORK_POLICY) if enabled else None
+        self._services = context.informers.informer(kinds.SERVICE)
+        self._guard: Guard = AllowAll()
+        self._decided = asyncio.Event()
+        """Set once it is known whether the cluster has policies."""
+        self._changed = asyncio.Event()
+        self.ready = asyncio.Event()
+        """Set once the guard can answer. Until then, it denies everything."""
+        if not (enabled and self._file.exists):
+            self.ready.set()
+        self._tasks = TaskSet(self.name, on_death)
+        context.network.host_ports.allows = self.allows
+
+    async def start(self) -> None:
+        if self.ready.is_set():
+            asyncio.get_running_loop().call_later(FIRST_LIST_SECONDS, self._decided.set)
+        self._tasks.spawn(self._follow(), name="follow")
+
+    async def stop(self) -> None:
+        self.ready.clear()  # The proxies must not take the end of this process for permission.
+        await self._tasks.close()
+
+    def allows(self, client: str, endpoint: tuple[str, int], protocol: str) -> bool:
+        return self.ready.is_set() and self._guard.allows(client, endpoint, protocol)
+
+    def permitted(self, client: str, endpoints: Sequence[E], protocol: str) -> Sequence[E]:
+        return self._guard.permitted(client, endpoints, protocol) if self.ready.is_set() else ()
+
+    @property
+    def active(self) -> bool:
+        """Whether there are policies, or callers' rules of the mesh, which are enforced alike."""
+        return self._policies is not None and (
+            len(self._policies) > 0 or names.restricts_callers(self._services.labels(names.MARKER))
+        )
+
+    async def admit(self, pod: Object, address: str) -> None:
+        if self._decided.is_set() and not self.active:
+            return
+        try:
+            async with asyncio.timeout(ADMIT_SECONDS):
+                await self._decided.wait()
+                if self.active:
+                    await self._parts.enforcer.admit(pod, address)
+        except TimeoutError:
+            reason = self._parts.enforcer.failure
+            raise TimeoutError(f"its NetworkPolicies are not in force yet: {reason}") from None
+
+    @cached_property
+    def _parts(self) -> "NodeEnforcer":
+        return cast("NodeEnforcer", importlib.import_module(ENFORCER).NodeEnforcer(self._context))
+
+    async def _follow(self) -> None:
+        if self._policies is not None:
+            self._policies.subscribe(lambda _: self._changed.set(), existing=False)
+            self._services.subscribe(self._service_changed, existing=False)
+            await self._policies.wait_synced()
+            await self._services.wait_synced()
+        self._decided.set()
+        while True:
+            if self.active:
+                self._context.network.on_range = self._parts.enforcer.changed
+                running = self._tasks.spawn(self._parts.run(self._in_force), name="enforce")
+                await self._until(active=False)
+                self._guard = AllowAll()
+                running.cancel()
+                await asyncio.wait([running])
+            self._context.network.on_range = self._remove_rules
+            self._remove_rules()
+            self.ready.set()
+            await self._until(active=True)
+
+    def _service_changed(self, key: str) -> None:
+        if key == names.MARKER:
+            self._changed.set()
+
+    async def _until(self, *, active: bool) -> None:
+        while self.active != active:
+            self._changed.clear()
+            await self._changed.wait()
+
+    def _in_force(self) -> None:
+        self._guard = self._parts.enforcer
+        self.ready.set()
+
+    def _remove_rules(self) -> None:
+        """Remove this node's rules, or those of a removed node that had its pod CIDR."""
+        try:
+            self._file.remove()
+            self._context.network.remove_rules()
+        except OSError as error:
+            log.error("cannot remove the rules of former NetworkPolicies: %s", error)
+
+
+class WaitForGuard:
+    """The component that delays those started after it until the guard can answer."""
+
+    name = "wait-for-guard"
+
+    def __init__(self, guard: NodePolicies) -> None:
+        self._guard = guard
+
+    async def start(self) -> None:
+        await self._guard.ready.wait()
+
+    async def stop(self) -> None:
+        """Do nothing."""

@@ -1,0 +1,187 @@
+"""The agent process of one node: runtime, kubelet, service proxy and DNS. Its shim runs
+separately.
+"""
+
+import os
+import sys
+from pathlib import Path
+
+from prometheus_client import CollectorRegistry, ProcessCollector
+
+from podling.aiokit import components, ids, log_limits
+from podling.aiokit.clock import WallClock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Component, Shutdown
+from podling.aiokit.loop_lag import LoopLag
+from podling.aiokit.low_ports import actual_port
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.identity import tls
+from podling.cluster.identity.roster_watch import RosterWatch
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster, NodeEntry, shim_of
+from podling.controls.clock import wiring as clock_wiring
+from podling.controls.fault_watch import FaultWatch
+from podling.kube.client.client import Client
+from podling.kube.client.http_transport import HttpTransportConfig
+from podling.kube.control.event_recorder import EventRecorder
+from podling.kube.control.informer import InformerFactory
+from podling.launcher import pod_stopping
+from podling.node.inprocess_channel import channel_to
+from podling.node.kubelet.config import KubeletConfig
+from podling.node.kubelet.kubelet import Kubelet
+from podling.node.kubelet.logs import log_directory
+from podling.node.kubelet.parts import KubeletParts
+from podling.node.kubelet.planning.restart_policy import DelayRange
+from podling.node.kubelet.shutdown.power_signal import PowerSignal
+from podling.node.network.pod_network import PodNetwork
+from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
+from podling.programs.adapters.local_cloud_provider import ThisMachine
+from podling.programs.node.halt_server import HaltServer
+from podling.programs.node.network import NodeNetwork, internal_address, machine_address
+from podling.programs.node.shared_watches import SharedWatches, replicas_channel
+
+HTTPS = 443
+RESTART_BACKOFF_CAP = 300.0
+EVENT_DELAY = 0.04
+"""Seconds by which Events are delayed. It is a little longer than a container takes to start."""
+LEASE_RENEWALS = 4
+"""A node's lease lasts this many renewal intervals (upstream: 40 s and 10 s)."""
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run the agent of node `name` until shutdown; pods are left running."""
+    log_limits.limit_repeats()
+    _migrate_pod_logs(layout.data(name))
+    return components.run_process(_serve(layout, cluster, cluster.node(name)))
+
+
+def _migrate_pod_logs(data: Path) -> None:
+    """Move container logs from `pod-logs`, where the first release kept them, to their current
+    place.
+    """
+    old = data / "pod-logs"
+    for file in list(old.glob("*/*/*")):
+        target = data / "log" / log_directory.PODS / file.relative_to(old)
+        if not target.exists():
+            os.renames(file, target)  # It also removes the directories that become empty.
+
+
+async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
+    stop = Shutdown()
+    rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
+    number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
+    timeout = PROFILES[cluster.timings].node_request_timeout
+    faults = FaultWatch(layout, node.name)
+    http = HttpTransportConfig(links=faults.links)
+    transport = tls.replicas_transport(layout, cluster, node.name, number, http)
+    client = Client(transport, user_agent=agent, request_timeout=timeout)
+    channel = replicas_channel(layout, cluster, node.name, number)
+    informers = InformerFactory(client, rng, on_death=stop.fail)
+    events = EventRecorder(client, "service-proxy", clock, host=node.name)
+    machines = RosterWatch(layout, stop.fail)
+    network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail)
+    metrics = CollectorRegistry()
+    ProcessCollector(registry=metrics)
+    runtime = _runtime(layout, cluster, node, network.pods, clock)
+    watches = SharedWatches(
+        transport, channel, user_agent=agent, request_timeout=timeout, links=faults.links
+    )
+    kubelet = Kubelet(
+        _kubelet_config(layout, cluster, node, runtime, machines),
+        client,
+        informers,
+        clock,
+        rng,
+        stop.fail,
+        metrics,
+        KubeletParts(
+            network_gate=network.guard, watch_client=watches, traffic=network.traffic.read
+        ),
+    )
+    parts: list[Component] = [
+        faults,
+        LoopLag(metrics),
+        *clock_wiring.listeners(layout, cluster, node.name, clock),
+        machines,
+        runtime,
+        informers,
+        kubelet,
+        PowerSignal(kubelet.shutdown),
+        HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
+        events,
+        *network.components(informers, watches, events, metrics, stop.fail, faults.links),
+        ScheduledCollector(metrics),
+    ]
+    try:
+        return await components.run(parts, stop)
+    finally:
+        await channel.close()
+        await transport.close()
+
+
+def _runtime(
+    layout: Layout, cluster: Cluster, node: NodeEntry, network: PodNetwork, clock: WallClock
+) -> RuntimeServer:
+    return RuntimeServer(
+        RuntimeConfig(
+            socket_path=layout.socket(f"{node.name}-cri"),
+            state_dir=layout.data(node.name) / "runtime",
+            shim_socket=layout.socket(shim_of(node.name)),
+            pod_logs=layout.data(node.name) / "log" / log_directory.PODS,
+            image_store=layout.image_store,
+            images=ImageTable(layout),
+            environment={"PATH": _search_path()},
+            registries=cluster.registries,
+        ),
+        network,
+        clock,
+        ids.random_uuid,
+        ids.system_rng(),
+    )
+
+
+def _api_port(cluster: Cluster) -> int:
+    """Return the port of the Service `kubernetes` if this user may not bind 443, otherwise 0."""
+    port = actual_port(cluster.dns_address, HTTPS)
+    return 0 if port == HTTPS else port
+
+
+def _search_path() -> str:
+    """Return the PATH for pods, with Podling's own environment first, mainly for its `python3`."""
+    own = str(Path(sys.executable).parent)
+    return os.pathsep.join([own, os.environ.get("PATH", os.defpath)])
+
+
+def _kubelet_config(
+    layout: Layout, cluster: Cluster, node: NodeEntry, runtime: RuntimeServer, machines: RosterWatch
+) -> KubeletConfig:
+    timings = PROFILES[cluster.timings]
+    return KubeletConfig(
+        node_name=node.name,
+        provider_id=f"{ThisMachine.name}://{node.name}",
+        runtime_socket=channel_to(runtime.servicer),
+        root_directory=layout.data(node.name) / "kubelet",
+        static_pod_path=layout.data(node.name) / "manifests",
+        volume_directory=layout.volumes,
+        hidden_directory=layout.root,
+        secrets_in_memory=True,
+        log_directory=layout.data(node.name) / "log",
+        server_certificate=layout.certificate(node.name),
+        server_key=layout.key(node.name),
+        client_authority=layout.certificate("ca"),
+        revoked_groups=machines.revoked_groups,
+        addresses=(node.address,),
+        port=node.kubelet_port,
+        max_pods=cluster.max_pods,
+        cluster_dns=(internal_address(cluster, node),),
+        machine_address=machine_address(cluster),
+        cluster_dns_port=node.dns_port,
+        api_port=_api_port(cluster),
+        lease_duration=LEASE_RENEWALS * timings.node_lease_renew_interval,
+        lease_renew_interval=timings.node_lease_renew_interval,
+        crash_loop=DelayRange(timings.restart_backoff, RESTART_BACKOFF_CAP),
+        event_delay=EVENT_DELAY,
+        settle_time=timings.settle_time,
+        report_unsettled=timings.report_unsettled,
+    )

@@ -1,0 +1,195 @@
+"""An API client whose lists and watches all share one connection.
+
+Over HTTP/1.1 each watch needs its own connection. A node may only watch its ConfigMaps and Secrets
+individually by name, so it would need one connection for each. Upstream solves this with HTTP/2 and
+Podling with gRPC: each watch is a separate call, authorized like any other request.
+
+gRPC does not tell which replica a call goes to. So while `podling chaos` has a link fault in force,
+everything takes the HTTP transport, which obeys it.
+"""
+
+import asyncio
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+from typing import Any
+
+import grpc
+import grpc.aio
+import orjson
+
+from podling.aiokit.links import INTACT, Links
+from podling.cluster.identity import credentials
+from podling.cluster.identity.tls import api_servers
+from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
+from podling.controlplane.clusterpb import cluster_pb2 as pb
+from podling.controlplane.clusterpb.cluster_pb2_grpc import ObjectsStub
+from podling.kube.client.client import Client, ObjectList
+from podling.kube.client.transport import Transport, TransportError
+from podling.kube.encoding import watch_frames
+from podling.kube.encoding.watch_frames import WatchEvent
+from podling.kube.kinds import Kind
+from podling.kube.objects.errors import ApiError
+
+STATUS_METADATA = "podling-status-bin"
+"""The gRPC metadata key that carries the Kubernetes Status of a failed call (`cluster.proto`)."""
+LIST_SECONDS = 30.0
+"""The timeout for each page of a list, in seconds."""
+OPEN_SECONDS = 5.0
+"""Seconds to wait for a server to accept a watch."""
+CHANNEL_OPTIONS = (
+    # Use one of the host names that every replica's certificate contains.
+    ("grpc.ssl_target_name_override", credentials.API_HOST_NAMES[-1]),
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 2_000),
+    # Keepalives detect a server that is gone without closing the connection.
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 2_000),
+    ("grpc.http2.ping_timeout_ms", 2_000),  # else 60 s, which count where a ping is on its way
+    ("grpc.http2.max_pings_without_data", 0),
+)
+
+
+def replicas_channel(
+    layout: Layout, cluster: Cluster, identity: str, first: int = 0
+) -> grpc.aio.Channel:
+    """Return a gRPC channel to the first responding replica, in the order of
+    `tls.replicas_transport`.
+    """
+    servers = api_servers(layout, cluster, first)
+    target = "ipv4:" + ",".join(f"{each.address}:{each.grpc_port}" for each in servers)
+    files = layout.certificate("ca"), layout.key(identity), layout.certificate(identity)
+    tls = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
+    return grpc.aio.secure_channel(target, tls, CHANNEL_OPTIONS)
+
+
+class SharedWatches(Client):
+    """A `Client` that sends lists and watches through `channel` and all else through
+    `transport`.
+    """
+
+    def __init__(
+        self,
+        transport: Transport,
+        channel: grpc.aio.Channel,
+        *,
+        user_agent: str,
+        request_timeout: float,
+        links: Links = INTACT,
+    ) -> None:
+        """The arguments are those of `Client`, plus `channel`, which the caller must close."""
+        super().__init__(transport, user_agent=user_agent, request_timeout=request_timeout)
+        self._objects = ObjectsStub(channel)
+        self._links = links
+
+    async def pages(
+        self,
+        kind: Kind,
+        namespace: str = "",
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        limit: int = 0,
+        resource_version: str = "",
+    ) -> AsyncGenerator[ObjectList, None]:
+        if self._links.rules:
+            pages = super().pages(
+                kind,
+                namespace,
+                label_selector=label_selector,
+                field_selector=field_selector,
+                limit=limit,
+                resource_version=resource_version,
+            )
+            async with aclosing(pages):
+                async for page in pages:
+                    yield page
+            return
+        request = pb.ListRequest(
+            kind=pb.Kind(api_version=kind.api_version, kind=kind.kind),
+            namespace=namespace,
+            label_selector=label_selector,
+            field_selector=field_selector,
+            limit=limit,
+            resource_version=resource_version,
+        )
+        while True:
+            try:
+                answer = await self._objects.List(request, timeout=LIST_SECONDS)
+            except grpc.aio.AioRpcError as error:
+                raise _error_of(error) from error
+            yield ObjectList([orjson.loads(obj) for obj in answer.objects], answer.resource_version)
+            if not answer.continue_token:
+                return
+            request.continue_token, request.resource_version = answer.continue_token, ""
+
+    def watch(
+        self,
+        kind: Kind,
+        namespace: str = "",
+        *,
+        resource_version: str = "",
+        label_selector: str = "",
+        field_selector: str = "",
+        timeout_seconds: int = 0,
+        bookmarks: bool = True,
+    ) -> AbstractAsyncContextManager[AsyncIterator[WatchEvent]]:
+        if self._links.rules:
+            return super().watch(
+                kind,
+                namespace,
+                resource_version=resource_version,
+                label_selector=label_selector,
+                field_selector=field_selector,
+                timeout_seconds=timeout_seconds,
+                bookmarks=bookmarks,
+            )
+        request = pb.WatchRequest(
+            kind=pb.Kind(api_version=kind.api_version, kind=kind.kind),
+            namespace=namespace,
+            label_selector=label_selector,
+            field_selector=field_selector,
+            resource_version=resource_version,
+            bookmarks=bookmarks,
+            timeout_seconds=timeout_seconds,
+        )
+        return self._open(request)
+
+    @asynccontextmanager
+    async def _open(self, request: pb.WatchRequest) -> AsyncIterator[AsyncIterator[WatchEvent]]:
+        call = self._objects.Watch(request)
+        try:
+            async with asyncio.timeout(OPEN_SECONDS):
+                await call.initial_metadata()
+            async with aclosing(_events(call, self._links)) as events:
+                yield events
+        except TimeoutError:
+            raise TransportError("no API server accepted the watch in time") from None
+        finally:
+            call.cancel()
+
+
+async def _events(call: Any, links: Links) -> AsyncGenerator[WatchEvent, None]:
+    try:
+        async for event in call:
+            if links.rules:
+                return  # The watcher resumes before this event, over HTTP.
+            yield _event(event)
+    except grpc.aio.AioRpcError as error:
+        raise _error_of(error) from error
+
+
+def _event(event: pb.WatchEvent) -> WatchEvent:
+    if event.type in (pb.WatchEvent.BOOKMARK, pb.WatchEvent.STATE_COMPLETE):
+        bookmark = {"metadata": {"resourceVersion": event.resource_version}}
+        return WatchEvent(watch_frames.BOOKMARK, bookmark, orjson.dumps(bookmark))
+    return WatchEvent(pb.WatchEvent.Type.Name(event.type), orjson.loads(event.object), event.object)
+
+
+def _error_of(error: grpc.aio.AioRpcError) -> ApiError | TransportError:
+    status = dict(error.trailing_metadata() or ()).get(STATUS_METADATA)
+    if status is None:
+        return TransportError(f"{error.code().name}: {error.details()}")
+    return ApiError.from_status(orjson.loads(status))

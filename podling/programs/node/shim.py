@@ -1,0 +1,47 @@
+"""The shim of one node, which owns the processes of its pods and outlives the agent."""
+
+import os
+import sys
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.links import HERE
+from podling.cluster.layout import Layout
+from podling.cluster.state.clock_file import FileClock
+from podling.cluster.state.cluster_file import SHIM_SUFFIX, Cluster
+from podling.controls.fault_watch import FaultWatch
+from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
+from podling.node.runtime.shim.main import ShimConfig, run_shim
+from podling.node.runtime.shim.process_files import migrate_launcher_state
+from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run the shim called `name` until shutdown."""
+    node = cluster.node(name.removesuffix(SHIM_SUFFIX))
+    config = ShimConfig(
+        state_dir=layout.shim_state(node.name),
+        socket_path=layout.socket(name),
+        node_files=node_files(layout.root),
+        wall_clock=system_wall_clock if cluster.machine else FileClock(layout, system_wall_clock),
+    )
+    migrate_launcher_state(config.state_dir)
+    cuts = PodCuts()
+
+    def cut_pods() -> None:
+        cidrs = [(cidr, owner) for cidr, owner in faults.networks.items() if "/" in cidr]
+        cuts.replace([IPv4Network(c) for c, owner in cidrs if faults.links.is_cut(owner, HERE)])
+
+    faults = FaultWatch(layout, name, cut_pods)
+    return run_shim(config, faults.follow)
+
+
+def node_files(hidden: Path) -> NodeFiles:
+    """Return the node's file view for pods: without `hidden`, but with this Python even if it is
+    there.
+
+    The same holds if this Python is installed in /tmp.
+    """
+    paths = {os.path.realpath(path) for path in (sys.prefix, sys.base_prefix, *sys.path)}
+    return NodeFiles(os.path.realpath(hidden), tuple(sorted(filter(os.path.exists, paths))))

@@ -1,0 +1,47 @@
+"""The configuration of a replica's scheduler and controllers, from the files of its cluster."""
+
+from functools import partial
+
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.identity import credentials
+from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
+from podling.controlplane.controllers.autoscaling.autoscaler_replicas import AutoscalerConfig
+from podling.controlplane.controllers.manager import ControllerConfig
+from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
+from podling.controlplane.scheduler.configuration.loading import SchedulerConfig, load
+from podling.programs.replica import traffic_controllers
+from podling.programs.replica.managers import ManagersConfig
+
+
+def managers_config(layout: Layout, cluster: Cluster) -> ManagersConfig:
+    """Return what all kinds of cluster have in common: no election, provider or volume folders."""
+    profiles = cluster.scheduler_config
+    return ManagersConfig(
+        _controller_config(layout, cluster),
+        load(profiles) if profiles else SchedulerConfig(),
+        while_leading=partial(traffic_controllers.controllers, layout, cluster),
+        always=lambda routes: [traffic_controllers.in_every_replica(cluster, routes)],
+    )
+
+
+def _controller_config(layout: Layout, cluster: Cluster) -> ControllerConfig:
+    timings = PROFILES[cluster.timings]
+    autoscaler = NodeAutoscalerConfig(cluster.max_nodes, timings.scale_down_unneeded_time)
+    return ControllerConfig(
+        cluster_cidr=cluster.pod_network,
+        controllers=cluster.controllers,
+        node_cidr_mask_size=cluster.node_cidr_mask_size,
+        routed_service_blocks=cluster.routed_service_blocks,
+        load_balancer_pool=cluster.load_balancer_network,
+        node_monitor_grace_period=timings.node_monitor_grace_period,
+        partitions=cluster.machine is not None,
+        node_autoscaler=autoscaler if cluster.max_nodes else None,
+        pod_failure_backoff=timings.restart_backoff,
+        autoscaler=AutoscalerConfig(sync_period=timings.autoscaler_sync_period),
+        root_ca=layout.certificate("ca").read_text(),
+        signing_key=layout.key("ca").read_bytes(),
+        api_server=cluster.replicas[0].api_url if cluster.machine else cluster.api_url,
+        service_account_key=layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
+        volume_directory=layout.volumes,
+    )

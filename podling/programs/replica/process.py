@@ -1,0 +1,153 @@
+"""The process of one replica: API server, scheduler and controllers. Its store runs separately."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from prometheus_client import CollectorRegistry, ProcessCollector
+
+from podling import __version__
+from podling.admin.agent.remote_volumes import RemoteVolumes
+from podling.aiokit import components, ids
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Component, Shutdown
+from podling.aiokit.loop_lag import LoopLag
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.identity.roster_watch import RosterWatch
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.network import addresses
+from podling.cluster.state.cluster_file import Cluster, ReplicaEntry, store_of
+from podling.controlplane.apiserver.api_server import (
+    ApiServer,
+    ApiServerDependencies,
+)
+from podling.controlplane.apiserver.frontends.grpc.server import (
+    ClusterReport,
+    GrpcServer,
+    GrpcServerConfig,
+)
+from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
+from podling.controlplane.apiserver.rest.paths import StoreReports
+from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
+from podling.controls.clock import wiring as clock_wiring
+from podling.controls.fault_watch import FaultWatch
+from podling.launcher.forking import process_lock
+from podling.programs.adapters.local_cloud_provider import ThisMachine
+from podling.programs.adapters.storage_socket.storage_client import StorageClient
+from podling.programs.replica import (
+    api_settings,
+    cluster_report,
+    controls,
+    manager_settings,
+    type_tables,
+)
+from podling.programs.replica.external_etcd import ExternalEtcd
+from podling.programs.replica.managers import Election, Managers, ManagersConfig
+
+type_tables.build()
+
+
+def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
+    """Run the replica until shutdown; `listener` is the shared API listener."""
+    return components.run_process(_serve(layout, cluster, name, listener))
+
+
+async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
+    stop = Shutdown()
+    entry = cluster.replica(name)
+    clock = clock_wiring.process_clock(layout, cluster)
+    metrics = CollectorRegistry()
+    ProcessCollector(registry=metrics)
+    store = _storage(layout, cluster, name, stop)
+    machines = RosterWatch(layout, stop.fail)
+    faults = FaultWatch(layout, name)
+    config = api_settings.api_config(layout, cluster, entry, listener, machines)
+    dependencies = ApiServerDependencies(
+        clock,
+        ids.random_uuid,
+        ids.system_rng(),
+        metrics,
+        stop.fail,
+        _store_reports(store),
+        kubelets=KubeletClient(config.kubelet_client, links=faults.links),
+    )
+    server = ApiServer(config, store, dependencies)
+    machines.subscribers.append(server.disconnect_revoked)
+    programs = _grpc_server(layout, cluster, entry, server, store, machines)
+    managers = Managers(
+        _managers_config(layout, cluster, name),
+        server.core,
+        clock,
+        ids.system_rng(),
+        stop.fail,
+    )
+    parts: list[Component] = [
+        faults,
+        LoopLag(metrics),
+        machines,
+        store,
+        *controls.install(layout, cluster, name, server.core),
+        server,
+        programs,
+        *managers.components(),
+        ScheduledCollector(metrics),
+    ]
+    return await components.run(parts, stop)
+
+
+def _storage(
+    layout: Layout, cluster: Cluster, name: str, stop: Shutdown
+) -> StorageClient | EtcdStorage:
+    if not cluster.etcd_servers:
+        return StorageClient(str(layout.socket(store_of(name))), ids.system_rng(), stop.fail)
+    return ExternalEtcd(layout, cluster.etcd_servers)
+
+
+def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
+    if isinstance(store, EtcdStorage):
+        return StoreReports()
+
+    async def state() -> Mapping[str, object]:
+        return cluster_report.state(await store.status())
+
+    return StoreReports(state, store.metrics)
+
+
+def _grpc_server(
+    layout: Layout,
+    cluster: Cluster,
+    entry: ReplicaEntry,
+    server: ApiServer,
+    store: StorageClient | EtcdStorage,
+    machines: RosterWatch,
+) -> GrpcServer:
+    async def report() -> ClusterReport:
+        if isinstance(store, EtcdStorage):
+            return ClusterReport(entry.name, "", ())
+        replicas = roster.all_replicas(layout, cluster)
+        return cluster_report.cluster_report(replicas, (await store.status()).replica)
+
+    config = GrpcServerConfig(
+        address=f"{entry.address}:{entry.grpc_port}",
+        tls=api_settings.tls_files(layout, entry),
+        podling_version=__version__,
+        # In a multi-machine cluster, the machine agent listens on that address and forwards.
+        shared_address="" if cluster.machine else addresses.grpc_target(cluster),
+        allows=api_settings.allowed_clients(cluster, machines),
+    )
+    return GrpcServer(config, server.core, report)
+
+
+def _managers_config(layout: Layout, cluster: Cluster, name: str) -> ManagersConfig:
+    local = {replica.name for replica in cluster.replicas}
+
+    def has_ended(replica: str) -> bool:
+        """This is only known for replicas on this machine."""
+        return replica in local and process_lock.holder(layout.lock(replica)) is None
+
+    election = Election(name, PROFILES[cluster.timings], has_ended)
+    config = replace(manager_settings.managers_config(layout, cluster), election=election)
+    if cluster.machine is not None:
+        return replace(config, folders=RemoteVolumes(layout, shared=bool(cluster.shared_volumes)))
+    return replace(config, provider=ThisMachine(layout, system_wall_clock))

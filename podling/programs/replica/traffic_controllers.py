@@ -1,0 +1,45 @@
+"""The controllers of Ingresses, Gateways and the mesh, which run in the leading replica."""
+
+from collections.abc import Iterator
+from functools import partial
+
+from podling.aiokit.components import Component
+from podling.cluster.config import optional_parts
+from podling.cluster.identity import certificates
+from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
+from podling.proxy.ingress.controller import IngressConfig, IngressController
+from podling.proxy.mesh.activation import MeshActivation, MeshConfig
+from podling.proxy.policy import controllers as policy_controllers
+from podling.proxy.routes.context import RoutesContext
+from podling.proxy.routes.gateway_activation import GatewayActivation
+
+
+def controllers(layout: Layout, cluster: Cluster, context: RoutesContext) -> Iterator[Component]:
+    """Build the controllers for one term. They are also built, but not started, in a standby."""
+    disabled = optional_parts.parse(cluster.disable)
+    ingress = IngressConfig(
+        enabled=optional_parts.INGRESS not in disabled,
+        default_class=cluster.default_ingress_class,
+        at_nodes=cluster.machine is not None and not cluster.load_balancer_pool,
+    )
+    yield IngressController(context, ingress)
+    if optional_parts.GATEWAY not in disabled:
+        yield GatewayActivation(context)
+    enforced = optional_parts.NETWORK_POLICY not in disabled
+    if not enforced:
+        yield policy_controllers.DisabledNotice(context)
+    secret = partial(certificates.private_value, layout.key("ca"))
+    yield MeshActivation(context, MeshConfig(secret, optional_parts.MESH not in disabled, enforced))
+
+
+def in_every_replica(cluster: Cluster, context: RoutesContext) -> Component:
+    """Build the grant for NetworkPolicies, without which nodes would start no container.
+
+    So it depends neither on --controllers nor on the leader, which may run an older version. It
+    also ignores --disable on several machines, where the others may not have that flag yet.
+    """
+    enabled = optional_parts.NETWORK_POLICY not in optional_parts.parse(cluster.disable)
+    has_nodes = bool(cluster.nodes or cluster.max_nodes)
+    enforced = cluster.machine is not None or (enabled and has_nodes)
+    return policy_controllers.grant(context, enforced=enforced)

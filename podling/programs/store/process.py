@@ -1,0 +1,184 @@
+"""The process of one replica's store, which runs only Raft, the log and the key-value state.
+
+It is separate from the API server, so that consensus never waits for API requests.
+"""
+
+import errno
+import importlib
+import os
+import threading
+from functools import partial
+from pathlib import Path
+
+from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
+
+from podling.admin.backups.schedule import ScheduledBackups
+from podling.aiokit import components, ids, scheduling
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.collector import ScheduledCollector
+from podling.aiokit.components import Component, Shutdown
+from podling.aiokit.loop_lag import LoopLag
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.errors import LauncherError
+from podling.cluster.identity.certificates import Authority, Subject
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.state import faults
+from podling.cluster.state.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
+from podling.controlplane.replica.config import ReplicaConfig
+from podling.controlplane.replica.errors import ReplicaError
+from podling.controlplane.replica.members.membership import Member
+from podling.controlplane.replica.peers.faulty_transport import FaultyTransport
+from podling.controlplane.replica.peers.grpc_transport import GrpcTransportConfig
+from podling.controlplane.replica.peers.peer_security import PeerTls
+from podling.controlplane.replica.transport import TransportError
+from podling.controlplane.store.etcd.grpc_listener import ListenerConfig
+from podling.controlplane.store.etcd.publication import Publication
+from podling.controlplane.store.metrics import StoreMetrics
+from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
+from podling.controlplane.wal.disk import OsDisk
+from podling.controlplane.wal.errors import DataDirectoryError
+from podling.controls.fault_watch import FaultWatch
+from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
+from podling.programs.store.embedded_storage import EmbeddedStorage
+
+INJECTED_BUGS = "podling.programs.store.injected_bugs"
+TRACE = "podling.controlplane.store.entry_subjects"
+PEER_BACKDATE = 365 * 24 * 3600
+METRICS_NAMESPACE = "podling_store"
+"""The prefix of the store's process metrics, which the API server serves next to its own."""
+
+
+class LostData(LauncherError):
+    """A replica's data directory was removed."""
+
+
+def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
+    """Run the store called `name` until shutdown. Raises LostData."""
+    replica = cluster.replica(name.removesuffix(STORE_SUFFIX))
+    if cluster.established:
+        _check_log(layout.data(replica.name), cluster)
+    return components.run_process(_serve(layout, cluster, replica))
+
+
+def _check_log(data: Path, cluster: Cluster) -> None:
+    """Raise LostData if the WAL is gone: the replica could make others lose acknowledged writes
+    too.
+    """
+    if any((data / "wal").glob("*.wal")):
+        return
+    # With several replicas, restoring an older copy of the log would forget writes just the same.
+    if cluster.machine is not None:
+        remedy = (
+            f"Run `podling machine remove {cluster.machine.name}` on another machine with a "
+            "replica, then `podling down --purge --keep-volumes` and `podling join` here. If there "
+            "is no other replica, restore a backup"
+        )
+    elif len(cluster.replicas) > 1:
+        remedy = (
+            "Save the data of the other replicas with `podling backup FILE`, then restore it: "
+            "podling down --purge --keep-volumes && podling up --restore FILE"
+        )
+    else:
+        remedy = f"Either restore {data} from a copy, or start over with: podling down --purge"
+    raise LostData(
+        f"the log in {data / 'wal'} is gone, and without it this replica could undo writes that it "
+        f"has acknowledged. {remedy}"
+    )
+
+
+async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int:
+    scheduling.wake_soon()
+    stop = Shutdown()
+    registry = CollectorRegistry()
+    ProcessCollector(namespace=METRICS_NAMESPACE, registry=registry)
+    injected = FaultWatch(layout, store_of(replica.name))
+    server = _store(layout, cluster, replica, registry, stop, injected)
+    store = server.store
+    service = Service(
+        EmbeddedStorage(store),
+        store.status,
+        lambda: generate_latest(registry),
+        lambda: importlib.import_module(TRACE).reports(server.replica),
+    )
+    parts: list[Component] = [
+        injected,
+        LoopLag(registry, namespace=METRICS_NAMESPACE),
+        server,
+        StorageServer(layout.socket(store_of(replica.name)), service),
+        ScheduledCollector(registry, namespace=METRICS_NAMESPACE),
+    ]
+    if cluster.machine is not None:
+        parts.append(Publication(store.members, replica.name, (), stop.fail))
+    if replica == cluster.replicas[0]:
+        parts.append(ScheduledBackups(layout, system_wall_clock))
+    return await components.run(parts, stop, (DataDirectoryError, ReplicaError, TransportError))
+
+
+def _store(
+    layout: Layout,
+    cluster: Cluster,
+    entry: ReplicaEntry,
+    registry: CollectorRegistry,
+    stop: Shutdown,
+    injected: FaultWatch,
+) -> StoreServer:
+    timings = PROFILES[cluster.timings]
+    config = ReplicaConfig(
+        name=entry.name,
+        member_id=entry.member_id,
+        cluster_id=cluster.cluster_id,
+        members={
+            replica.member_id: Member(replica.name, (replica.peer_url,))
+            for replica in (*roster.all_replicas(layout, cluster), entry)
+            if replica.member_id
+        },
+        join=cluster.machine is not None and cluster.machine.joined,
+        data_dir=layout.data(entry.name),
+        heartbeat_interval=timings.heartbeat_interval,
+        election_timeout=timings.election_timeout,
+    )
+    rng = ids.system_rng()
+    metrics = StoreMetrics(registry)
+    identity = cluster.cluster_id, entry.member_id
+    peers = GrpcTransportConfig(*identity, config.members, _peer_tls(layout, cluster, entry))
+    listener = ListenerConfig(f"unix:{layout.socket(entry.etcd_socket)}", *identity)
+    server_type, transport_type = StoreServer, FaultyTransport
+    if layout.injected_bug.exists():
+        server_type, transport_type = importlib.import_module(INJECTED_BUGS).parts(layout)
+    server = server_type(
+        StoreServerConfig(config, listener=listener),
+        disk=OsDisk(metrics.synced, partial(_obey_disk_fault, injected)),
+        transport=transport_type(peers, rng, injected.links),
+        rng=rng,
+        new_id=ids.random_u64,
+        fatal=stop.fail,
+    )
+    metrics.report(server.store)
+    return server
+
+
+def _obey_disk_fault(injected: FaultWatch, durable: bool) -> None:
+    """Fail a write to a full disk, and block the writing thread while a slow one syncs."""
+    if (fault := injected.disk) is None:
+        return
+    if fault.kind == faults.FULL_DISK:
+        raise OSError(errno.ENOSPC, f"{os.strerror(errno.ENOSPC)} (injected by podling chaos)")
+    if durable:
+        threading.Event().wait(fault.delay)
+
+
+def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:
+    if cluster.machine is None:
+        name = entry.name
+        return PeerTls.from_files(
+            layout.certificate("ca"), layout.certificate(name), layout.key(name)
+        )
+    # Members come and go, so they cannot be authorized by name. Like kubeadm's etcd they have their
+    # own CA, which only replicas can derive. It is backdated to tolerate clock skew.
+    authority = Authority.of_secret(
+        "podling-peers", layout.key("ca").read_bytes(), lambda: system_wall_clock() - PEER_BACKDATE
+    )
+    return PeerTls(
+        authority.pem, *authority.sign(Subject(entry.name, (), [entry.address])), by_host=True
+    )

@@ -1,9 +1,0 @@
-import pytest
-
-from tests.controlplane.apiserver.controlled import running_replicas
-
-
-@pytest.fixture
-async def cluster():
-    async with running_replicas() as replicas:
-        yield replicas

@@ -1,0 +1,51 @@
+"""The file of the faults in force, and what they do to each link."""
+
+from pathlib import Path
+
+import pytest
+
+from podling.cluster.layout import Layout
+from podling.cluster.state import faults
+from podling.cluster.state.faults import CUT, DELAY, EVERYBODY, Fault, FaultFile
+
+
+@pytest.fixture
+def empty(tmp_path):
+    (tmp_path / "run").mkdir()
+    return Layout(tmp_path)
+
+
+def test_format_1_is_read_and_written(empty):
+    empty.faults.write_text(Path(__file__).with_name("faults_format_1.json").read_text())
+    content = faults.load(empty)
+    (fault,) = content.faults
+    assert str(fault) == "cut from replica-1 to everybody"
+    assert not fault.is_over(129) and fault.is_over(130)
+    faults.save(empty, content)
+    assert faults.load(empty) == content
+
+
+@pytest.mark.parametrize("text", ["", "[]", '{"format": 2}', '{"format": 1, "faults": [{}]}'])
+def test_a_file_that_cannot_be_understood_breaks_nothing(empty, text):
+    empty.faults.write_text(text)
+    assert faults.load(empty) == FaultFile()
+
+
+@pytest.mark.parametrize(
+    ("peer", "one_way", "affected"),
+    [
+        ("b", False, "ab ba"),
+        ("b", True, "ab"),
+        (EVERYBODY, False, "ab ac ba ca"),
+        (EVERYBODY, True, "ab ac"),
+    ],
+)
+def test_which_directions_a_cut_affects(peer, one_way, affected):
+    cut = Fault(CUT, "a", peer, one_way, loss=1.0)
+    assert [a + b for a in "abc" for b in "abc" if faults.effect([cut], a, b)] == affected.split()
+
+
+def test_the_worst_of_several_faults_counts():
+    both = Fault(DELAY, "a", EVERYBODY, delay=0.2), Fault(DELAY, "b", "a", delay=0.1, loss=0.5)
+    assert faults.effect(both, "a", "b") == (0.2, 0.5)
+    assert faults.effect(both, "a", "c") == (0.2, 0.0)
