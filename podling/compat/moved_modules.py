@@ -160,6 +160,7 @@ _MOVES = {
     ("programs.adapters", "programs.replica"): "cluster_report external_etcd",
     ("programs.adapters", "programs.store"): "embedded_storage",
     ("programs.clock", "controls.clock"): "control history member sockets stepping wiring",
+    ("proxy.routes", "proxy.gateway"): "gateway_activation:activation",
     ("simulate", f"{_API}.storage"): "memory_storage",
     ("simulate", "node.hollow"): (
         "hollow_nodes hollow_runtime pod_commands pod_rules runtime:memory_runtime"

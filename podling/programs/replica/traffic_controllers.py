@@ -8,11 +8,11 @@ from podling.cluster.config import optional_parts
 from podling.cluster.identity import certificates
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster
+from podling.proxy.gateway.activation import GatewayActivation
 from podling.proxy.ingress.controller import IngressConfig, IngressController
 from podling.proxy.mesh.activation import MeshActivation, MeshConfig
 from podling.proxy.policy import controllers as policy_controllers
 from podling.proxy.routes.context import RoutesContext
-from podling.proxy.routes.gateway_activation import GatewayActivation
 
 
 def controllers(layout: Layout, cluster: Cluster, context: RoutesContext) -> Iterator[Component]:

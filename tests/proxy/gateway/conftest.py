@@ -11,10 +11,10 @@ from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
+from podling.proxy.gateway.activation import GatewayActivation
 from podling.proxy.gateway.node_sites import GatewaySites
 from podling.proxy.guard import AllowAll
 from podling.proxy.routes.context import USER, RoutesContext
-from podling.proxy.routes.gateway_activation import GatewayActivation
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.node_proxy import NodeProxy
 from podling.proxy.services.routing_table import ProxyNode
