@@ -21,6 +21,7 @@ from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
 from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
 from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
 from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.users import User
@@ -32,15 +33,19 @@ T = TypeVar("T")
 PUBLIC = "system:public-info-viewer"
 """The role that lets all users read health and version, even while the store is unreadable."""
 
+#: Is told of a permission that a user needed, and whether they had it.
+PermissionObserver = Callable[[Attributes, bool], None]
+
 
 class AccessControl:
     """The Node and RBAC authorizers, kept up to date from the watch cache by `follow`."""
 
-    def __init__(self, catch_up: Callable[[], Awaitable[None]]) -> None:
+    def __init__(
+        self, catch_up: Callable[[], Awaitable[None]], observer: Hook[PermissionObserver]
+    ) -> None:
         """`catch_up` waits until the default roles exist and the cache has reached the store."""
         self.catch_up = catch_up
-        self.observer: Callable[[Attributes, bool], None] | None = None
-        """If it is set, it learns of each permission that a user needed, and if they had it."""
+        self.observer = observer
         self.observed: Authorizer = _Observed(self)
         """The authorizer for checks of admission whose permissions a user needs."""
         self._graph = NodeGraph()
@@ -83,7 +88,7 @@ class AccessControl:
 
     def _note_request(self, attributes: Attributes, *, allowed: bool) -> None:
         # A star in a URL names nothing, but in a suggested role it would grant everything.
-        if self.observer is not None:
+        if self.observer.attached is not None:
             named = attributes.group, attributes.resource, attributes.subresource, attributes.path
             if "*" not in "".join(named):
                 self.note(attributes, allowed=allowed)
@@ -91,8 +96,8 @@ class AccessControl:
     def note(self, attributes: Attributes, *, allowed: bool = True) -> None:
         """Tell the observer of a permission that a user needed."""
         # Only the check for an administrator asks for every verb.
-        if self.observer is not None and attributes.verb != "*":
-            self.observer(attributes, allowed)
+        if self.observer.attached is not None and attributes.verb != "*":
+            self.observer.attached(attributes, allowed)
 
     async def impersonate(self, wanted: User, request: Attributes) -> User:
         """Check that the caller may impersonate `wanted`, and return the resulting user.

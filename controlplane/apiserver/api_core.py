@@ -38,6 +38,7 @@ from podling.controlplane.apiserver.bootstrap import cluster_dns, published_obje
 from podling.controlplane.apiserver.bootstrap.default_policy import DefaultPolicy
 from podling.controlplane.apiserver.bootstrap.new_objects import NewObjects
 from podling.controlplane.apiserver.bootstrap.system_objects import Bootstrap, FirstObject
+from podling.controlplane.apiserver.control_hooks import ControlHooks
 from podling.controlplane.apiserver.custom_resources.definition_controller import (
     DefinitionController,
     DefinitionDependencies,
@@ -117,7 +118,9 @@ class ApiCore:
         self._dependencies = dependencies
         self._tasks = TaskSet(self.name, dependencies.on_death)
         self._stopping = False
-        self.heavy, self.clock = dependencies.heavy, cluster_clock.of(dependencies.clock)
+        self.hooks = ControlHooks()
+        self.heavy = dependencies.heavy
+        self.clock = cluster_clock.of(dependencies.clock)
         self.catalogue = Catalogue(built_in(StrategyConfig(config.allow_loopback_endpoints)))
         self._keys = config.encryption and Keyring(
             config.encryption, self.catalogue, dependencies.entropy
@@ -127,7 +130,7 @@ class ApiCore:
         self.cache = WatchCache(
             storage, self.catalogue, config.watch_cache, self._backoff(), dependencies.on_death
         )
-        self.access = AccessControl(self._catch_up)
+        self.access = AccessControl(self._catch_up, self.hooks.permissions)
         self.access.follow(self.cache, self.catalogue)
         self._cached = CachedObjects(self.cache, self.catalogue)
         self.authentication = Authentication(
@@ -143,30 +146,19 @@ class ApiCore:
         self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)
         self.watches = WatchStreams(
-            self.cache, self.lists, dependencies.rng, config.watch_buffer_bytes
+            self.cache, self.lists, dependencies.rng, config.watch_buffer_bytes, self.hooks.watches
         )
         self.in_flight = InFlight(config.in_flight)
-        stored = self.registry, self.catalogue, self.cache
-        self.fairness = Fairness(config.in_flight.seats, *stored, dependencies.metrics)
+        self.fairness = Fairness(
+            config.in_flight.seats, self.registry, self.catalogue, self.cache, dependencies.metrics
+        )
         self._tunnels = PodTunnels(dependencies.nodes, self.cache, self.catalogue)
         self._aggregator = self._new_aggregator()
         self.metrics = ApiMetrics(dependencies.metrics)
         self.catalogue.subscribe(self.metrics.follow_catalogue)
         self.readiness = Readiness(storage, self.checks)
         self.handler = self._handler()
-        new = NewObjects(
-            storage, self.lists.refresh, dependencies.clock, dependencies.ids, system_objects.USER
-        )
-        self._bootstrap = Bootstrap(
-            self.registry,
-            self.catalogue,
-            self._lookup_cached,
-            new,
-            self._system_objects(),
-            self._default_policy(new).ensure,
-            self._backoff(),
-            interval=config.bootstrap_seconds,
-        )
+        self._bootstrap = self._new_bootstrap()
         self._endpoint_reconciler = (
             self._new_endpoint_reconciler(config.advertised) if config.advertised else None
         )
@@ -349,20 +341,45 @@ class ApiCore:
                 rng=dependencies.rng,
                 heavy=self.heavy,
                 values_max=config.values_max,
+                observer=self.hooks.writes,
                 marked_seconds=config.marked_seconds,
             )
         )
 
     def _dynamic_parts(self) -> Parts:
-        given, authorizer = self._dependencies, self.access.authorizer
-        stored = self.cache, self.storage, self.catalogue
-        return Parts(*stored, authorizer, self._webhooks, self.heavy, given.ids, given.rng)
+        return Parts(
+            self.cache,
+            self.storage,
+            self.catalogue,
+            self.access.authorizer,
+            self._webhooks,
+            self.heavy,
+            self._dependencies.ids,
+            self._dependencies.rng,
+        )
 
     async def _refresh(self) -> None:
         await self.lists.refresh()
 
-    def _default_policy(self, new: NewObjects) -> DefaultPolicy:
-        return DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)
+    def _new_bootstrap(self) -> Bootstrap:
+        new = NewObjects(
+            self.storage,
+            self.lists.refresh,
+            self._dependencies.clock,
+            self._dependencies.ids,
+            system_objects.USER,
+        )
+        policy = DefaultPolicy(self.registry, new, self.cache, self.catalogue, system_objects.USER)
+        return Bootstrap(
+            self.registry,
+            self.catalogue,
+            self._lookup_cached,
+            new,
+            self._system_objects(),
+            policy.ensure,
+            self._backoff(),
+            interval=self._config.bootstrap_seconds,
+        )
 
     def _system_objects(self) -> list[FirstObject]:
         own = self._config.advertised
@@ -435,6 +452,7 @@ class ApiCore:
             self.metrics,
             self.readiness,
             self._audit.auditor,
+            self.hooks,
         ).handler()
 
     def _cluster_ip(self, namespace: str, name: str) -> str:

@@ -10,6 +10,7 @@ from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.authentication.config import (
     Authentication,
 )
+from podling.controlplane.apiserver.control_hooks import ControlHooks
 from podling.controlplane.apiserver.discovery.discovery import Discovery
 from podling.controlplane.apiserver.discovery.issuer import KEYS, IssuerDocuments
 from podling.controlplane.apiserver.discovery.openapi import OpenApi
@@ -20,6 +21,7 @@ from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.built_in import BINDING, unstored
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.resources.measured import MEASURED
+from podling.controlplane.apiserver.rest.controls import Controls
 from podling.controlplane.apiserver.rest.documents import RestDocuments
 from podling.controlplane.apiserver.rest.handlers.component_statuses import ComponentStatuses
 from podling.controlplane.apiserver.rest.handlers.evictions import Evictions
@@ -72,6 +74,7 @@ class RestAssembly:
     metrics: ApiMetrics
     readiness: Readiness
     auditor: Auditor | None
+    hooks: ControlHooks
 
     def handler(self) -> RequestHandler:
         dependencies = self.dependencies
@@ -114,15 +117,17 @@ class RestAssembly:
             **dict.fromkeys(MEASURED, usage.handle),
         }
         self.catalogue.replace((), unstored(handlers))
+        controls = Controls(self.access, self.hooks.paths)
         return RequestHandler(
             self.catalogue,
             self.access,
             self.in_flight,
             self.fairness,
-            Handlers(objects, subresources, handlers, paths, self.aggregator.forwarders),
+            Handlers(objects, subresources, handlers, paths, controls, self.aggregator.forwarders),
             Responses(
                 self.dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
             ),
+            self.hooks.requests,
         )
 
     def _subresources(self, objects: RestObjects) -> RestSubresources:

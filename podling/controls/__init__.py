@@ -1,1 +1,14 @@
-"""The controls for tests: faults, the clock, snapshots, forks, the wait for quiet, and traces."""
+"""The controls with which tests disturb and observe a cluster, below the path `/podling/v1/`.
+
+    table             every path, and the control that serves it; start here
+    faults/           rules that fail requests and disturb watches
+    clock/            advancing the cluster's time
+    snapshots/        saving and restoring all objects
+    activity/         the wait for quiet, and the least roles for a client
+    traces/           streams of writes, of their authors, and of Raft
+    forks             copies of an in-memory cluster
+    simulated_pods    rules for the pods of an in-memory cluster
+    fault_watch       carries out the faults of `podling chaos` inside a process
+
+The API server knows these only as its `control_hooks`.
+"""

@@ -6,6 +6,9 @@ from random import Random
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import OnDeath
+from podling.cluster.layout import Layout
+from podling.cluster.state.cluster_file import Cluster
+from podling.controlplane.apiserver.rest.controls import Control
 from podling.kube.objects.meta import Object
 
 #: Gets a control path, such as `faults/reload`, from every other replica. It maps the name of each
@@ -18,8 +21,17 @@ async def _nobody(_: str) -> Mapping[str, Object | None]:
 
 
 @dataclass(frozen=True, slots=True)
+class Replica:
+    """One replica of a cluster that has several processes, and keeps its state in a directory."""
+
+    layout: Layout
+    cluster: Cluster
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
 class Surroundings:
-    """The defaults suit the only API server of a cluster."""
+    """What a program provides to the controls. The defaults suit a cluster that is one process."""
 
     clock: WallClock
     """Real time, also in a cluster whose own time can be advanced."""
@@ -27,3 +39,9 @@ class Surroundings:
     on_death: OnDeath | None = None
     ask_others: AskOthers = _nobody
     allows_faults: bool = True
+    replica: Replica | None = None
+    """If it is set, snapshots are files, and the other processes follow the clock."""
+    # These load the controls that only some programs have. None means that the path is not served.
+    forks: Callable[[], Control] | None = None
+    pods: Callable[[], Control] | None = None
+    raft: Callable[[], Control] | None = None

@@ -29,6 +29,7 @@ from podling.controlplane.apiserver.admission.attributes import CREATE, DELETE, 
 from podling.controlplane.apiserver.admission.chain import AdmissionChain
 from podling.controlplane.apiserver.admission.plugins.resource_quota import ResourceQuota
 from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.registry import (
     deletion,
     exclusive_attachments,
@@ -76,6 +77,9 @@ Change = Callable[[Object], Object]
 #: Prepares and validates a new object in place, given the old one. Raises ApiError.
 Settle = Callable[[Object, Object], None]
 
+#: Is told the revision and the call of each write.
+WriteObserver = Callable[[int, Call], None]
+
 
 @dataclass(frozen=True, slots=True)
 class Deleted:
@@ -103,19 +107,29 @@ class RegistryDependencies:
     rng: Random
     heavy: HeavyWork
     values_max: int
+    observer: Hook[WriteObserver]
     marked_seconds: float = 0.0
 
 
 class Registry:
-    """Reads and writes single objects of all kinds; raises ApiError or StorageError."""
+    """Reads and writes single objects of all kinds; raises ApiError or StorageError.
+
+    It keeps no state between calls and takes no lock, because other replicas write too. Each put
+    and delete is conditional on the revision that its attempt read. An attempt is in one of two
+    states, which the variable `newest` tells apart:
+
+        speculative   It read the watch cache. Only a successful write counts. After an error or
+                      a no-op, it starts again with the store's value.
+        confirmed     It read the store, or got its value from a failed compare-and-swap. Errors
+                      and no-ops go to the client, and a lost race leads to another attempt.
+    """
 
     def __init__(self, parts: RegistryDependencies) -> None:
         self._dependencies = parts
         self._storage = parts.storage
         self._heavy = parts.heavy
         self._admission = parts.admission
-        self.observer: Callable[[int, Call], None] | None = None
-        """If it is set, it is told the revision and the call of each write."""
+        self._observer = parts.observer
 
     def call(self, user: User, options: WriteOptions | None = None, agent: str = SELF) -> Call:
         return Call(user, self._dependencies.clock(), options or WriteOptions(), agent=agent)
@@ -161,16 +175,19 @@ class Registry:
     async def _create(
         self, resource: Resource, namespace: str, obj: Object, call: Call, generated: bool = False
     ) -> Object:
-        name, uid = meta.name(obj), self._dependencies.ids()
+        name = meta.name(obj)
+        uid = self._dependencies.ids()
         object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
         obj = await self._heavy.run(call.weight, write_steps.manage, resource, obj, None, call, "")
         admission = call.admission(CREATE, resource.kind, namespace, name, obj)
         admission.generates_name = generated
         await self._admission.mutate(admission)
         if admission.is_mutated:
+            # A webhook may have changed the name, or fields that only the server may set.
             object_meta.check_identity(resource.kind, obj, namespace)
             object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
-            name, call.weight = admission.name, max(call.weight, admission.weight)
+            name = admission.name
+            call.weight = max(call.weight, admission.weight)
         if not name:
             object_meta.require_name(resource.kind, obj)
         await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
@@ -180,8 +197,8 @@ class Registry:
             raise _name_taken(resource, name, result.current)
         if not call.options.dry_run:
             obj["metadata"]["resourceVersion"] = str(result.revision)
-            if self.observer:
-                self.observer(result.revision, call)
+            if self._observer.attached:
+                self._observer.attached(result.revision, call)
         return obj
 
     async def update(
@@ -208,7 +225,8 @@ class Registry:
         kv, newest = await self._begin(resource, namespace, name, call, UPDATE, subresource)
         for _ in range(ATTEMPTS):
             weight = weigh(kv.value, waits=resource.waits)
-            call.weight, call.replaces = max(call.weight, weight), kv
+            call.weight = max(call.weight, weight)
+            call.replaces = kv
             old = await self._heavy.run(weight, resource.load, kv)
             try:
                 new = old if copies else await self._heavy.run(weight, resource.load, kv)
@@ -219,16 +237,17 @@ class Registry:
                     resource, new, old, call, subresource, settle
                 )
                 assert admission.obj is not None
+                # This returns `old` itself if the update changes nothing.
                 new = managed_fields.settled(old, admission.obj)
             except errors.ApiError:
                 if newest:
                     raise
-                new = old
-            if new is old and (not newest or _is_settled(resource, kv, old)):
-                if newest:
-                    return old
+                new = old  # The stale copy may have caused the error, so confirm it like a no-op.
+            if new is old and not newest:
                 kv, newest = await self.get(resource, namespace, name), True
                 continue
+            if new is old and _is_settled(resource, kv, old):
+                return old
             result = await self._replace(resource, kv, new, admission, call)
             if result.succeeded:
                 self._observe(result, kv, call)
@@ -240,8 +259,8 @@ class Registry:
 
     def _observe(self, result: WriteResult, replaced: KeyValue, call: Call) -> None:
         """Tell the observer of a write, unless it was a dry run or changed nothing."""
-        if self.observer and result.revision != replaced.mod_revision:
-            self.observer(result.revision, call)
+        if self._observer.attached and result.revision != replaced.mod_revision:
+            self._observer.attached(result.revision, call)
 
     async def load(self, resource: Resource, kv: KeyValue) -> Object:
         """Decode a stored value, in a thread if it is large or a webhook may convert it."""
@@ -251,7 +270,8 @@ class Registry:
         self, resource: Resource, namespace: str, name: str, call: Call, operation: str, part: str
     ) -> tuple[KeyValue, bool]:
         """Return the value for a first attempt, and whether it is known to be the newest."""
-        # A dry run is never put to the test, and what a hook reserves is not for trying.
+        # Three kinds of write must not speculate: a dry run has no write to reveal a stale copy, a
+        # webhook would be called twice, and a hook would allocate for an outdated object.
         is_asked = not call.is_exempt and self._admission.calls_webhooks(
             (call.version or resource).kind, part, operation
         )
@@ -270,7 +290,7 @@ class Registry:
         subresource: str,
         settle: Settle | None,
     ) -> Admission:
-        strategy, namespace, name = resource.strategy, meta.namespace(old), meta.name(old)
+        namespace, name = meta.namespace(old), meta.name(old)
         object_meta.check_identity(resource.kind, new, namespace, name)
         object_meta.check_uid(resource.kind, new, old)
         object_meta.keep_server_fields(new, old)
@@ -288,7 +308,7 @@ class Registry:
             call.weight,
             write_steps.finish_update,
             resource.kind,
-            strategy,
+            resource.strategy,
             new,
             old,
             call,
@@ -366,11 +386,14 @@ class Registry:
     ) -> deletion.Deletion:
         old = await self.load(resource, kv)
         deletion.check_preconditions(resource.kind, old, options)
-        names = meta.namespace(old), meta.name(old)
-        await self.admit(call.admission(DELETE, resource.kind, *names, None, old, options=options))
+        namespace, name = meta.namespace(old), meta.name(old)
+        await self.admit(
+            call.admission(DELETE, resource.kind, namespace, name, None, old, options=options)
+        )
         if resource.strategy.orphans and not options.propagation_policy:
             options = deletion.orphaning(old, options)
-            call.warn(list(filter(None, [resource.strategy.orphan_warning])))
+            if warning := resource.strategy.orphan_warning:
+                call.warn([warning])
         grace = resource.strategy.graceful_deletion(old, options.as_object())
         obj = await self.load(resource, kv)
         if not meta.is_deleting(obj):
@@ -409,7 +432,9 @@ class Registry:
         """Allocate, charge quota and store `obj` by compare-and-swap against `kv` (None to
         create).
         """
-        old, quota, dry_run = admission.old, self._dependencies.quota, call.options.dry_run
+        old = admission.old
+        quota = self._dependencies.quota
+        dry_run = call.options.dry_run
         reservation = await self._hook(resource).reserve(obj, old, dry_run=dry_run)
         key = resource.storage_key(meta.namespace(obj), meta.name(obj))
         expected = kv.mod_revision if kv else 0
@@ -418,6 +443,7 @@ class Registry:
                 call.weight, write_steps.dump, resource, obj, kv, self._dependencies.values_max
             )
             if dry_run or value is None:
+                # Nothing is written, so a read takes the place of the compare-and-swap.
                 await quota.check(admission)
                 current = (await self._storage.get(key)).kv
                 same = (current.mod_revision if current else 0) == expected
@@ -430,12 +456,16 @@ class Registry:
             else:
                 result = await quota.put(admission, put, patient=patient)
         except OutcomeUnknown:
+            # The object may exist, so it keeps its addresses. `ClaimRepair` frees them if not.
             raise
         except Exception:
             if not dry_run:
                 await reservation.rollback()
             raise
-        await (reservation.commit() if result.succeeded else reservation.rollback())
+        if result.succeeded:
+            await reservation.commit()
+        else:
+            await reservation.rollback()
         return result
 
     def _hook(self, resource: Resource) -> WriteHook:

@@ -1,17 +1,18 @@
 """Serves Podling's own paths for tests, such as `/podling/v1/clock`, to administrators only.
 
-The program that assembles a server registers a handler under each name that it offers.
+`podling.controls.table` has the table of these paths.
 """
 
-from collections.abc import Awaitable, Callable
-from functools import cache
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
+from podling.aiokit.on_demand import Lazy
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.authorization.authz import Attributes
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Body
 from podling.kube.objects import errors
 
@@ -21,19 +22,16 @@ T = TypeVar("T")
 
 #: Handles a request whose body has been read. The second argument is the path below its name.
 Control = Callable[[ApiRequest, str], Awaitable[ApiResponse]]
+#: The controls by their names. Loading one may raise ApiError.
+ControlPaths = Mapping[str, Lazy[Control]]
 
 
 class Controls:
     """Dispatches the requests below `PREFIX` by the next segment of their path."""
 
-    def __init__(self, access: AccessControl) -> None:
+    def __init__(self, access: AccessControl, paths: Hook[ControlPaths]) -> None:
         self._access = access
-        self.handlers: dict[str, Control] = {}
-
-    def on_first_use(self, name: str, build: Callable[[], Control]) -> None:
-        """Register a handler whose code is not loaded until then. `build` may raise ApiError."""
-        built = cache(build)
-        self.handlers[name] = lambda request, path: built()(request, path)
+        self._paths = paths
 
     async def handle(self, request: ApiRequest, body: Body | None) -> ApiResponse:
         # These paths can change every object, so the right to use a URL is not enough.
@@ -41,11 +39,13 @@ class Controls:
             Attributes(request.user, "*", is_resource=True, group="*", resource="*")
         )
         name, _, rest = request.path.removeprefix(PREFIX).strip("/").partition("/")
-        if name not in self.handlers:
+        paths = self._paths.attached or {}
+        if name not in paths:
             raise not_found(f"this cluster does not offer {PREFIX}{name}")
         if body is not None and request.method in ("POST", "PUT"):
             request = replace(request, body=await body.read())
-        return await self.handlers[name](request, rest)
+        control = paths[name].get()
+        return await control(request, rest)
 
 
 def decode(request: ApiRequest, expected: type[T]) -> T:

@@ -21,6 +21,7 @@ from podling.controlplane.apiserver.admission.refusal import Refusal
 from podling.controlplane.apiserver.aggregation.forwarding import Forwarder
 from podling.controlplane.apiserver.discovery.remote import GroupVersion
 from podling.controlplane.apiserver.flow_control.fairness import Fairness
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request import options, routes, warning_headers
 from podling.controlplane.apiserver.request.messages import (
     ApiRequest,
@@ -73,6 +74,7 @@ class Handlers:
     subresources: RestSubresources
     unstored: Mapping[Kind, Handler]
     paths: Paths
+    controls: controls.Controls
     aggregated: Mapping[GroupVersion, Forwarder]
     """A live view of the group versions that other servers serve."""
 
@@ -88,21 +90,22 @@ class RequestHandler:
         fairness: Fairness,
         handlers: Handlers,
         responses: Responses,
+        interceptor: Hook[Interceptor],
     ) -> None:
         self._auditor = responses.auditor
         self._catalogue = catalogue
         self._access = access
         self._in_flight = in_flight
-        self._classifier, self._seats = fairness.classifier, fairness.dispatcher
+        self._classifier = fairness.classifier
+        self._seats = fairness.dispatcher
         self._aggregated = handlers.aggregated
         self._objects = objects = handlers.objects
         self._subresources = handlers.subresources
         self._unstored = handlers.unstored
         self._paths = handlers.paths
         self._responses = responses
-        self.controls = controls.Controls(access)
-        self.interceptor: Interceptor | None = None
-        """If it is set, it gets every request for a resource, to inject faults."""
+        self._controls = handlers.controls
+        self._interceptor = interceptor
         self._deadlines = Deadlines()
         self._verbs: dict[str, Callable[[ObjectRequest], Awaitable[ApiResponse]]] = {
             "get": objects.get,
@@ -178,9 +181,12 @@ class RequestHandler:
         seconds = options.timeout(query, REQUEST_SECONDS)
         if request.impersonated is not None:
             request = await self._impersonate(request, request.impersonated, route)
-        if self.interceptor is not None and route.is_resource and not intercepted:
-            return await self.interceptor(request, route, body, partial(self._resume, route))
-        flow, ticket = self._classifier.classify(request.user, route), None
+        if self._interceptor.attached is not None and route.is_resource and not intercepted:
+            return await self._interceptor.attached(
+                request, route, body, partial(self._resume, route)
+            )
+        flow = self._classifier.classify(request.user, route)
+        ticket = None  # The seat that this request holds. Releasing it twice is harmless.
         try:
             ticket = self._seats.enter(flow, now) or await self._seats.wait(
                 flow, seconds / 4, route.verb
@@ -199,7 +205,7 @@ class RequestHandler:
                         response = await self._resource(request, route, body)
             elif route.path.startswith(controls.PREFIX):
                 self._seats.release(ticket)  # They may wait for the cluster's own requests.
-                response = await self.controls.handle(request, body)
+                response = await self._controls.handle(request, body)
             else:
                 response = await self._path(request, route, seconds)
             if ticket.is_paced_list and response.stream is not None:
@@ -240,8 +246,8 @@ class RequestHandler:
             passed.append(changed)
             return ApiResponse(200)
 
-        if self.interceptor is not None:
-            await self.interceptor(request, route, None, serve)
+        if self._interceptor.attached is not None:
+            await self._interceptor.attached(request, route, None, serve)
         return passed[-1]
 
     async def _impersonate(self, request: ApiRequest, wanted: User, route: Route) -> ApiRequest:

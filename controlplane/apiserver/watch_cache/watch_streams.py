@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Protocol
 
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request.messages import Sink, Stream
 from podling.controlplane.apiserver.request.options import ListOptions, check_watch
 from podling.controlplane.apiserver.resources.record import Resource
@@ -45,6 +46,10 @@ class Disturbance(Protocol):
         """Take the watcher before its first event, to tap or end it."""
 
 
+#: Decides what fault rules do to a new watch.
+Disturb = Callable[[Caller, ListOptions], Awaitable[Disturbance]]
+
+
 @dataclass(frozen=True, slots=True)
 class _Beginning:
     """The initial events that a watch receives before it gets live ones."""
@@ -60,14 +65,18 @@ class WatchStreams:
     """Opens watch streams. Raises ApiError or StorageError before a stream begins."""
 
     def __init__(
-        self, cache: WatchCache, lists: ObjectLists, rng: Random, buffer_bytes_max: int
+        self,
+        cache: WatchCache,
+        lists: ObjectLists,
+        rng: Random,
+        buffer_bytes_max: int,
+        disturb: Hook[Disturb],
     ) -> None:
         self._cache = cache
         self._lists = lists
         self._rng = rng
         self._buffer_bytes_max = buffer_bytes_max
-        self.disturb: Callable[[Caller, ListOptions], Awaitable[Disturbance]] | None = None
-        """If it is set, it is asked about every new watch that has a caller."""
+        self._disturb = disturb
 
     async def open(
         self,
@@ -86,8 +95,8 @@ class WatchStreams:
         await self._cache.encoded(resource)
         stream = _WatchStream(self, resource, selection, options, form)
         stream.caller = caller
-        if self.disturb is not None and caller is not None:
-            stream.disturbance = await self.disturb(caller, options)
+        if self._disturb.attached is not None and caller is not None:
+            stream.disturbance = await self._disturb.attached(caller, options)
         return stream.run
 
     def begin(self, stream: "_WatchStream", sink: Sink) -> _Beginning | None:
@@ -101,10 +110,15 @@ class WatchStreams:
             return None
         version = int(stream.options.resource_version or "0")
         past = stream.disturbance.past if stream.disturbance else None
-        state: Iterable[Encoded] | None
-        state, changes, after = None, [], max(version, self._cache.revision)
+        # Nothing is awaited here. The initial events therefore end at the revision after which the
+        # live ones begin, and no event is lost or sent twice.
+        state: Iterable[Encoded] | None = None
+        changes: list[Change] = []
+        # A client that comes from another replica may be ahead of this cache.
+        after = max(version, self._cache.revision)
         if past is not None:
-            state, changes = past.entries, cache.since(past.revision)
+            state = past.entries
+            changes = cache.since(past.revision)
         elif stream.options.wants_state:
             state = cache.snapshot(stream.selection.prefix, labels=stream.selection.labels)
         elif version:

@@ -19,8 +19,8 @@ from podling.cluster.layout import Layout
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.controls.clock.member import Member, Report
+from podling.controls.clock.names import CatchUp, socket_name
 from podling.controls.clock.stepping import Others
-from podling.controls.clock.wiring import CatchUp, socket_name
 from podling.launcher.cluster_processes import ClusterProcesses
 
 log = logging.getLogger(__name__)

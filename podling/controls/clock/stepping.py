@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, nullcontext
 
 from podling.aiokit.cluster_clock import ClusterClock
 from podling.controls.clock.member import Member, Report
-from podling.controls.clock.wiring import CatchUp
+from podling.controls.clock.names import CatchUp
 
 ELECTION_POLL_SECONDS = 0.05
 

@@ -1,9 +1,6 @@
 """Gives a process the cluster's clock. The code that advances it is loaded on first use."""
 
 import asyncio
-import importlib
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.cluster_clock import ClusterClock
@@ -12,23 +9,7 @@ from podling.aiokit.tasks import TaskSet, contain
 from podling.cluster.layout import Layout
 from podling.cluster.state import clock_file
 from podling.cluster.state.cluster_file import Cluster
-from podling.kube.objects.errors import BadRequest
-
-if TYPE_CHECKING:
-    from podling.controlplane.apiserver.api_core import ApiCore
-
-CONTROL, SOCKETS = "podling.controls.clock.control", "podling.controls.clock.sockets"
-SEVERAL_MACHINES = (
-    "the clock can be advanced only in an in-memory cluster or on one machine, and this cluster is "
-    "made for several machines"
-)
-
-#: Waits until the watch cache of this process has all that the store has.
-CatchUp = Callable[[float], Awaitable[object]]
-
-
-def socket_name(process: str) -> str:
-    return f"{process}-clock"
+from podling.controls.clock.names import CatchUp, socket_name
 
 
 def process_clock(layout: Layout, cluster: Cluster) -> ClusterClock:
@@ -37,27 +18,6 @@ def process_clock(layout: Layout, cluster: Cluster) -> ClusterClock:
     if cluster.machine is None:
         clock.offset = clock_file.load(layout)
     return clock
-
-
-def serve_alone(core: "ApiCore") -> None:
-    """Serve the clock of a cluster that is this one process, without files or sockets.
-
-    The API server and everything beside it must have been given the same `ClusterClock`.
-    """
-    _serve(core, lambda: importlib.import_module(CONTROL).ClockControl(core))
-
-
-def of_replica(layout: Layout, cluster: Cluster, name: str, core: "ApiCore") -> list[Component]:
-    """Serve the clock of the whole cluster in a replica, and return the components for that."""
-
-    def control() -> object:
-        if cluster.machine is not None:
-            raise BadRequest(SEVERAL_MACHINES)
-        others = importlib.import_module(SOCKETS).OtherProcesses(layout, cluster, name)
-        return importlib.import_module(CONTROL).ClockControl(core, others)
-
-    _serve(core, control)
-    return listeners(layout, cluster, name, core.clock, core.cache.refresh)
 
 
 def listeners(
@@ -69,10 +29,6 @@ def listeners(
 ) -> list[Component]:
     """Return the components by which the process `name` follows an advance. Start them first."""
     return [] if cluster.machine else [_Listener(layout, name, clock, catch_up)]
-
-
-def _serve(core: "ApiCore", build: Callable[[], Any]) -> None:
-    core.handler.controls.on_first_use("clock", lambda: build().handle)
 
 
 class _Listener:
@@ -102,6 +58,7 @@ class _Listener:
         await self._tasks.close()
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        serve = importlib.import_module(SOCKETS).serve
+        from podling.controls.clock.sockets import serve
+
         work = serve(self._layout, self._clock, self._catch_up, reader, writer)
         self._tasks.spawn(work, name="follow")

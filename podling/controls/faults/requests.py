@@ -28,7 +28,10 @@ TIMED_OUT = "request did not complete within the allotted timeout"
 
 
 class RequestFaults:
-    """`publish` returns once every replica that responds has read the rules again."""
+    """The interceptor that fails, delays or alters the requests which an active rule matches.
+
+    `publish` returns once every replica that responds has read the rules again.
+    """
 
     def __init__(
         self, core: ApiCore, ledger: Ledger, views: Views, publish: Callable[[], Awaitable[object]]

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.control_hooks import ControlHooks
 from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, json_response
 from podling.controlplane.apiserver.rest import controls
@@ -37,8 +38,11 @@ RELOAD_SECONDS = 1.0
 class FaultService:
     """The rules of one replica. It has no hook and no task while no rule is active."""
 
-    def __init__(self, core: ApiCore, surroundings: Surroundings, tasks: TaskSet) -> None:
+    def __init__(
+        self, core: ApiCore, hooks: ControlHooks, surroundings: Surroundings, tasks: TaskSet
+    ) -> None:
         self._core = core
+        self._hooks = hooks
         self._around = surroundings
         self._tasks = tasks
         self._ledger = Ledger(core.storage, surroundings.clock)
@@ -89,9 +93,12 @@ class FaultService:
             await self._watches.flush()
 
     def _set_hooks(self) -> None:
-        active = bool(self._ledger.active())
-        self._core.handler.interceptor = self._requests.intercept if active else None
-        self._core.watches.disturb = self._watches.prepare if active else None
+        if self._ledger.active():
+            self._hooks.requests.attach(self._requests.intercept)
+            self._hooks.watches.attach(self._watches.prepare)
+        else:
+            self._hooks.requests.detach()
+            self._hooks.watches.detach()
 
     async def _add(self, rule: Rule) -> Object:
         self._check_resource(rule)

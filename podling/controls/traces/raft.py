@@ -1,31 +1,27 @@
 """Serves `/podling/v1/raft`, the trace of a replica's store. It is imported on first use."""
 
 import asyncio
+from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
 from http import HTTPStatus
 
 import orjson
 
-from podling.cluster.layout import Layout
-from podling.cluster.state.cluster_file import Cluster, store_of
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
 from podling.controlplane.apiserver.rest.controls import PREFIX, Control, not_found
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.kube.objects import errors
-from podling.programs.adapters.storage_socket import trace_client
 
 SUBSCRIBERS_MAX = 16
 
 
-def control(layout: Layout, cluster: Cluster, name: str) -> Control:
-    """Return the handler, which streams one line of JSON for each report. Raises ApiError."""
-    if not cluster.stores:
-        raise not_found("this cluster keeps its data in an etcd of its own, which is not traced")
-    socket, room = str(layout.socket(store_of(name))), asyncio.Semaphore(SUBSCRIBERS_MAX)
+def control(follow: Callable[[], AsyncGenerator[object, None]]) -> Control:
+    """Return the handler, which streams one line of JSON for each report that `follow` yields."""
+    room = asyncio.Semaphore(SUBSCRIBERS_MAX)
 
     async def stream(sink: Sink) -> None:
         try:
-            async with room, aclosing(trace_client.reports(socket)) as reports:
+            async with room, aclosing(follow()) as reports:
                 async for report in reports:
                     sink.write(orjson.dumps(report, option=orjson.OPT_APPEND_NEWLINE))
                     await sink.drain()

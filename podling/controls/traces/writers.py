@@ -8,7 +8,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from podling.controlplane.apiserver.api_core import ApiCore
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.registry.call import Call
+from podling.controlplane.apiserver.registry.registry import WriteObserver
 from podling.controlplane.apiserver.request.messages import Sink
 from podling.controls.traces import subscriptions
 from podling.controls.traces.subscriptions import Subscriptions, Wish, line
@@ -23,8 +25,9 @@ GATHER_SECONDS: Final = 0.02
 class Trace:
     """Records from the arrival of the first follower until the last one leaves."""
 
-    def __init__(self, core: ApiCore) -> None:
+    def __init__(self, core: ApiCore, writes: Hook[WriteObserver]) -> None:
         self._core = core
+        self._writes = writes
         self._kept: deque[tuple[int, bytes]] = deque(maxlen=KEPT_MAX)
         self._total = 0
         self._followers: set[asyncio.Event] = set()
@@ -53,7 +56,7 @@ class Trace:
         """Yield an event that each new record sets."""
         news = asyncio.Event()
         self._followers.add(news)
-        self._core.registry.observer = self._note
+        self._writes.attach(self._note)
         causes.recording.listeners += 1
         try:
             yield news
@@ -61,7 +64,7 @@ class Trace:
             causes.recording.listeners -= 1
             self._followers.remove(news)
             if not self._followers:
-                self._core.registry.observer = None
+                self._writes.detach()
                 self._kept.clear()
 
     def _note(self, revision: int, call: Call) -> None:

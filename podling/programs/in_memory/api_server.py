@@ -1,9 +1,9 @@
 """An API server on in-memory storage, with all controls for tests, in a process that can fork."""
 
-import importlib
 from collections.abc import Sequence
 from dataclasses import replace
 from random import SystemRandom
+from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry, ProcessCollector
 
@@ -20,24 +20,23 @@ from podling.controlplane.apiserver.api_server import (
     ApiServerDependencies,
 )
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
-from podling.controlplane.apiserver.rest.controls import Control
-from podling.controlplane.apiserver.rest.handlers.node_client import KubeletClient
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
-from podling.controls.client_controls import ClientControls
-from podling.controls.clock import wiring as clock_wiring
 from podling.controls.forks import Forks
 from podling.controls.surroundings import Surroundings
+from podling.controls.table import ControlTable
 
-SNAPSHOTS = "podling.controls.snapshots.control"
+if TYPE_CHECKING:
+    from podling.controls.simulated_pods import SimulatedPods
 
 
 class MemoryServer:
     """The API server of a cluster that is one process. `run` starts it, and then the rest."""
 
     def __init__(
-        self, config: ApiServerConfig, loop: ForkableLoop, kubelets: KubeletClient | None = None
+        self, config: ApiServerConfig, loop: ForkableLoop, pods: "SimulatedPods | None" = None
     ) -> None:
-        self.stop, self.rng = Shutdown(), ids.system_rng()
+        self.stop = Shutdown()
+        self.rng = ids.system_rng()
         self.clock = ClusterClock(system_wall_clock)
         self._loop = loop
         self._metrics = CollectorRegistry()
@@ -48,37 +47,32 @@ class MemoryServer:
             self.rng,
             self._metrics,
             self.stop.fail,
-            kubelets=kubelets,
+            kubelets=pods,
             # Forks would lose the worker thread, and the other clients here can wait.
             heavy=HeavyWork(light=WAITS - 1),
         )
         config = replace(config, core=replace(config.core, elects_leaders=False))
         self._server = ApiServer(config, MemoryStorage(), dependencies)
         self.core = self._server.core
-        clock_wiring.serve_alone(self.core)
-        self.core.handler.controls.on_first_use("snapshots", self._snapshots)
+        self._surroundings = Surroundings(
+            system_wall_clock, SystemRandom(), pods=(lambda: pods.handle) if pods else None
+        )
 
     def offer_forks(self, address: str, access: kubeconfigs.Access | None) -> None:
-        """Serve forks that listen on `address`. With `access`, each comes with a kubeconfig."""
+        """Have `run` serve forks that listen on `address`. With `access`, each has a kubeconfig."""
         forks = Forks(self._loop, address, access, self._renew)
-        self.core.handler.controls.handlers["forks"] = forks.handle
+        self._surroundings = replace(self._surroundings, forks=lambda: forks.handle)
 
     async def run(self, others: Sequence[Component]) -> int:
         """Run until a signal or `stop`, which loses all objects, and return the exit code."""
         parts: list[Component] = [
-            ClientControls(self.core, Surroundings(system_wall_clock, SystemRandom())),
+            ControlTable(self.core, self._surroundings),
             self._server,
             _Bootstrapped(self._server),
             *others,
             ScheduledCollector(self._metrics),
         ]
         return await components.run(parts, self.stop)
-
-    def _snapshots(self) -> Control:
-        snapshots = importlib.import_module(SNAPSHOTS).Snapshots
-        core = self.core
-        handle: Control = snapshots(core.storage, {}, ids.random_uuid, core.lists.refresh).handle
-        return handle
 
     def _renew(self) -> None:
         """In a fork: stop repeating the parent's random names, and forget the parent's threads."""

@@ -31,12 +31,13 @@ class MemoryCluster:
     ) -> None:
         pods = SimulatedPods()
         self.server = server = MemoryServer(api, loop, pods)
-        world = server.clock, server.rng, server.stop.fail
-        managers = Managers(replace(wanted, folders=_NoFolders(Path())), server.core, *world)
+        wanted = replace(wanted, folders=_NoFolders(Path()))
+        managers = Managers(wanted, server.core, server.clock, server.rng, server.stop.fail)
         names = HollowNodesConfig(node_names, HOLLOW_LABEL, port=KUBELET_PORT)
-        self.nodes = HollowNodes(names, managers.client(KUBELETS), *world, pods.rules)
+        self.nodes = HollowNodes(
+            names, managers.client(KUBELETS), server.clock, server.rng, server.stop.fail, pods.rules
+        )
         pods.runtimes = self.nodes.runtimes
-        server.core.handler.controls.handlers["pods"] = pods.handle
         self.components: list[Component] = [*managers.components(), self.nodes]
 
 

@@ -1,36 +1,40 @@
 """Connects the paths below `/podling/v1/`, with which tests control a cluster, to an API server."""
 
-import importlib
+from functools import partial
 from random import SystemRandom
 
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component
 from podling.cluster.layout import Layout
-from podling.cluster.state.cluster_file import Cluster
+from podling.cluster.state.cluster_file import Cluster, store_of
 from podling.controlplane.apiserver.api_core import ApiCore
-from podling.controls.client_controls import ClientControls
+from podling.controlplane.apiserver.rest.controls import Control, not_found
 from podling.controls.clock import wiring as clock_wiring
-from podling.controls.surroundings import Surroundings
-from podling.programs.replica.peers import Peers
-
-RAFT = "podling.controls.traces.raft"
-SNAPSHOTS = "podling.controls.snapshots.stored"
+from podling.controls.peers import Peers
+from podling.controls.surroundings import Replica, Surroundings
+from podling.controls.table import ControlTable
 
 
 def install(layout: Layout, cluster: Cluster, name: str, core: ApiCore) -> list[Component]:
-    """Register the controls of the replica `name`, and return the components that they need."""
-    components = clock_wiring.of_replica(layout, cluster, name, core)
-    core.handler.controls.on_first_use(
-        "snapshots", lambda: importlib.import_module(SNAPSHOTS).control(layout, cluster, core)
-    )
-    core.handler.controls.on_first_use(
-        "raft", lambda: importlib.import_module(RAFT).control(layout, cluster, name)
-    )
+    """Attach the controls of the replica `name`, and return the components that they need."""
+
+    def raft_trace() -> Control:
+        from podling.controls.traces import raft
+        from podling.programs.adapters.storage_socket import trace_client
+
+        if not cluster.stores:
+            raise not_found(
+                "this cluster keeps its data in an etcd of its own, which is not traced"
+            )
+        return raft.control(partial(trace_client.reports, str(layout.socket(store_of(name)))))
+
     surroundings = Surroundings(
         system_wall_clock,
         SystemRandom(),
         ask_others=Peers(layout, cluster, name).ask,
         allows_faults=cluster.machine is None or cluster.api_faults,
+        replica=Replica(layout, cluster, name),
+        raft=raft_trace,
     )
-    components.append(ClientControls(core, surroundings))
-    return components
+    listeners = clock_wiring.listeners(layout, cluster, name, core.clock, core.cache.refresh)
+    return [*listeners, ControlTable(core, surroundings)]

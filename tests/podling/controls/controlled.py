@@ -7,8 +7,8 @@ from random import Random
 
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, MASTERS, User
-from podling.controls.client_controls import ClientControls
 from podling.controls.surroundings import Surroundings
+from podling.controls.table import ControlTable
 from tests.controlplane.apiserver.api import Api, Ids, never, running_api
 
 CONTROLS = "/podling/v1/"
@@ -51,7 +51,7 @@ class Replicas:
             return {f"replica-{n}": (await each.get(CONTROLS + path)).json for n, each in others}
 
         given = {"clock": lambda: self.now, "rng": Random(number), "ask_others": ask_others}
-        controls = ClientControls(api.core, Surroundings(on_death=never, **given | surroundings))
+        controls = ControlTable(api.core, Surroundings(on_death=never, **given | surroundings))
         self._stack.push_async_callback(controls.stop)
         self.servers.append(api)
         return api

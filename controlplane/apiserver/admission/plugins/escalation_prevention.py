@@ -30,6 +30,6 @@ class EscalationPrevention:
             await self._access.settle(user, lambda: self._check.check_role(user, obj, old))
         else:
             await self._access.settle(user, lambda: self._check.check_binding(user, obj, old))
-        if self._access.observer is not None:
+        if self._access.observer.attached is not None:
             for needed in islice(least_needed(user, obj, old), NOTED_MAX):
-                self._access.observer(needed, True)
+                self._access.observer.attached(needed, True)

@@ -106,7 +106,7 @@ async def test_a_rule_ends_after_its_duration_and_leaves_no_hook(cluster):
     shown = (await cluster.admin.get(rule)).json
     assert (shown["active"], shown["fired"]) == (False, 1)
     await cluster.admin.delete(FAULTS)
-    assert [each.core.handler.interceptor for each in cluster.servers] == [None, None]
+    assert [each.core.hooks.requests.attached for each in cluster.servers] == [None, None]
 
 
 async def test_only_administrators_have_the_controls_and_a_forbidden_call_is_not_counted(cluster):

@@ -11,8 +11,8 @@ from podling.controlplane.apiserver.encryption.keyring import EncryptionFile
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
-from podling.controls.client_controls import ClientControls
 from podling.controls.surroundings import Surroundings
+from podling.controls.table import ControlTable
 from podling.controls.traces import subscriptions
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -78,7 +78,7 @@ async def test_the_history_goes_on_past_a_secret_whose_key_was_rotated_out(tmp_p
     async with running_api(
         MemoryStorage(), replace(CONFIG, encryption=EncryptionFile(keys))
     ) as api:
-        ClientControls(api.core, Surroundings(lambda: 0.0, Random(0)))
+        ControlTable(api.core, Surroundings(lambda: 0.0, Random(0)))
         after = await api.reached()
         secret = await api.create(SECRETS, {"metadata": {"name": "a"}, "stringData": {"a": "b"}})
         write(keys, new, old)
@@ -139,7 +139,7 @@ async def test_writers_and_causes_are_recorded_only_while_somebody_follows(clust
 
     following.task.cancel()
     await asyncio.wait([following.task])
-    assert (recording.listeners, api.core.registry.observer) == (0, None)
+    assert (recording.listeners, api.core.hooks.writes.attached) == (0, None)
     assert await read(api, "writers", "writer") == []
 
 

@@ -25,8 +25,8 @@ from podling.controlplane.apiserver.frontends.grpc.status_codes import STATUS_ME
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
-from podling.controls.client_controls import ClientControls
 from podling.controls.surroundings import Surroundings
+from podling.controls.table import ControlTable
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api
 from tests.controlplane.apiserver.server import HOST, Certificates
 
@@ -382,7 +382,7 @@ async def test_a_peer_without_a_handshake_is_cut_off(certificates: Certificates)
 
 
 async def test_fault_rules_apply_to_calls(api: Api, admin: Client) -> None:
-    controls = ClientControls(api.core, Surroundings(system_wall_clock, Random(0)))
+    controls = ControlTable(api.core, Surroundings(system_wall_clock, Random(0)))
     where: dict[str, Any] = {"kind": CONFIG_MAP, "namespace": "default"}
     watch = admin.objects.Watch(cluster_pb2.WatchRequest(**where, bookmarks=True))
     assert (await watch.read()).type == WatchEvent.STATE_COMPLETE
