@@ -4,7 +4,6 @@ Those certificates were made for Go clients, so they are verified by the rules o
 differ from OpenSSL's in both directions.
 """
 
-import importlib
 import ssl
 from pathlib import Path
 
@@ -21,8 +20,9 @@ def verifying_context(*, cafile: Path | str = "", cadata: bytes | str = "") -> s
     be read or parsed.
     """
     # It imports `cryptography`, which a process that only names this function does not need.
-    module = importlib.import_module("podling.aiokit.verifying_tls")
-    context: ssl.SSLContext = module.VerifyingContext(ssl.PROTOCOL_TLS_CLIENT)
+    from podling.aiokit.verifying_tls import VerifyingContext
+
+    context = VerifyingContext(ssl.PROTOCOL_TLS_CLIENT)
     if cafile or cadata:
         context.load_verify_locations(cafile=cafile, cadata=cadata)
     else:

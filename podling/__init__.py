@@ -5,8 +5,6 @@ The repository's top-level directories are linked into this package, so
 `docs/internals/architecture.md` has the picture.
 """
 
-import importlib
-
 from podling.compat import import_hook
 
 import_hook.install()
@@ -19,5 +17,7 @@ else:
     def __getattr__(name: str) -> str:
         # In a checkout the version comes from git, which most importers should not wait for.
         if name == "__version__":
-            return importlib.import_module("podling.version").current()
+            from podling.version import current
+
+            return current()
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -28,7 +28,6 @@ nothing but pytest until a fixture is used.
 """
 
 import contextlib
-import importlib
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -64,7 +63,9 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture(scope="session")
 def podling_clusters() -> "Iterator[Clusters]":
     """All clusters of this pytest process; use `podling_cluster` instead."""
-    clusters = importlib.import_module("podling.testing.clusters").Clusters()
+    from podling.testing.clusters import Clusters
+
+    clusters = Clusters()
     yield clusters
     clusters.close()
 
@@ -134,8 +135,9 @@ def _recorded(
             recordings, name = request.node.stash.setdefault(_RECORDINGS, {}), request.fixturename
             stack.callback(recordings.clear)
             try:
-                module = importlib.import_module("podling.ui.export_of_test")
-                recordings[name] = recording = module.Recording(cluster.api, cluster.kubeconfig)
+                from podling.ui.export_of_test import Recording
+
+                recordings[name] = recording = Recording(cluster.api, cluster.kubeconfig)
                 stack.callback(recording.close)
             except Exception as error:  # noqa: BLE001 - it is reported if the test fails
                 recordings[name] = error
@@ -170,6 +172,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         # The test may have removed its cluster, and a project may have overridden the fixture.
         with contextlib.suppress(Exception):
             namespace = "" if name == "podling_api" else fixtures[name].default_namespace
-            reports = importlib.import_module("podling.testing.reports")
+            from podling.testing import reports
+
             for title, text in reports.of_namespace(fixtures[name].api, namespace):
                 report.sections.append((f"Podling: {title}", text))

@@ -14,7 +14,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from podling.kube.cel import engine
 from podling.kube.cel.declarations import Declared, Field
 from podling.kube.cel.errors import (
     CelCompileError,
@@ -82,6 +81,8 @@ class Inputs:
         self, values: Mapping[str, Any], access: tuple[Authorize, AccessCheck] | None = None
     ) -> None:
         """`access` decides the checks of `authorizer`, and describes `requestResource`."""
+        from podling.kube.cel import engine
+
         self.values = dict(values)
         for name in engine.composition.NULLABLE:
             value = self.values.setdefault(name, None)
@@ -110,6 +111,8 @@ class Expression:
 
     def evaluate(self, inputs: Inputs, budget: Budget) -> Any:
         """Return the value. Raises CelEvaluationError, OutOfBudget or NeedsPatience."""
+        from podling.kube.cel import engine
+
         try:
             return engine.library.load().evaluate(self._prepared, inputs.activation)
         except CelIterationLimit:
@@ -171,6 +174,8 @@ class Environment:
         """Add a variable for later expressions. If it does not compile, return the error; the
         expressions that use it then do not compile either.
         """
+        from podling.kube.cel import engine
+
         try:
             checked = self._check(text, with_authorizer=True)
             tree = engine.program.runnable(checked, self._inputs, lists_result=False)
@@ -183,11 +188,15 @@ class Environment:
 
     def compile(self, text: str, *, with_authorizer: bool = True) -> Expression:
         """Raises CelCompileError or CelUnavailable."""
+        from podling.kube.cel import engine
+
         checked = self._check(text, with_authorizer=with_authorizer)
         tree = engine.program.runnable(checked, self._inputs, lists_result=False)
         return self._finish(checked, tree)[0]
 
     def _check(self, text: str, *, with_authorizer: bool) -> CheckedExpr:
+        from podling.kube.cel import engine
+
         known = {**self._inputs, **(_AUTHORIZERS if with_authorizer else {})}
         known[engine.composition.VARIABLES] = object_type(self._types)
         if self._mutates:
@@ -200,6 +209,8 @@ class Environment:
 
     def _finish(self, checked: CheckedExpr, tree: CheckedExpr) -> tuple[Expression, set[str]]:
         """Return the expression for a tree, and all variables that it needs."""
+        from podling.kube.cel import engine
+
         selected = engine.composition.resolve_inputs(tree)
         for name in selected & self._broken.keys():
             text = f'composited variable "{name}" fails to compile: {self._broken[name]}'
@@ -220,6 +231,8 @@ class Environment:
 
 def _declared(type_: Type) -> Declared:
     """Return the type under which a variable is known: as upstream, objects become `dyn`."""
+    from podling.kube.cel import engine
+
     if type_.HasField("primitive") and (name := engine.syntax.type_name(type_)) != "uint":
         return Declared(name, 1)
     if type_.HasField("list_type"):

@@ -13,7 +13,6 @@ from collections.abc import Callable, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from podling.kube.cel import engine
 from podling.kube.cel.errors import CelEvaluationError
 from podling.kube.cel.functions import quantities, semantic_versions
 from podling.kube.objects import quantity
@@ -28,11 +27,15 @@ _INDEX = re.compile(r"""\[\s*["']([^"']+)["']\s*\]""")
 @lru_cache(maxsize=256)
 def compile_selector(expression: str) -> Program:
     """Compile a device selector. Raises CelCompileError or CelUnavailable."""
+    from podling.kube.cel import engine
+
     return engine.program.compile_rule(expression, {"device": "dyn"}, extensions=("bindings",))
 
 
 def compile_new_selector(expression: str) -> Program:
     """Like `compile_selector`, with the checks for an expression that is being written."""
+    from podling.kube.cel import engine
+
     program = compile_selector(expression)
     engine.new_expressions.check(expression, program.checked)
     return program
@@ -65,6 +68,8 @@ def selects(expression: str, driver: str, device: Object) -> bool:
 
 
 def _attribute(attribute: Object) -> Any:
+    from podling.kube.cel import engine
+
     if "version" in attribute:
         version = semantic_versions.parse(attribute["version"])
         return engine.bindings.dump(version, semantic_versions.TYPE.name)
@@ -72,4 +77,6 @@ def _attribute(attribute: Object) -> Any:
 
 
 def _capacity(capacity: Object) -> Any:
+    from podling.kube.cel import engine
+
     return engine.bindings.dump(quantity.parse(capacity["value"]), quantities.TYPE.name)

@@ -5,7 +5,6 @@ environments share the work. One checks types, using the declared variables of a
 other is shared by all expressions and evaluates them, with objects represented as maps.
 """
 
-import importlib
 from collections.abc import Mapping
 from functools import cache
 from typing import Any
@@ -44,7 +43,9 @@ def load() -> "Library":
     installed.
     """
     try:
-        return Library(importlib.import_module("cel_expr_python.cel"))
+        import cel_expr_python.cel as cel
+
+        return Library(cel)
     except ImportError as error:
         raise CelUnavailable(
             "CEL expressions, such as validation rules of custom resources, need the package "

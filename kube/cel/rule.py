@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from podling.kube.cel import engine, rule_paths
+from podling.kube.cel import rule_paths
 from podling.kube.cel.correlation import ordered_like
 from podling.kube.cel.declarations import Declared, Schema
 from podling.kube.cel.errors import COST_EXCEEDED, CelCompileError, CelEvaluationError
@@ -33,6 +33,8 @@ class Rule:
 
         `is_new` adds the checks of `new_expressions`, for the validation of a CRD.
         """
+        from podling.kube.cel import engine
+
         self._is_new = is_new
         self.written = written
         self._declared = declared
@@ -67,6 +69,8 @@ class Rule:
         return self.program.uses("oldSelf")
 
     def bind(self, value: Any, old: Any, values: Values) -> Bound:
+        from podling.kube.cel import engine
+
         data = {"self": value}
         if old is not None:
             data["oldSelf"] = ordered_like(old, value, self._declared)
@@ -112,6 +116,8 @@ class Rule:
 def _compile(
     expression: str, variables: Mapping[str, Variable], result: str, subject: str, is_new: bool
 ) -> Program:
+    from podling.kube.cel import engine
+
     try:
         program = engine.program.compile_rule(expression, variables)
         if is_new:

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final
 
-from podling.kube.cel import engine
 from podling.kube.cel.correlation import item_key, items_by_key, ordered_like
 from podling.kube.cel.declarations import Declared, Schema, declare
 from podling.kube.cel.errors import COST_EXCEEDED, CelCompileError, CelEvaluationError
@@ -149,6 +148,8 @@ class Rules:
         """
         if self._root is None:
             return []
+        from podling.kube.cel import engine
+
         compared = None if old is None else (obj, old, self._root.declared)
         errors: list[FieldError] = []
         root = Place(path, obj, old, compared, is_root=True)

@@ -1,6 +1,5 @@
 """The command `podling apiserver`, which runs the API server alone with kube-apiserver's flags."""
 
-import importlib
 import os
 import sys
 from dataclasses import fields
@@ -22,8 +21,6 @@ from podling.programs.standalone.apiserver.apiserver_settings import (
 )
 from podling.programs.standalone.apiserver.authentication_flags import AuthenticationFlags
 from podling.programs.standalone.apiserver.security_flags import SecurityFlags
-
-PROCESS = "podling.programs.standalone.apiserver.apiserver_process"
 
 
 @click.command()
@@ -156,7 +153,9 @@ def apiserver(**values: Any) -> None:
         checked = checked_settings(values)
         # What goes wrong with a connection is logged by us, once, and not at every attempt.
         os.environ.setdefault("GRPC_VERBOSITY", "NONE")
-        sys.exit(importlib.import_module(PROCESS).run(checked))
+        from podling.programs.standalone.apiserver import apiserver_process
+
+        sys.exit(apiserver_process.run(checked))
     except LauncherError as error:
         raise click.ClickException(str(error)) from None
 

@@ -12,7 +12,7 @@ from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import Administration
 from podling.aiokit import durable_files
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import local_cluster
+from podling.cli.launching import local_cluster
 from podling.cli.options import directory, duration
 from podling.cli.progress import progress, say
 from podling.cli.value_types import UserPath

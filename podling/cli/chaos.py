@@ -2,7 +2,6 @@
 
 import contextlib
 import dataclasses
-import importlib
 import json
 import signal
 from collections.abc import Callable
@@ -12,13 +11,12 @@ import click
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.cli import chaos_api
-from podling.cli.cluster import local_cluster
+from podling.cli.launching import local_cluster
 from podling.cli.options import completing, directory, duration, output_format
 from podling.cli.value_types import WholeDuration
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, faults
-from podling.launcher.chaos import injector, targets
-from podling.launcher.chaos.injector import Chaos
+from podling.launcher.chaos import Chaos, targets
 from podling.node.runtime.shim.sockets import pod_cuts
 
 BUGS = ("stale-read", "commit-without-quorum")
@@ -270,7 +268,8 @@ def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, outp
     with contextlib.ExitStack() as stack:
         launcher = local_cluster(layout)
         if inject:
-            runner = importlib.import_module(injector.RUNNER)
+            from podling.launcher.chaos import runner
+
             launcher = stack.enter_context(runner.cluster_with_bug(inject))
         verdict = Chaos(launcher, ids.system_rng()).run(
             seconds, seed, lambda text: click.echo(text, err=output == "json")

@@ -1,49 +1,35 @@
 """The commands `podling up` and `podling down`."""
 
-import contextlib
 import os
-import shlex
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import click
 
-from podling.admin import newly_enforced
 from podling.admin.machines.administration import Administration
-from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.lazy_group import load_command
+from podling.cli.launching import announce, announcing_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
 from podling.cli.value_types import Timeout, UserPath, WholeDuration
 from podling.cluster import reconfiguration
-from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
-from podling.cluster.config import security_files, settings
+from podling.cluster.config import settings
 from podling.cluster.config.setting_rows import Section
-from podling.cluster.errors import ClusterError, LauncherError
+from podling.cluster.errors import LauncherError
 from podling.cluster.identity import user_kubeconfig
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
-from podling.cluster.private_files import LOCK_SECONDS
 from podling.cluster.state import cluster_file
-from podling.cluster.state.cluster_file import Cluster
-from podling.cluster.waiting import Deadline
-from podling.launcher import machine_limits, outdated
-from podling.launcher.local_cluster import LocalCluster
+from podling.launcher import outdated
 
 FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 UNENCRYPTED = (
     "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
     "run `podling up --pod-encryption tls` before other machines join"
 )
-
-
-def local_cluster(layout: Layout) -> LocalCluster:
-    return LocalCluster(layout, ids.system_rng(), say)
 
 
 @click.command(cls=SectionedCommand, sections=[section.value for section in Section])
@@ -117,9 +103,10 @@ def up(
     if spec.in_memory and (restore or given.get("replicas", 1) > 1):
         raise click.UsageError(f"--in-memory excludes {'--restore' if restore else '--replicas'}")
     if restore is not None:
-        command = load_command("podling.cli.backup:restore")
+        from podling.cli import backup
+
         context.invoke(
-            command,
+            backup.restore,
             path=restore,
             spec=spec,
             given=set(given),
@@ -134,9 +121,11 @@ def up(
     with announcing_enforcement(layout):
         cluster = local_cluster(layout).up(spec, timeout)
     if new_keys and layout.encryption.exists():
-        context.invoke(load_command("podling.cli.encryption:replace_restored_key"))
+        from podling.cli import encryption
+
+        context.invoke(encryption.replace_restored_key)
     if restore is not None:
-        context.invoke(load_command("podling.cli.backup:name_missing_data"))
+        context.invoke(backup.name_missing_data)
     announce(layout, cluster)
     if spec.advertise and cluster.machine and len(roster.load(layout).machines) == 1:
         click.echo("to add up to two more machines, run this on each within an hour:")
@@ -155,54 +144,13 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
     if old.newer:
         say(f"warning: the cluster runs Podling {old.newer}, which is later than this command")
     if old and cluster.machine is not None:
+        from podling.cli import maintenance
+
         say(f"this machine runs Podling {old.version}, and a later version is installed")
         try:
-            context.invoke(load_command("podling.cli.maintenance:upgrade"))
+            context.invoke(maintenance.upgrade)
         except click.ClickException as refusal:
             say(f"warning: the machine keeps that version for now: {refusal.message}")
-
-
-@contextlib.contextmanager
-def announcing_enforcement(layout: Layout) -> Iterator[None]:
-    """Around the start of an upgraded cluster, say once which stored objects have begun to act."""
-    try:
-        yield
-    except ClusterError:
-        _announce_enforcement(layout)  # One of them may be what keeps the nodes from starting.
-        raise
-    if _announce_enforcement(layout):
-        with local_cluster(layout).one_at_a_time(Deadline(LOCK_SECONDS, say)):
-            told = newly_enforced.told(cluster_file.load(layout.cluster_file))
-            cluster_file.save(told, layout.cluster_file)
-
-
-def _announce_enforcement(layout: Layout) -> bool:
-    if not layout.cluster_file.exists():
-        return False
-    cluster = cluster_file.load(layout.cluster_file)
-    if newly_enforced.is_told(cluster) or not cluster.replicas or outdated.find(layout, cluster):
-        return False
-    try:
-        for line in newly_enforced.describe(layout, cluster):
-            say(line)
-    except (ProbeError, OSError):  # The next `up` tries again.
-        return False
-    return True
-
-
-def announce(layout: Layout, cluster: Cluster) -> None:
-    """Print the limits of this machine, and how to reach the cluster."""
-    for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
-        say(line)
-    for warning in security_files.audit_warnings(cluster.audit_policy_file):
-        say(f"warning: {warning}")
-    if cluster.in_memory:
-        say("the cluster is in memory: its pods are simulated, and `down` discards its objects")
-    click.echo(f"the cluster is up at {cluster.api_url}")
-    path = shlex.quote(str(layout.kubeconfig))
-    # That variable is a list, and cannot hold a path with a colon.
-    click.echo(f"  kubectl --kubeconfig={path}" if ":" in path else f"  export KUBECONFIG={path}")
-    click.echo("  podling kubectl get nodes")
 
 
 @click.command()

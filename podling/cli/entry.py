@@ -1,13 +1,8 @@
 """The `podling` program. It avoids waiting for imports in `podling up`, where they take longest."""
 
-import importlib
 import os
 import sys
 from collections.abc import Sequence
-
-COMMAND_LINE = "podling.cli.main"
-PRELOADING = "podling.launcher.forking.preloading"
-WARM_CLIENT = "podling.launcher.forking.warm_client"
 
 
 def main() -> None:
@@ -15,18 +10,22 @@ def main() -> None:
     arguments = sys.argv[1:]
     # A restore may prompt, and only a process of the terminal's own session obeys job control.
     if _command(arguments) == "up" and not any(each.startswith("--restore") for each in arguments):
-        warm_client = importlib.import_module(WARM_CLIENT)
+        from podling.launcher.forking import warm_client
+
         if address := warm_client.address():
             if (code := warm_client.run_command(address, arguments)) is not None:
                 os._exit(code)  # This process has written nothing, and has nothing to clean up.
             with warm_client.started_ahead(address):
-                importlib.import_module(PRELOADING).preload(COMMAND_LINE)
                 _run_here()
     _run_here()
 
 
 def _run_here() -> None:
-    importlib.import_module(COMMAND_LINE).main()
+    from podling.launcher.forking.preloading import fast_imports
+
+    with fast_imports("main"):
+        from podling.cli.main import main as command_line
+    command_line()
 
 
 def _command(arguments: Sequence[str]) -> str:

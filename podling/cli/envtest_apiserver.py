@@ -6,34 +6,38 @@ python -m podling.cli.envtest_apiserver PARENT_PID [FLAGS OF KUBE-APISERVER]
 import os
 import sys
 from pathlib import Path
-from types import ModuleType
 
 import click
 
 from podling.cluster.errors import LauncherError
-from podling.launcher.forking.preloading import preload, without_system_authorities
+from podling.launcher.forking.preloading import fast_imports, without_system_authorities
 from podling.programs.standalone.envtest import flags
-
-COMMAND, SERVER = "podling.cli.apiserver", "podling.programs.standalone.envtest.server"
 
 
 def main(parent: str, *arguments: str) -> int | str:
     """Run the server, and return its exit code or an error message."""
+    with fast_imports("main-apiserver"):
+        from podling.cli import apiserver as command
     try:
-        mode, command = flags.mode(os.environ), preload(COMMAND)
-        options = {each.opts[0].removeprefix("--"): each for each in command.apiserver.params}
+        mode = flags.mode(os.environ)
+        options = {
+            each.opts[0].removeprefix("--"): each
+            for each in command.apiserver.params
+            if isinstance(each, click.Option)
+        }
         given = flags.sort(arguments, options, [name for name in options if options[name].is_flag])
         for warning in given.warnings:
             click.echo(f"kube-apiserver: warning: {warning}", err=True)
         values = command.apiserver.make_context("kube-apiserver", given.honored).params
         _use_certificate_in_directory(values)
         settings = command.checked_settings(values)
-        code: int = _server().run(settings, mode, int(parent), advertises=given.advertises)
+        with without_system_authorities(), fast_imports("envtest"):
+            from podling.programs.standalone.envtest import server
+        return server.run(settings, mode, int(parent), advertises=given.advertises)
     except click.ClickException as error:
         return f"kube-apiserver: {error.format_message()}"
     except LauncherError as error:
         return f"kube-apiserver: {error}"
-    return code
 
 
 def _use_certificate_in_directory(values: dict[str, str]) -> None:
@@ -41,11 +45,6 @@ def _use_certificate_in_directory(values: dict[str, str]) -> None:
     certificate, key = (Path(values["cert_dir"], f"apiserver.{end}") for end in ("crt", "key"))
     if not values["tls_cert_file"] and certificate.exists() and key.exists():
         values |= {"tls_cert_file": str(certificate), "tls_private_key_file": str(key)}
-
-
-def _server() -> ModuleType:
-    with without_system_authorities():
-        return preload(SERVER)
 
 
 if __name__ == "__main__":

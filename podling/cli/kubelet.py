@@ -1,7 +1,6 @@
 """The command `podling kubelet`, which runs the kubelet alone with upstream's flags."""
 
 import fnmatch
-import importlib
 import os
 import re
 import sys
@@ -20,7 +19,6 @@ from podling.kube.objects import quantity
 from podling.programs.standalone.kubelet import configuration_file
 from podling.programs.standalone.kubelet.configuration_file import FIELDS
 
-PROCESS = "podling.programs.standalone.kubelet.kubelet_process"
 CONFIG = "podling.kubelet.config"
 """The key in `context.meta` of the path of --config."""
 
@@ -313,6 +311,8 @@ def kubelet(layout: Layout, /, **flags: Any) -> None:
     """
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")
     try:
-        sys.exit(importlib.import_module(PROCESS).run(layout, flags))
+        from podling.programs.standalone.kubelet import kubelet_process
+
+        sys.exit(kubelet_process.run(layout, flags))
     except LauncherError as error:
         raise click.ClickException(_with_origin(click.get_current_context(), str(error))) from None

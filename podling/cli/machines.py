@@ -6,7 +6,7 @@ from podling.admin.machines import joining
 from podling.admin.machines.administration import Administration
 from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import announce, local_cluster
+from podling.cli.launching import announce, local_cluster
 from podling.cli.options import directory, duration
 from podling.cli.progress import progress, say
 from podling.cli.status import aligned

@@ -1,13 +1,13 @@
-"""The entry point of the `podling` command, and the list of its subcommands."""
+"""The entry point of the `podling` command."""
 
-import importlib
 from pathlib import Path
 from typing import Any
 
 import click
 
 import podling
-from podling.cli.lazy_group import LazyGroup, load_command
+from podling.cli.commands import COMMANDS, SECTIONS
+from podling.cli.lazy_group import LazyGroup
 from podling.cli.value_types import UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -15,50 +15,6 @@ from podling.compat import commands as old_commands
 from podling.kube.objects.errors import ApiError
 
 DEFAULT_DIR = "~/.podling"
-
-SECTIONS = {
-    "Run a cluster": {
-        "up": "podling.cli.cluster:up",
-        "down": "podling.cli.cluster:down",
-        "status": "podling.cli.status:status",
-        "ui": "podling.cli.ui:ui",
-        "kubectl": "podling.cli.kubectl:kubectl",
-        "kubeconfig": "podling.cli.kubeconfig:kubeconfig",
-        "image": "podling.cli.image:image",
-        "logs": "podling.cli.logs:logs",
-        "network": "podling.cli.network:network",
-        "doctor": "podling.cli.doctor:doctor",
-        "completion": "podling.cli.completion:completion",
-    },
-    "Test and inject faults": {
-        "chaos": "podling.cli.chaos:chaos",
-        "clock": "podling.cli.clock:clock",
-        "snapshot": "podling.cli.snapshot:snapshot",
-        "rbac": "podling.cli.rbac:rbac",
-        "envtest": "podling.cli.envtest:envtest",
-        "conformance": "podling.cli.conformance:conformance",
-        "simulate": "podling.cli.simulate:simulate",
-    },
-    "Operate machines": {
-        "join": "podling.cli.machines:join",
-        "token": "podling.cli.machines:token",
-        "machine": "podling.cli.machines:machine",
-        "install": "podling.cli.maintenance:install",
-        "supervise": "podling.cli.maintenance:supervise",
-        "upgrade": "podling.cli.maintenance:upgrade",
-        "backup": "podling.cli.backup:backup",
-        "encryption": "podling.cli.encryption:encryption",
-    },
-    "Run one component in the foreground": {
-        "server": "podling.cli.processes:server",
-        "node": "podling.cli.processes:node",
-        "store": "podling.cli.store:store",
-        "apiserver": "podling.cli.apiserver:apiserver",
-        "kubelet": "podling.cli.kubelet:kubelet",
-        "runtime": "podling.cli.runtime:runtime",
-    },
-}
-COMMANDS = {name: place for places in SECTIONS.values() for name, place in places.items()}
 
 
 class MainGroup(LazyGroup):
@@ -71,10 +27,8 @@ class MainGroup(LazyGroup):
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for section, places in SECTIONS.items():
-            rows = [
-                (name, load_command(each).get_short_help_str(200)) for name, each in places.items()
-            ]
+        for section, names in SECTIONS.items():
+            rows = [(name, self.load(name).get_short_help_str(200)) for name in names]
             with formatter.section(section):
                 formatter.write_dl(rows)
 
@@ -85,7 +39,8 @@ class MainGroup(LazyGroup):
         except BrokenPipeError:
             raise
         except ApiError as error:
-            outdated = importlib.import_module("podling.launcher.outdated")
+            from podling.launcher import outdated
+
             raise click.ClickException(outdated.explain(ctx.obj, error)) from error
         except (LauncherError, OSError) as error:
             raise click.ClickException(str(error)) from error
@@ -99,7 +54,7 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
 
 
 @click.group(
-    cls=MainGroup, places=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]}
+    cls=MainGroup, loaders=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]}
 )
 @click.option(
     "--version",

@@ -19,7 +19,7 @@ from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import shim_of, store_of
 from podling.launcher.forking import process_lock, running_code
 from podling.launcher.forking.fork_server import redirect_output
-from podling.programs.fork_server.processes import Processes
+from podling.programs.fork_server import programs
 
 
 @click.command()
@@ -91,7 +91,7 @@ def _run(layout: Layout, name: str, log: Path | None = None) -> int:
     lock = process_lock.hold(layout.lock(name))
     running_code.record(layout, name, os.getpid())
     try:
-        return Processes(layout, None).run(name)
+        return programs.run(layout, name, None)
     except LauncherError as error:
         raise click.ClickException(str(error)) from None
     finally:

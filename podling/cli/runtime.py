@@ -14,7 +14,7 @@ from podling.cluster.layout import Layout
 from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.shim import read_only_python
 from podling.programs.standalone.runtime import runtime_process
-from podling.programs.standalone.runtime.runtime_process import RuntimeOptions
+from podling.programs.standalone.runtime.runtime_options import RuntimeOptions
 
 
 def pod_cidr(text: str) -> IPv4Network:

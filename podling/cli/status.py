@@ -12,7 +12,7 @@ from podling.admin.machines import diagnosis
 from podling.admin.machines.diagnosis import MachineState
 from podling.aiokit import durations
 from podling.aiokit.clock import system_wall_clock
-from podling.cli.cluster import local_cluster
+from podling.cli.launching import local_cluster
 from podling.cli.options import directory, output_format
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.config import optional_parts

@@ -3,7 +3,6 @@
 The flags are checked before anything heavy is imported, so that a mistake is reported at once.
 """
 
-import importlib
 import os
 import sys
 from collections.abc import Iterator
@@ -23,17 +22,10 @@ from podling.controlplane.store.version import VERSION
 from podling.programs.standalone.store.store_flags import CONFIGURATION, WITHOUT_EFFECT, StoreFlags
 from podling.programs.standalone.store.store_settings import settings
 
-PROCESS = "podling.programs.standalone.store.store_process"
-CONFIG_FILES = "podling.programs.standalone.store.config_file"
 CONFIG_FILE = "config_file"
 UNITS = {"heartbeat-interval": "ms", "election-timeout": "ms", "auth-token-ttl": "s"}
 """The durations that etcd takes as bare numbers, with their units."""
 ENVIRONMENT = "ETCD_"
-COMMANDS = {
-    "inspect": "podling.cli.store_files:inspect",
-    "snapshot": "podling.cli.store_files:snapshot",
-    "recover": "podling.cli.store_files:recover",
-}
 
 
 class FlagOption(SectionOption):
@@ -59,6 +51,12 @@ class FlagOption(SectionOption):
 
 class StoreGroup(SectionedCommand, LazyGroup):
     """Runs a store member when it is called without a subcommand."""
+
+
+def _file_command(name: str) -> click.Command:
+    from podling.cli.store_files import inspect, recover, snapshot
+
+    return {"inspect": inspect, "snapshot": snapshot, "recover": recover}[name]
 
 
 def _options() -> Iterator[FlagOption]:
@@ -135,17 +133,19 @@ def _run(context: click.Context, /, config_file: str, **values: Any) -> None:
         return
     try:
         if config_file:
+            from podling.programs.standalone.store.config_file import settings_of
+
             _warn_of_ignored(context, config_file, values)
-            checked = importlib.import_module(CONFIG_FILES).settings_of(
-                user_paths.expand(config_file)
-            )
+            checked = settings_of(user_paths.expand(config_file))
         else:
             given = _given(context, values)
             _warn_of_strange_variables(values)
             checked = settings(StoreFlags(**values), given)
         # What goes wrong with a connection is logged by us, once, and not at every attempt.
         os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
-        sys.exit(importlib.import_module(PROCESS).run(checked))
+        from podling.programs.standalone.store import store_process
+
+        sys.exit(store_process.run(checked))
     except LauncherError as error:
         raise click.ClickException(str(error)) from None
 
@@ -196,7 +196,7 @@ def _warn_of_strange_variables(values: dict[str, Any]) -> None:
 
 store = StoreGroup(
     "store",
-    places=COMMANDS,
+    loaders=dict.fromkeys(("inspect", "snapshot", "recover"), _file_command),
     params=list(_options()),
     callback=_run,
     invoke_without_command=True,

@@ -91,7 +91,7 @@ def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
         if (source := getattr(spec, name)) is not None:
             write_private(copy, source.read_bytes(), durable=True)
     if spec.encryption_provider_config:
-        keys = security_files.read(spec.encryption_provider_config, security_files.ENCRYPTION)
+        keys = security_files.encryption(spec.encryption_provider_config)
         secret_keys.save(layout, keys)
     elif spec.encrypt_secrets and cluster.stores:
         secret_keys.save(layout, secret_keys.first_file())
@@ -122,7 +122,7 @@ def _validate(spec: ClusterSpec) -> None:
     if spec.encryption_provider_config:
         if not spec.encrypt_secrets:
             raise LauncherError("--encrypt-secrets=false excludes --encryption-provider-config")
-        security_files.read(spec.encryption_provider_config, security_files.ENCRYPTION)
+        security_files.encryption(spec.encryption_provider_config)
     _validate_etcd(spec)
 
 

@@ -4,7 +4,7 @@ import importlib
 import sys
 from collections.abc import Sequence
 from importlib.machinery import ModuleSpec
-from types import ModuleType
+from types import CodeType, ModuleType
 
 from podling.compat.moved_modules import MOVED
 
@@ -28,6 +28,11 @@ class MovedModules:
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Use an ordinary, empty module."""
+
+    def get_code(self, name: str) -> CodeType:
+        """Serve `python -m`, which a process that still runs an earlier release may call."""
+        source = f"import runpy; runpy.run_module({MOVED[name]!r}, run_name='__main__')"
+        return compile(source, name, "exec")
 
     def exec_module(self, module: ModuleType) -> None:
         current = importlib.import_module(MOVED[module.__name__])

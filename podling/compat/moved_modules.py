@@ -20,7 +20,7 @@ _MOVES = {
     (_API, f"{_API}.bootstrap"): "cluster_dns default_policy new_objects published_objects",
     (_API, f"{_API}.frontends"): "cluster_grpc:grpc",
     (_API, "controls"): (
-        "activity client_controls control_surroundings:surroundings faults snapshots "
+        "activity client_controls:table control_surroundings:surroundings faults snapshots "
         "write_trace:traces"
     ),
     (f"{_API}.access", _API): "authn:users",
@@ -95,6 +95,7 @@ _MOVES = {
     ),
     ("launcher.backups", "admin.backups"): "archive inheritance schedule",
     ("launcher.chaos", "launcher.chaos"): "processes:injector",
+    ("launcher.forking", "cli"): "__main__:fork_server",
     ("launcher.forking", "programs.fork_server"): "processes",
     ("launcher.kubelet", "node.kubelet.shutdown"): "logind power_signal",
     ("launcher.kubelet", "programs.node"): "halt_server",
@@ -139,7 +140,7 @@ _MOVES = {
     ("node.runtime", "node.runtime.cri"): "nri",
     ("node.runtime.nri", "node.runtime.cri.nri"): "messages plugins ttrpc",
     ("node.runtime.shim.stdio", "node.runtime.shim"): "attachments",
-    ("programs", "controls"): "clock fault_watch",
+    ("programs", "controls"): "clock fault_watch replica_peers:peers",
     ("programs", "controls.snapshots"): "replica_snapshots:stored",
     ("programs", "controls.traces"): "replica_raft:raft",
     ("programs", "programs.in_memory"): "memory_cluster:cluster memory_server:api_server",
@@ -150,7 +151,7 @@ _MOVES = {
     ),
     ("programs", "programs.replica"): (
         "managers replica_api:api_settings replica_audit:audit_settings replica_controls:controls "
-        "replica_managers:manager_settings replica_peers:peers "
+        "replica_managers:manager_settings "
         "replica_traffic:traffic_controllers type_tables"
     ),
     ("programs", "programs.store"): "injected_bugs",

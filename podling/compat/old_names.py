@@ -22,6 +22,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
+    "podling.launcher.chaos.injector": {"Chaos": "podling.launcher.chaos:Chaos"},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
     "podling.programs.in_memory": {"run": "podling.programs.in_memory.process:run"},
     "podling.programs.node": {"run": "podling.programs.node.process:run"},
@@ -31,7 +32,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
 """Module -> old name -> current `module:name`, which is imported on first use."""
 
 KEYWORDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
-    "podling.launcher.chaos.injector": {"Chaos.__init__": {"dice": "rng"}},
+    "podling.launcher.chaos.injector": {"Injector.__init__": {"dice": "rng"}},
     "podling.launcher.local_cluster": {
         "LocalCluster.__init__": {"dice": "rng"},
         "LocalCluster.up": {"wanted": "spec"},

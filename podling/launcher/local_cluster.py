@@ -6,7 +6,6 @@ conditions.
 
 import contextlib
 import dataclasses
-import importlib
 import os
 import random
 import socket
@@ -94,8 +93,9 @@ class LocalCluster:
             self.layout.check_owner()
             self._check_in_memory(spec, changes)
             if self.layout.image_store.exists():  # Otherwise its code is not even imported.
-                images = importlib.import_module("podling.launcher.stored_images")
-                images.recover(self.layout, self._say)
+                from podling.launcher import stored_images
+
+                stored_images.recover(self.layout, self._say)
                 deadline = Deadline(timeout, self._say)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.

@@ -1,6 +1,5 @@
 """Starts the controller of Gateway API, and imports it, only once one of its CRDs exists."""
 
-import importlib
 from collections.abc import Callable, Iterator
 
 from podling.aiokit.components import Component
@@ -8,7 +7,6 @@ from podling.aiokit.on_demand import OnDemand
 from podling.kube import kinds
 from podling.proxy.routes.context import RoutesContext
 
-CONTROLLER = "podling.proxy.gateway.controller"
 GATEWAYS = "gateways.gateway.networking.k8s.io"
 
 
@@ -35,4 +33,6 @@ class GatewayActivation(OnDemand):
             self.need()
 
     def _controllers(self) -> Iterator[Component]:
-        yield importlib.import_module(CONTROLLER).GatewayController(self._context)
+        from podling.proxy.gateway import controller
+
+        yield controller.GatewayController(self._context)

@@ -1,37 +1,22 @@
 """Starts the controller of the mesh, and imports it, only once something may ask for the mesh."""
 
 import contextlib
-import importlib
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator
 from functools import partial
 
 from podling.aiokit.components import Component
 from podling.aiokit.on_demand import OnDemand
 from podling.kube import kinds
 from podling.kube.control.informer import Informer
+from podling.proxy.mesh.controller_config import ROUTE_CRDS, MeshConfig
 from podling.proxy.mesh.names import MARKER, PREFIX
 from podling.proxy.routes.context import RoutesContext
 
-CONTROLLER = "podling.proxy.mesh.controller"
-ROUTE_CRDS = ("httproutes.gateway.networking.k8s.io", "grpcroutes.gateway.networking.k8s.io")
 _BY_NAME = {
     kinds.CUSTOM_RESOURCE_DEFINITION: ROUTE_CRDS,
     # The previous leader may have lost its lease before it deleted this.
     kinds.CLUSTER_ROLE_BINDING: ("podling:mesh",),
 }
-
-
-@dataclass(frozen=True, slots=True)
-class MeshConfig:
-    """The settings of the mesh's controller."""
-
-    secret: Callable[[], bytes]
-    """Returns what the key of the mesh's CA is derived from, which is the same in each replica."""
-    enabled: bool = True
-    """If False, the controller only removes what it has created, and says so in Events."""
-    network_policy: bool = True
-    """Whether the nodes filter the traffic to the pods' own addresses."""
 
 
 class MeshActivation(OnDemand):
@@ -63,4 +48,6 @@ class MeshActivation(OnDemand):
 
     def _controllers(self) -> Iterator[Component]:
         self._subscriptions.close()
-        yield from importlib.import_module(CONTROLLER).components(self._context, self._config)
+        from podling.proxy.mesh import controller
+
+        yield from controller.components(self._context, self._config)

@@ -16,8 +16,8 @@ from podling.proxy.gateway import api, features, statuses
 from podling.proxy.gateway.sources import Sources
 from podling.proxy.ingress.annotation_values import Problem
 from podling.proxy.mesh import names
-from podling.proxy.mesh.activation import ROUTE_CRDS, MeshConfig
 from podling.proxy.mesh.catalog import Catalog
+from podling.proxy.mesh.controller_config import ROUTE_CRDS, MeshConfig
 from podling.proxy.mesh.plans import Plan
 from podling.proxy.mesh.signer import Signer
 from podling.proxy.pod_grant import PodGrant

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection
 from typing import Protocol
 
 from podling.aiokit.components import Component
+from podling.aiokit.on_demand import Lazy
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.proxy.mesh.names import MARKER
@@ -22,27 +23,25 @@ class MeshSwitch:
 
     def __init__(self, informers: InformerFactory, load: Callable[[], Mesh]) -> None:
         self._services = informers.informer(kinds.SERVICE)
-        self._load = load
-        self._mesh: Mesh | None = None
+        self._mesh = Lazy(load)
 
     async def start(self) -> None:
         """Do nothing: the service proxy calls `prepare` whenever a Service changes."""
 
     async def stop(self) -> None:
-        if self._mesh is not None:
-            await self._mesh.stop()
+        if self._mesh.loaded is not None:
+            await self._mesh.loaded.stop()
 
     async def prepare(self, table: Table, changed: Callable[[], None]) -> Collection[Frontend]:
-        if self._mesh is None:
+        if self._mesh.loaded is None:
             if self._services.labels(MARKER) is None:
                 return ()
-            self._mesh = self._load()
-            await self._mesh.start()
-        return await self._mesh.prepare(table, changed)
+            await self._mesh.get().start()
+        return await self._mesh.get().prepare(table, changed)
 
     def takes(self, service: str) -> bool:
-        return self._mesh is not None and self._mesh.takes(service)
+        return self._mesh.loaded is not None and self._mesh.loaded.takes(service)
 
     def take(self, arrival: Arrival) -> None:
-        assert self._mesh is not None
-        self._mesh.take(arrival)
+        assert self._mesh.loaded is not None
+        self._mesh.loaded.take(arrival)

@@ -5,7 +5,6 @@ A collector is a Service, which the node calls through the mesh as an outside ca
 
 import asyncio
 import contextlib
-import importlib
 import socket
 from collections.abc import Iterator, Sequence
 
@@ -30,7 +29,6 @@ from podling.proxy.mesh.spans import Span
 from podling.proxy.mesh.steering import Caller
 from podling.proxy.mesh.trace_context import HEADER, TraceContext
 
-ENCODER = "podling.proxy.mesh.otlp"
 QUEUED_MAX = 4096
 """The spans that may wait for one collector. Further ones are dropped."""
 BATCH = 256
@@ -132,7 +130,9 @@ class Tracer(Collector):
             del self._queues[collector]
 
     async def _export(self, collector: ServicePort, batch: list[Span]) -> None:
-        body = importlib.import_module(ENCODER).encode(batch, self._context.routes.node.name)
+        from podling.proxy.mesh import otlp
+
+        body = otlp.encode(batch, self._context.routes.node.name)
         status, problem = await self._post(collector, body)
         for pause in PAUSES:
             if status in _TRANSIENT:

@@ -6,8 +6,6 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).resolve().parents[2]
 FLOORS = ("aiokit", "kube", "controlplane", "node", "proxy", "podling")
 FILE_LINES_MAX = 500
@@ -124,15 +122,11 @@ def test_the_product_never_imports_tests() -> None:
     assert not importing
 
 
-@pytest.mark.parametrize("floor", FLOORS)
-def test_nothing_is_imported_inside_a_function(floor: str) -> None:
+def test_only_the_tables_of_old_names_import_by_string() -> None:
     hidden = [
-        f"{path.relative_to(ROOT)}:{node.lineno}"
+        str(path.relative_to(ROOT))
         for path in sources()
-        if path.relative_to(ROOT).parts[0] == floor
-        for function in outline(path)
-        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef)
-        for node in statements(function)
-        if isinstance(node, ast.Import | ast.ImportFrom)
+        if path.relative_to(ROOT).parts[0] in FLOORS and path.parent.name != "compat"
+        if any(call in path.read_text() for call in ("import_module", "__import__"))
     ]
-    assert not hidden, f"imports stand at the top of a file: {hidden}"
+    assert not hidden, f"write an import statement, inside a function if it must be late: {hidden}"

@@ -4,7 +4,6 @@ A stored value is `k8s:enc:PROVIDER:v1:KEY-NAME:`, then a nonce or an IV, and th
 AES-GCM authenticates the value's key in the store, so that a value cannot be moved to another one.
 """
 
-import importlib
 from collections.abc import Callable
 from typing import Protocol
 
@@ -92,8 +91,11 @@ class SecretBox(_StaticKey):
     def __init__(self, provider: str, key: Key, entropy: Entropy) -> None:
         super().__init__(provider, key, entropy)
         # Imported here, so that servers without this provider do not load libsodium.
-        self._box = importlib.import_module("nacl.secret").SecretBox(key.secret)
-        self._error = importlib.import_module("nacl.exceptions").CryptoError
+        import nacl.exceptions
+        import nacl.secret
+
+        self._box = nacl.secret.SecretBox(key.secret)
+        self._error = nacl.exceptions.CryptoError
 
     async def encrypt(self, key: bytes, value: bytes) -> bytes:
         return bytes(self._box.encrypt(value, self._entropy(SECRETBOX_NONCE)))

@@ -6,7 +6,6 @@ acknowledgment from the API servers.
 """
 
 import asyncio
-import importlib
 import logging
 import os
 from collections.abc import Iterable
@@ -25,8 +24,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-KMS = "podling.controlplane.apiserver.encryption.kms"
-"""This module and its gRPC stubs are imported only if a configuration names a plugin."""
 PERIOD = 5.0
 ROOT, SECRETS = b"/registry/", b"/registry/secrets/"
 _SECRETS_END = len(SECRETS)
@@ -141,9 +138,12 @@ class Keyring:
         """Return a provider's transformers. They outlast a reload, and so do unwrapped seeds."""
         if provider not in self._built:
             if provider.kms is not None:
-                plugin = importlib.import_module(KMS).KmsEnvelope(provider.kms, self._entropy)
+                # Imported here, so that servers without a plugin do not load its gRPC stubs.
+                from podling.controlplane.apiserver.encryption import kms
+
+                plugin = kms.KmsEnvelope(provider.kms, self._entropy)
                 self._plugins[provider] = plugin
-                found = [plugin]
+                found: list[Transformer | None] = [plugin]
             else:
                 name, entropy = provider.type, self._entropy
                 found = [ciphers.BY_PROVIDER[name](name, key, entropy) for key in provider.keys]

@@ -1,13 +1,13 @@
 """The kubelet's interface to CSI. A node without drivers only watches one empty directory."""
 
 import contextlib
-import importlib
 import os
 import stat
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from podling.aiokit.on_demand import Lazy
 from podling.aiokit.tasks import TaskSet
 from podling.kube.objects import csi_volumes
 from podling.kube.objects.meta import Object
@@ -19,7 +19,6 @@ from podling.node.kubelet.volumes.kubelet_directory import PLUGINS, REGISTRY
 if TYPE_CHECKING:
     from podling.node.kubelet.csi.node_csi import NodeCsi
 
-NODE_CSI = "podling.node.kubelet.csi.node_csi"
 POLL = 5.0
 """Seconds between looks for drivers where inotify is not available."""
 
@@ -32,7 +31,7 @@ class CsiGate:
 
     def __init__(self, context: CsiContext) -> None:
         self._context = context
-        self._csi: NodeCsi | None = None
+        self._csi = Lazy(self._load)
         self._watch: FileWatch | None = None
         self._tasks = TaskSet("csi-gate")
         self.released: Callable[[str], None] = lambda uid: None
@@ -45,7 +44,7 @@ class CsiGate:
             (root / name).mkdir(mode=0o750, parents=True, exist_ok=True)
         self._watch = FileWatch(root / REGISTRY, self._look, POLL)
         if (root / RECORDS).exists():
-            self._load()
+            self._csi.get()
         self._look()
 
     async def stop(self) -> None:
@@ -63,33 +62,33 @@ class CsiGate:
         inline = any(volume.get("csi") for volume in pod["spec"].get("volumes") or ())
         if not inline and not any(map(csi_volumes.source_of, claimed.values())):
             return {}
-        return await self._load().publish(pod, claimed)
+        return await self._csi.get().publish(pod, claimed)
 
     def release(self, uid: str, warn: Callable[[str], None] = lambda message: None) -> None:
         """Begin to unmount a pod's volumes. `warn` gets the message of each failed attempt."""
-        if self._csi is not None:
-            self._csi.release(uid, warn)
+        if self._csi.loaded is not None:
+            self._csi.loaded.release(uid, warn)
 
     def uids(self) -> set[str]:
         """The pods that may have a volume mounted."""
-        return set() if self._csi is None else self._csi.uids()
+        return set() if self._csi.loaded is None else self._csi.loaded.uids()
 
     async def stats(self, uids: Iterable[str]) -> dict[str, dict[str, Object]]:
         """Return the VolumeStats fields of published volumes, by pod UID and volume name."""
-        return {} if self._csi is None else await self._csi.stats(uids)
+        return {} if self._csi.loaded is None else await self._csi.loaded.stats(uids)
 
     def _look(self) -> None:
         sockets = _sockets(self._context.root / REGISTRY)
-        if sockets or self._csi is not None:
-            self._load().follow(sockets)
+        if sockets or self._csi.loaded is not None:
+            self._csi.get().follow(sockets)
 
     def _load(self) -> "NodeCsi":
-        if self._csi is None:
-            (self._context.root / RECORDS).mkdir(mode=0o700, exist_ok=True)
-            build: type[NodeCsi] = importlib.import_module(NODE_CSI).NodeCsi
-            self._csi = build(self._context, lambda uid: self.released(uid))
-            self._tasks.spawn(self._csi.run(), name="run")
-        return self._csi
+        from podling.node.kubelet.csi.node_csi import NodeCsi
+
+        (self._context.root / RECORDS).mkdir(mode=0o700, exist_ok=True)
+        csi = NodeCsi(self._context, lambda uid: self.released(uid))
+        self._tasks.spawn(csi.run(), name="run")
+        return csi
 
 
 def _sockets(directory: Path) -> dict[Path, object]:

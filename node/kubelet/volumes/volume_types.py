@@ -12,7 +12,6 @@ A volume is a directory of the pod, or a symlink to another place on the node:
     nfs, and claims of NFS volumes       a symlink to where the kubelet has mounted it
 """
 
-import importlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -143,8 +142,10 @@ def _published(path: Path, given: SetUp) -> None:
 
 def _nfs(path: Path, source: Object, options: Sequence[str] = ()) -> None:
     """Mount an export. As upstream, its files do not get the pod's fsGroup."""
+    from podling.node.kubelet.volumes import nfs
+
     target = path.parent / NFS_VOLUMES / path.name
-    importlib.import_module("podling.node.kubelet.volumes.nfs").mount(source, options, target)
+    nfs.mount(source, options, target)
     _link(path, target.absolute())
 
 

@@ -1,6 +1,5 @@
 """Reads the file of `--image-policy`, and the text that `cluster.yaml` keeps of it."""
 
-import importlib
 import json
 from pathlib import Path
 
@@ -9,9 +8,6 @@ from podling.cluster.config.flag_values import SettingsError
 from podling.kube.encoding import config_files
 from podling.node.images import image_policy
 from podling.node.images.image_policy import ImagePolicy
-
-SIGNATURES = "podling.node.images.signatures"
-"""This module is imported only when there is a key, as it is slow to import."""
 
 
 def read(path: Path | str) -> str:
@@ -51,7 +47,10 @@ def _key(given: str, directory: Path) -> str:
     try:
         if pem.count("-----BEGIN") > 1:
             raise ValueError("it holds more than one key; list each by itself")
-        importlib.import_module(SIGNATURES).load_key(pem)
+        # It is slow to import, and most policies have no key.
+        from podling.node.images import signatures
+
+        signatures.load_key(pem)
     except ValueError as error:
         raise ValueError(f"cannot use {'a key' if is_inline else given}: {error}") from None
     return pem

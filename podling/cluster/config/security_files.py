@@ -3,7 +3,6 @@
 The parsers are imported only when there is a file, so that `podling up` starts quickly.
 """
 
-import importlib
 from collections.abc import Callable
 from pathlib import Path
 
@@ -11,16 +10,12 @@ from podling.aiokit import user_paths
 from podling.cluster.config.flag_values import SettingsError
 from podling.kube.encoding import config_files
 
-AUDIT_POLICY = "podling.controlplane.apiserver.audit.policy"
-ENCRYPTION = "podling.controlplane.apiserver.encryption.configuration"
-KUBECONFIG = "podling.kube.client.kubeconfig"
 
-
-def read(path: Path | str, parser: str) -> str:
-    """Return the text of a file that the module `parser` accepts. Raises SettingsError."""
+def read(path: Path | str, parse: Callable[[str], object]) -> str:
+    """Return the text of a file that `parse` accepts. Raises SettingsError."""
     try:
         text = config_files.decode(user_paths.expand(path).read_bytes())
-        importlib.import_module(parser).parse(text)
+        parse(text)
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}") from None
     except ValueError as error:
@@ -28,13 +23,28 @@ def read(path: Path | str, parser: str) -> str:
     return text
 
 
+def encryption(path: Path | str) -> str:
+    """Return the text of a valid EncryptionConfiguration. Raises SettingsError."""
+    from podling.controlplane.apiserver.encryption import configuration
+
+    return read(path, configuration.parse)
+
+
 def audit_policy(path: Path | str, _: Callable[[str], None]) -> str:
-    return read(path, AUDIT_POLICY) if path else ""
+    if not path:
+        return ""
+    from podling.controlplane.apiserver.audit import policy
+
+    return read(path, policy.parse)
 
 
 def audit_warnings(text: str) -> list[str]:
     """Return the parts of an audit policy that have no effect."""
-    return importlib.import_module(AUDIT_POLICY).warnings(text) if text else []
+    if not text:
+        return []
+    from podling.controlplane.apiserver.audit import policy
+
+    return policy.warnings(text)
 
 
 def audit_webhook(path: Path | str, _: Callable[[str], None] | None = None) -> str:
@@ -44,7 +54,9 @@ def audit_webhook(path: Path | str, _: Callable[[str], None] | None = None) -> s
     """
     try:
         if path:
-            importlib.import_module(KUBECONFIG).load(user_paths.expand(path)).ssl_context()
+            from podling.kube.client import kubeconfig
+
+            kubeconfig.load(user_paths.expand(path)).ssl_context()
     except ValueError as error:
         raise SettingsError(str(error)) from None
     return str(path and user_paths.expand(path).absolute())

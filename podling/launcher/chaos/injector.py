@@ -1,18 +1,16 @@
-"""`Chaos`, which injects, lists and ends the faults of a cluster on this machine.
+"""Injects, lists and ends the faults of a cluster on this machine.
 
 A role is resolved and hit in one step, so that the replica still has it. The fault then stays with
 that replica, and can be ended by either name.
 """
 
 import dataclasses
-import importlib
 import math
 import random
 import signal
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
@@ -26,14 +24,11 @@ from podling.launcher.chaos.targets import ROLES, Target
 from podling.launcher.fault_board import FaultBoard, is_stopped
 from podling.launcher.local_cluster import LocalCluster
 
-if TYPE_CHECKING:
-    from podling.launcher.chaos.verdict import Verdict
-
-TIMER, RUNNER = "podling.launcher.chaos.timer", "podling.launcher.chaos.runner"
+TIMER = "podling.launcher.chaos.timer"
 DELAY_MAX = 60.0
 
 
-class Chaos:
+class Injector:
     """Injects faults. Each such call returns a description of what it hit, or raises ChaosError.
 
     With `seconds`, a fault ends by itself after that time, even if this process has ended.
@@ -183,22 +178,6 @@ class Chaos:
     def stopped(self) -> Sequence[Fault]:
         """Return the kills and pauses in force, which `heal` ends only if they are named."""
         return [each for each in self._own_faults() if each.kind in (faults.KILL, faults.PAUSE)]
-
-    def run(
-        self,
-        seconds: float = 60.0,
-        seed: int | None = None,
-        say: Callable[[str], None] | None = None,
-    ) -> "Verdict":
-        """Inject random faults under a workload, and return the verdict; see `podling chaos run`.
-
-        The same `seed` gives the same schedule. `say` is told each fault as it begins.
-        """
-        self._targets.load()
-        chosen = self._rng.randrange(1_000_000) if seed is None else seed
-        runner = importlib.import_module(RUNNER)
-        verdict: Verdict = runner.run(self._cluster, seconds, chosen, say or (lambda _: None))
-        return verdict
 
     def _own_faults(self) -> Sequence[Fault]:
         found = self._board.in_force()

@@ -28,7 +28,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta, pod_state
 from podling.launcher import outdated, status
 from podling.launcher.chaos import schedule, verdict, workload
-from podling.launcher.chaos.injector import Chaos
+from podling.launcher.chaos.injector import Injector
 from podling.launcher.chaos.verdict import Traffic, Verdict
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking.fork_client import ForkClient
@@ -86,7 +86,7 @@ class _Run:
         self._probe = ApiProbe.of(launcher.layout)
         self._seed = seed
         self._say = say
-        self._chaos = Chaos(launcher, Random(seed))
+        self._chaos = Injector(launcher, Random(seed))
         self._namespace = f"podling-chaos-{ids.system_rng().getrandbits(24):06x}"
         self._pods = min(len(self._cluster.nodes), PODS_MAX)
         self._service = ""

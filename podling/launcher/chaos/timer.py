@@ -14,7 +14,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.state import faults
 from podling.cluster.waiting import Deadline
-from podling.launcher.chaos.injector import Chaos
+from podling.launcher.chaos.injector import Injector
 from podling.launcher.local_cluster import LocalCluster
 
 POLL_SECONDS = 0.1
@@ -34,7 +34,7 @@ def main(root: str, since: str) -> None:
     )
     if mine():
         rng = ids.system_rng()
-        Chaos(LocalCluster(layout, rng, lambda _: None), rng).end(is_mine)
+        Injector(LocalCluster(layout, rng, lambda _: None), rng).end(is_mine)
 
 
 if __name__ == "__main__":

@@ -3,14 +3,12 @@
 import contextlib
 import dataclasses
 import gc
-import importlib
 import importlib.util
 import marshal
 import os
-import sys
 from collections.abc import Iterator
 from pathlib import Path
-from types import CodeType, ModuleType
+from types import CodeType
 from typing import Any
 
 from podling.cluster.private_files import write_private
@@ -18,20 +16,25 @@ from podling.cluster.private_files import write_private
 AUTHORITIES = "SSL_CERT_FILE"
 """The environment variable that tells OpenSSL where the system's CA bundle is."""
 
+_done: set[str] = set()
 
-def preload(module: str) -> ModuleType:
-    """Import a module, and exclude the imported objects from garbage collection.
+
+@contextlib.contextmanager
+def fast_imports(name: str) -> Iterator[None]:
+    """Speed up the imports in this block, and exclude their objects from garbage collection.
 
     Collections would find no garbage among them, and would copy every page that forked processes
-    share.
+    share. `name` identifies the block and its cache file. Blocks must not be nested.
     """
-    if module in sys.modules:
-        return sys.modules[module]
-    cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{module}")
+    if name in _done:
+        yield
+        return
+    cache = Path(importlib.util.cache_from_source(__file__)).with_suffix(f".{name}")
     gc.disable()
     try:
         with cached_dataclasses(cache):
-            return importlib.import_module(module)
+            yield
+        _done.add(name)
     finally:
         gc.freeze()
         gc.enable()

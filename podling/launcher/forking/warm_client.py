@@ -20,7 +20,7 @@ from podling import version
 
 SERVER = (
     "-I", "-m", "podling.node.runtime.shim.read_only_python",
-    "-I", "-m", "podling.launcher.forking",
+    "-I", "-m", "podling.cli.fork_server",
 )  # fmt: skip
 """Python's arguments that start a fork server.
 

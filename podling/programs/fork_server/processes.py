@@ -1,13 +1,12 @@
 """The program of the fork server: loads programs, and forks the cluster's processes from them."""
 
-import gc
 import logging
 import os
 import socket
 import ssl
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Protocol, cast
 
 from setproctitle import setproctitle
 
@@ -18,11 +17,8 @@ from podling.aiokit.file_trees import remove_tree
 from podling.cluster.identity import credentials
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.layout import Layout
-from podling.cluster.network import cluster_network
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import (
-    AGENT,
-    HOLLOW_NODES,
     SHIM_SUFFIX,
     STORE_SUFFIX,
     Cluster,
@@ -40,42 +36,29 @@ from podling.launcher.forking.warm_server import Descriptors
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
+from podling.programs.fork_server import programs
 
 log = logging.getLogger(__name__)
 
-PROGRAMS = "podling.programs"
-COMMAND_LINE, UP = "podling.cli.main", "podling.cli.cluster"
-ON_FIRST_USE = "cryptography.hazmat.backends.openssl", "encodings.idna"
-"""Modules that libraries would import in the middle of each cluster's start."""
-COLLECT_AFTER = (50_000, 20, 50)
-"""Thresholds of Python's cyclic garbage collector. Podling creates few cycles, and each pass
-pauses.
-"""
-
-
-class Program(Protocol):
-    """The entry point that each program in `podling.programs` has."""
-
-    def run(self, layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
-        """Run the cluster process `name` until it ends, and return its exit code."""
+#: Imports the `podling` command, which is above this package.
+LoadCommand = Callable[[], warm_server.Command]
 
 
 class Processes:
     """Runs the process of a given name, in the process that was forked for it."""
 
-    def __init__(self, layout: Layout, listener: socket.socket | None) -> None:
+    def __init__(self, layout: Layout, listener: socket.socket, load_command: LoadCommand) -> None:
         self._layout = layout
         self._listener = listener
+        self._load_command = load_command
 
-    def load(self, name: str) -> Program:
+    def load(self, name: str) -> None:
         """Import the program of the process `name`. Raises ClusterFileError for an unknown name.
 
         In the fork server, all processes forked later share the import. Stores are started first,
         so the other programs are imported while they elect a leader.
         """
-        program = _program(self._cluster(), name)
-        with preloading.without_system_authorities():
-            return cast(Program, preloading.preload(f"{PROGRAMS}.{program}"))
+        programs.load(self._cluster(), name)
 
     def prerequisites(self, name: str) -> list[str] | None:
         """Return the processes that `name` needs: a replica's store or a node's shim. None if
@@ -101,13 +84,7 @@ class Processes:
 
     def run(self, name: str) -> int:
         """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
-        program = self.load(name)
-        gc.set_threshold(*COLLECT_AFTER)
-        os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
-        cluster = self._cluster()
-        cluster_network.router(self._layout, cluster.network)  # It lasts while any process does.
-        listener = self._listener if name in cluster.api_processes else None
-        return program.run(self._layout, cluster, name, listener.fileno() if listener else None)
+        return programs.run(self._layout, name, self._listener)
 
     def ended(self, name: str) -> None:
         """Kill the leftover pods of a shim that died. Called in the fork server when a process
@@ -124,39 +101,26 @@ class Processes:
         """Become a warm fork server, which offers the loaded imports to this user's next
         cluster.
         """
-        warm_server.serve(address, serve, _load_command_line)
+        warm_server.serve(address, partial(serve, self._load_command), self._warm_up)
+
+    def _warm_up(self) -> warm_server.Command:
+        """Do what libraries would otherwise do in the middle of each cluster's start."""
+        with preloading.fast_imports("libraries"):
+            import encodings.idna  # noqa: F401
+
+            import cryptography.hazmat.backends.openssl  # noqa: F401
+        # OpenSSL sets up each algorithm at its first use. It reseeds its generator after a fork.
+        unused = Authority.create("unused", system_wall_clock)
+        unused.sign(Subject("unused"))
+        ssl.create_default_context(cadata=unused.pem.decode())
+        return self._load_command()
 
     def _cluster(self) -> Cluster:
         """Load the cluster file. It is read on each call because processes can be added."""
         return cluster_file.load(self._layout.cluster_file)
 
 
-def _load_command_line() -> warm_server.Command:
-    for module in (UP, *ON_FIRST_USE):
-        preloading.preload(module)
-    # OpenSSL sets up each algorithm at its first use. It reseeds its random numbers after a fork.
-    unused = Authority.create("unused", system_wall_clock)
-    unused.sign(Subject("unused"))
-    ssl.create_default_context(cadata=unused.pem.decode())
-    return partial(preloading.preload(COMMAND_LINE).main, prog_name="podling")
-
-
-def _program(cluster: Cluster, name: str) -> str:
-    if name.endswith(STORE_SUFFIX):
-        return "store.process"
-    if name.endswith(SHIM_SUFFIX):
-        return "node.shim"
-    if name == AGENT:
-        return "machine.process"
-    if name == HOLLOW_NODES:
-        return "node.hollow_nodes"
-    if any(replica.name == name for replica in cluster.replicas):
-        return "in_memory.process" if cluster.in_memory else "replica.process"
-    cluster.node(name)
-    return "node.process"
-
-
-def serve(root: Path, descriptors: Descriptors) -> int:
+def serve(load_command: LoadCommand, root: Path, descriptors: Descriptors) -> int:
     """Run as the fork server of the cluster in `root`, and return the exit code."""
     layout = Layout.at(root)
     os.chdir(layout.root)
@@ -173,7 +137,7 @@ def serve(root: Path, descriptors: Descriptors) -> int:
     server = ForkServer(
         layout,
         listener,
-        Processes(layout, listener),
+        Processes(layout, listener, load_command),
         api_servers=cluster_file.load(layout.cluster_file).api_processes,
         tether=descriptors.tether,
     )
@@ -184,10 +148,12 @@ def serve(root: Path, descriptors: Descriptors) -> int:
     return 0
 
 
-def main(root: str, *descriptors: str) -> int:
-    """Call `serve` with the command-line arguments from `__main__`."""
+def main(load_command: LoadCommand, root: str, *descriptors: str) -> int:
+    """Call `serve` with the arguments that `podling.cli.fork_server` describes."""
     if root == warm_client.AHEAD:
         version.current()  # In a checkout this runs git, for which the cluster should not wait.
-        warm_server.serve_ahead(socket.socket(fileno=int(descriptors[0])), serve)
+        warm_server.serve_ahead(
+            socket.socket(fileno=int(descriptors[0])), partial(serve, load_command)
+        )
         return 0
-    return serve(Path(root), Descriptors(*map(int, descriptors)))
+    return serve(load_command, Path(root), Descriptors(*map(int, descriptors)))

@@ -1,4 +1,4 @@
-"""Assembles the enforcement of NetworkPolicies on a node; see `node_policies`."""
+"""Assembles the enforcement of NetworkPolicies on a node; see `policies`."""
 
 from collections.abc import Callable
 from ipaddress import IPv4Network

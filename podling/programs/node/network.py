@@ -2,7 +2,6 @@
 machines.
 """
 
-import importlib
 from collections.abc import Iterator
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -51,9 +50,6 @@ from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.proxy.traffic import TrafficCounts
-
-HTTP_PROXY = "podling.programs.node.http_proxy"
-MESH = "podling.programs.node.mesh"
 
 
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
@@ -135,9 +131,9 @@ class NodeNetwork:
         self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
     ) -> MeshSwitch | None:
         def load() -> Mesh:
-            build = importlib.import_module(MESH).build
-            mesh: Mesh = build(self._context, context, self._machines, self.guard, sockets, metrics)
-            return mesh
+            from podling.programs.node import mesh
+
+            return mesh.build(self._context, context, self._machines, self.guard, sockets, metrics)
 
         disabled = optional_parts.MESH in optional_parts.parse(self._cluster.disable)
         return None if disabled else MeshSwitch(context.informers, load)
@@ -149,7 +145,9 @@ class NodeNetwork:
 
         def build() -> Iterator[Component]:
             yield WaitForGuard(self.guard)
-            yield from importlib.import_module(HTTP_PROXY).components(
+            from podling.programs.node import http_proxy
+
+            yield from http_proxy.components(
                 self._layout, self._cluster, context, sockets, self.guard, metrics
             )
 

@@ -1,15 +1,14 @@
 """Turns the enforcement of NetworkPolicies on a node on and off, as the cluster has some or none.
 
-Until the first one exists, the node only watches that kind, and `node_enforcer` is not imported.
+Until the first one exists, the node only watches that kind, and `enforcer` is not imported.
 """
 
 import asyncio
-import importlib
 import logging
 from collections.abc import Sequence
-from functools import cached_property
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
+from podling.aiokit.on_demand import Lazy
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.cluster.config import optional_parts
 from podling.kube import kinds
@@ -24,7 +23,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-ENFORCER = "podling.programs.node.enforcer"
 FIRST_LIST_SECONDS = 2.0
 """How long pods wait for the first list of policies on a node that enforced none before. Static
 pods must be able to start without an API server.
@@ -44,6 +42,7 @@ class NodePolicies:
         enabled = optional_parts.NETWORK_POLICY not in optional_parts.parse(context.cluster.disable)
         self._policies = context.informers.informer(kinds.NETWORK_POLICY) if enabled else None
         self._services = context.informers.informer(kinds.SERVICE)
+        self._parts = Lazy(self._load)
         self._guard: Guard = AllowAll()
         self._decided = asyncio.Event()
         """Set once it is known whether the cluster has policies."""
@@ -84,14 +83,15 @@ class NodePolicies:
             async with asyncio.timeout(ADMIT_SECONDS):
                 await self._decided.wait()
                 if self.active:
-                    await self._parts.enforcer.admit(pod, address)
+                    await self._parts.get().enforcer.admit(pod, address)
         except TimeoutError:
-            reason = self._parts.enforcer.failure
+            reason = self._parts.get().enforcer.failure
             raise TimeoutError(f"its NetworkPolicies are not in force yet: {reason}") from None
 
-    @cached_property
-    def _parts(self) -> "NodeEnforcer":
-        return cast("NodeEnforcer", importlib.import_module(ENFORCER).NodeEnforcer(self._context))
+    def _load(self) -> "NodeEnforcer":
+        from podling.programs.node.enforcer import NodeEnforcer
+
+        return NodeEnforcer(self._context)
 
     async def _follow(self) -> None:
         if self._policies is not None:
@@ -102,8 +102,8 @@ class NodePolicies:
         self._decided.set()
         while True:
             if self.active:
-                self._context.network.on_range = self._parts.enforcer.changed
-                running = self._tasks.spawn(self._parts.run(self._in_force), name="enforce")
+                self._context.network.on_range = self._parts.get().enforcer.changed
+                running = self._tasks.spawn(self._parts.get().run(self._in_force), name="enforce")
                 await self._until(active=False)
                 self._guard = AllowAll()
                 running.cancel()
@@ -123,7 +123,7 @@ class NodePolicies:
             await self._changed.wait()
 
     def _in_force(self) -> None:
-        self._guard = self._parts.enforcer
+        self._guard = self._parts.get().enforcer
         self.ready.set()
 
     def _remove_rules(self) -> None:

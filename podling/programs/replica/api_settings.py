@@ -97,7 +97,7 @@ def _kubelet_client(layout: Layout) -> KubeletClientFiles:
 def _encryption(layout: Layout) -> EncryptionFile:
     """Raises LauncherError for an invalid file, which hides what must be encrypted."""
     if layout.encryption.exists():
-        security_files.read(layout.encryption, security_files.ENCRYPTION)
+        security_files.encryption(layout.encryption)
     return EncryptionFile(layout.encryption, required=layout.encryption_marker.exists())
 
 

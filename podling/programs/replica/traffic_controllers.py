@@ -10,7 +10,8 @@ from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster
 from podling.proxy.gateway.activation import GatewayActivation
 from podling.proxy.ingress.controller import IngressConfig, IngressController
-from podling.proxy.mesh.activation import MeshActivation, MeshConfig
+from podling.proxy.mesh.activation import MeshActivation
+from podling.proxy.mesh.controller_config import MeshConfig
 from podling.proxy.policy import controllers as policy_controllers
 from podling.proxy.routes.context import RoutesContext
 

@@ -4,11 +4,12 @@ It is separate from the API server, so that consensus never waits for API reques
 """
 
 import errno
-import importlib
 import os
 import threading
+from collections.abc import AsyncGenerator
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 
@@ -42,8 +43,6 @@ from podling.controls.fault_watch import FaultWatch
 from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
 from podling.programs.store.embedded_storage import EmbeddedStorage
 
-INJECTED_BUGS = "podling.programs.store.injected_bugs"
-TRACE = "podling.controlplane.store.entry_subjects"
 PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
 """The prefix of the store's process metrics, which the API server serves next to its own."""
@@ -99,7 +98,7 @@ async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int
         EmbeddedStorage(store),
         store.status,
         lambda: generate_latest(registry),
-        lambda: importlib.import_module(TRACE).reports(server.replica),
+        partial(_raft_reports, server),
     )
     parts: list[Component] = [
         injected,
@@ -113,6 +112,12 @@ async def _serve(layout: Layout, cluster: Cluster, replica: ReplicaEntry) -> int
     if replica == cluster.replicas[0]:
         parts.append(ScheduledBackups(layout, system_wall_clock))
     return await components.run(parts, stop, (DataDirectoryError, ReplicaError, TransportError))
+
+
+def _raft_reports(server: StoreServer) -> AsyncGenerator[Any, None]:
+    from podling.controlplane.store import entry_subjects
+
+    return entry_subjects.reports(server.replica)
 
 
 def _store(
@@ -145,7 +150,9 @@ def _store(
     listener = ListenerConfig(f"unix:{layout.socket(entry.etcd_socket)}", *identity)
     server_type, transport_type = StoreServer, FaultyTransport
     if layout.injected_bug.exists():
-        server_type, transport_type = importlib.import_module(INJECTED_BUGS).parts(layout)
+        from podling.programs.store import injected_bugs
+
+        server_type, transport_type = injected_bugs.parts(layout)
     server = server_type(
         StoreServerConfig(config, listener=listener),
         disk=OsDisk(metrics.synced, partial(_obey_disk_fault, injected)),

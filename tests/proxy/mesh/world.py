@@ -23,8 +23,9 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.proxy.mesh.activation import MeshActivation, MeshConfig
+from podling.proxy.mesh.activation import MeshActivation
 from podling.proxy.mesh.context import Machines, MeshContext
+from podling.proxy.mesh.controller_config import MeshConfig
 from podling.proxy.mesh.names import PREFIX
 from podling.proxy.mesh.node_mesh import NodeMesh
 from podling.proxy.mesh.switch import MeshSwitch

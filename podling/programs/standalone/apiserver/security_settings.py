@@ -19,7 +19,7 @@ log = logging.getLogger(__name__)
 def audit(flags: SecurityFlags) -> AuditConfig:
     rules = policy.DEFAULT
     if flags.audit_policy_file:
-        text = security_files.read(flags.audit_policy_file, policy.__name__)
+        text = security_files.read(flags.audit_policy_file, policy.parse)
         rules = policy.parse(text)
         for warning in policy.warnings(text):
             log.warning("%s", warning)
@@ -54,7 +54,7 @@ def _webhook(flags: SecurityFlags) -> WebhookConfig:
 def encryption(flags: SecurityFlags) -> EncryptionFile | None:
     reload = flags.encryption_provider_config_automatic_reload
     if path := flag_values.path(flags.encryption_provider_config):
-        security_files.read(path, security_files.ENCRYPTION)
+        security_files.encryption(path)
         return EncryptionFile(path, reload)
     if reload:
         raise SettingsError(

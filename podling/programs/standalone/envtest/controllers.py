@@ -1,6 +1,5 @@
 """The controllers that a suite can ask for. Without them, this module is not imported."""
 
-import importlib
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from podling.programs.in_memory.api_server import MemoryServer
 from podling.programs.replica.managers import Managers, ManagersConfig
 from podling.programs.standalone.envtest.flags import Mode
 
-CLUSTER = "podling.programs.in_memory.cluster"
 DELETING = "garbagecollector,namespace,pvc-protection,pv-protection"
 """The last two remove finalizers that would keep a namespace from being deleted."""
 POD_NETWORK, LOAD_BALANCERS = "240.0.0.0/8", "241.0.0.0/24"
@@ -41,5 +39,7 @@ def assemble(
         service_account_key=api.core.authentication.service_accounts.signing_key,
         volume_directory=Path(),
     )
-    whole = importlib.import_module(CLUSTER).MemoryCluster(api, ManagersConfig(config), NODES, loop)
+    from podling.programs.in_memory import cluster
+
+    whole = cluster.MemoryCluster(api, ManagersConfig(config), NODES, loop)
     return whole.server, whole.components

@@ -1,7 +1,6 @@
 """The process that stands in for kube-apiserver: an API server on in-memory storage."""
 
 import asyncio
-import importlib
 import os
 from collections.abc import Sequence
 from dataclasses import replace
@@ -20,7 +19,6 @@ from podling.programs.standalone.envtest.flags import Mode
 MARKED_SECONDS = 0.05
 """Stands in for the time that etcd takes between the two writes of a pod's deletion."""
 NAME = "kube-apiserver"
-CONTROLLERS = "podling.programs.standalone.envtest.controllers"
 OFF_UPSTREAM = frozenset({"NodeRestriction"})
 """The admission plugins that Podling has on by default, but kube-apiserver does not."""
 
@@ -46,7 +44,9 @@ async def _serve(config: ApiServerConfig, mode: Mode, parent: int, loop: Forkabl
     if mode == "api":
         server = MemoryServer(config, loop)
     else:
-        server, others = importlib.import_module(CONTROLLERS).assemble(config, mode, loop)
+        from podling.programs.standalone.envtest import controllers
+
+        server, others = controllers.assemble(config, mode, loop)
     # Forks would lose the threads of auditing and the connections to a KMS plugin.
     if not (config.core.audit.file or config.core.audit.webhook or config.core.encryption):
         server.offer_forks(config.http.address, None)

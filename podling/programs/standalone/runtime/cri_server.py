@@ -14,7 +14,7 @@ from podling.node.network.router import Router
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
 from podling.node.runtime.cri.shim_client import ShimGone
 from podling.node.runtime.shim.process_files import StateError
-from podling.programs.standalone.runtime.runtime_process import SHIM_SOCKET, RuntimeOptions
+from podling.programs.standalone.runtime.runtime_options import SHIM_SOCKET, RuntimeOptions
 
 log = logging.getLogger(__name__)
 

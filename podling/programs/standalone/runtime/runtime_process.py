@@ -3,52 +3,19 @@
 import contextlib
 import errno
 import fcntl
-import importlib
 import os
 import select
 import signal
 import socket
 import struct
-from dataclasses import dataclass
-from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit import logs
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
-from podling.cluster.layout import Layout
-from podling.node.images.registry_settings import RegistrySettings
-from podling.node.network import shared_router
-from podling.node.network.router import Router
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.main import ShimConfig, run_shim
 from podling.programs.node.shim import node_files
-
-SERVER = "podling.programs.standalone.runtime.cri_server"
-"""The CRI server's module. It is imported after the fork, so that the shim does not load gRPC."""
-SHIM_SOCKET = Path("shim.sock")
-"""The shim's socket, relative to the state directory, whose full path may be too long for a
-socket.
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class RuntimeOptions:
-    """The flags of `podling runtime`; paths are absolute."""
-
-    layout: Layout
-    state: Path
-    socket: Path
-    pod_cidr: IPv4Network
-    registries: RegistrySettings
-    nri_socket: Path | None
-
-    def router(self) -> Router | None:
-        """Acquire the pod network's router, or None for a loopback range. It lives as long as any
-        holder.
-        """
-        if self.pod_cidr.is_loopback:
-            return None
-        return shared_router.acquire(self.pod_cidr.supernet(new_prefix=16), self.state / "router")
+from podling.programs.standalone.runtime.runtime_options import SHIM_SOCKET, RuntimeOptions
 
 
 def run(options: RuntimeOptions) -> int:
@@ -67,9 +34,12 @@ def run(options: RuntimeOptions) -> int:
         router = options.router()
         adopted = _listening_process(SHIM_SOCKET)
         shim = pidfd_open(adopted or _start_shim(options))
-        code: int = 1
+        code = 1
         try:
-            code = importlib.import_module(SERVER).run(options, router, shim)
+            # Only after the fork, so that the shim does not load gRPC.
+            from podling.programs.standalone.runtime import cri_server
+
+            code = cri_server.run(options, router, shim)
         finally:
             if not (adopted and code):  # A failed start must not cost running containers.
                 with contextlib.suppress(ProcessLookupError):

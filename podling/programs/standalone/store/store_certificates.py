@@ -1,6 +1,5 @@
 """Loads and verifies a store member's certificates, or has `auto_tls` generate them."""
 
-import importlib
 import ssl
 from collections.abc import Iterable
 from pathlib import Path
@@ -10,11 +9,6 @@ from podling.cluster.errors import LauncherError
 from podling.controlplane.replica.peers.peer_security import PeerTls
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.programs.standalone.store.store_settings import StoreSettings, TlsSettings
-
-MAKING = "podling.programs.standalone.store.auto_tls"
-"""The module that generates certificates. It is slow to load, so it is imported only when
-needed.
-"""
 
 
 class CertificateError(LauncherError):
@@ -29,8 +23,10 @@ def for_clients(settings: StoreSettings, clock: WallClock) -> ServerCertificate 
     if tls is None:
         return None
     if tls.automatic:
-        clients: ServerCertificate = importlib.import_module(MAKING).for_clients(settings, clock)
-        return clients
+        # It is slow to import, and most members do not need it.
+        from podling.programs.standalone.store import auto_tls
+
+        return auto_tls.for_clients(settings, clock)
     certificate, key = _tried(tls, prefix="")
     return ServerCertificate(certificate, key, tls.authority, names_users=tls.names_users)
 
@@ -41,8 +37,9 @@ def for_peers(settings: StoreSettings, clock: WallClock) -> PeerTls | None:
     if tls is None:
         return None
     if tls.automatic:
-        peers: PeerTls = importlib.import_module(MAKING).for_peers(settings, clock)
-        return peers
+        from podling.programs.standalone.store import auto_tls
+
+        return auto_tls.for_peers(settings, clock)
     certificate, key = _tried(tls, prefix="peer-")
     assert tls.authority is not None  # settings demand it
     return PeerTls.from_files(

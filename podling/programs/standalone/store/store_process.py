@@ -1,7 +1,6 @@
 """The process of `podling store`: one member, its listeners, and its startup and shutdown."""
 
 import contextlib
-import importlib
 import logging
 import math
 import signal
@@ -36,12 +35,9 @@ from podling.programs.standalone.store.store_settings import StoreSettings
 
 log = logging.getLogger(__name__)
 
-HTTP = "podling.controlplane.store.etcd.http_endpoints"
 """The module of the HTTP endpoints. It doubles the import time, so it is imported only when
 needed.
 """
-TOKEN_KEYS = "podling.programs.standalone.store.token_keys"
-"""The module that reads JWT keys. It is slow to load, so it is imported only when needed."""
 REQUEST_SECONDS = 5.0
 """The request timeout under a stable leader. Two election timeouts are added for a leader
 change.
@@ -135,8 +131,10 @@ def _signer(settings: StoreSettings) -> Signer | None:
     """Return the JWT signer for auth tokens, or None for simple tokens. Raises TokenKeyError."""
     if settings.jwt is None:
         return None
-    signer: Signer = importlib.import_module(TOKEN_KEYS).signer(settings.jwt, system_wall_clock)
-    return signer
+    # It is slow to import, and most members do not need it.
+    from podling.programs.standalone.store import token_keys
+
+    return token_keys.signer(settings.jwt, system_wall_clock)
 
 
 def _store_config(settings: StoreSettings) -> StoreConfig:
@@ -175,7 +173,8 @@ def _listeners(
         )
         found.append(GrpcListener(listener, server.store, calls))
     for url in settings.listen_metrics:
-        http = importlib.import_module(HTTP)
+        from podling.controlplane.store.etcd import http_endpoints as http
+
         config_there = http.HttpConfig(url.address, certificate if url.secure else None)
         found.append(http.HttpEndpoints(config_there, server.store, registry))
     return found

@@ -1,0 +1,69 @@
+"""Finds, imports and runs the program of a cluster's process, by the name of that process."""
+
+import gc
+import os
+import socket
+from collections.abc import Callable
+
+from podling.cluster.layout import Layout
+from podling.cluster.network import cluster_network
+from podling.cluster.state import cluster_file
+from podling.cluster.state.cluster_file import (
+    AGENT,
+    HOLLOW_NODES,
+    SHIM_SUFFIX,
+    STORE_SUFFIX,
+    Cluster,
+)
+from podling.launcher.forking.preloading import fast_imports, without_system_authorities
+
+COLLECT_AFTER = (50_000, 20, 50)
+"""Thresholds of Python's cyclic garbage collector. Podling creates few cycles, and each pass
+pauses.
+"""
+
+
+#: Runs the named process until it ends, and returns its exit code. The last argument is the file
+#: descriptor of the shared API listener, if the process serves the API.
+Program = Callable[[Layout, Cluster, str, int | None], int]
+
+
+def run(layout: Layout, name: str, listener: socket.socket | None) -> int:
+    """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
+    cluster = cluster_file.load(layout.cluster_file)
+    program = load(cluster, name)
+    gc.set_threshold(*COLLECT_AFTER)
+    os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
+    cluster_network.router(layout, cluster.network)  # It lasts while any process does.
+    descriptor = listener.fileno() if listener and name in cluster.api_processes else None
+    return program(layout, cluster, name, descriptor)
+
+
+@without_system_authorities()
+def load(cluster: Cluster, name: str) -> Program:
+    """Import only the program of the process `name`. Raises ClusterFileError for an unknown one."""
+    program: Program
+    is_replica = any(replica.name == name for replica in cluster.replicas)
+    if name.endswith(STORE_SUFFIX):
+        with fast_imports("store"):
+            from podling.programs.store.process import run as program
+    elif name.endswith(SHIM_SUFFIX):
+        with fast_imports("shim"):
+            from podling.programs.node.shim import run as program
+    elif name == AGENT:
+        with fast_imports("machine"):
+            from podling.programs.machine.process import run as program
+    elif name == HOLLOW_NODES:
+        with fast_imports("hollow-nodes"):
+            from podling.programs.node.hollow_nodes import run as program
+    elif is_replica and cluster.in_memory:
+        with fast_imports("in-memory"):
+            from podling.programs.in_memory.process import run as program
+    elif is_replica:
+        with fast_imports("replica"):
+            from podling.programs.replica.process import run as program
+    else:
+        cluster.node(name)  # This raises for an unknown name.
+        with fast_imports("node"):
+            from podling.programs.node.process import run as program
+    return program
