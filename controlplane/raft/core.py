@@ -1,4 +1,14 @@
-"""Dispatches Raft ticks and messages: checks the message's term, then calls its role's handler."""
+"""Dispatches Raft ticks and messages: checks the message's term, then calls its role's handler.
+
+    higher term   become a follower in that term, then handle the message
+    same term     handle the message
+    lower term    drop it, with a reply if the sender needs one
+
+So only messages of the current term are looked up in `HANDLERS`. There are two exceptions to the
+first rule. Asking for a pre-vote, or granting one, changes nobody's term. And while the leader is
+alive, a vote request is ignored unless it is part of a leadership transfer, so that a member which
+was cut off or removed cannot depose the leader.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -50,7 +60,7 @@ def step(raft: Raft, message: Message) -> None:
 
 
 def _enter_higher_term(raft: Raft, message: Message) -> bool:
-    """Move to a message's higher term if it warrants that; return False if it should be ignored.
+    """Move to a message's higher term, or return False if the message needs nothing more.
 
     A pre-vote request, and a response that grants it, carry a term that no member has entered yet.
     """
@@ -61,6 +71,7 @@ def _enter_higher_term(raft: Raft, message: Message) -> bool:
             election.handle_vote_request(raft, message)
             return False
     if isinstance(message, VoteResponse) and message.pre and message.granted:
+        # This member asks for pre-votes only for the term after its own.
         if message.term == raft.term + 1:
             election.handle_vote_response(raft, message)
         return False
@@ -79,10 +90,12 @@ def _reject_stale_term(raft: Raft, message: Message) -> None:
     elif isinstance(message, VoteRequest) and message.pre:
         raft.send(VoteResponse(raft.id, message.sender, raft.term, granted=False, pre=True))
     elif isinstance(message, ProposeRequest | ProposeConfiguration):
+        # The refusal tells the sender that nothing was appended, so it can safely propose again.
         proposals.refuse(raft, message)
 
 
 def _follow_leader(raft: Raft, message: Message) -> None:
+    """Accept the sender as the leader of the current term, and postpone the next election."""
     if raft.role is Role.LEADER:
         raise AssertionError(
             f"members {raft.id} and {message.sender} both lead in term {raft.term}"

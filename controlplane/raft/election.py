@@ -1,4 +1,16 @@
-"""Elections: campaigns, votes and pre-votes (Raft paper, section 5.2 and 5.4.1; thesis 9.6)."""
+"""Elections: campaigns, votes and pre-votes (Raft paper, section 5.2 and 5.4.1; thesis 9.6).
+
+An election has two rounds. In the pre-vote, a member asks whether it would win, and nobody changes
+their term or writes anything. Only then does it raise its term and ask for votes. So a member that
+is cut off does not return with a high term that forces a healthy leader out.
+
+Members that hear from a leader ignore candidates (`in_lease`). In return, a leader that no longer
+hears from a majority steps down (`tick_leader`), or its remaining followers could block the
+election of a successor. The lease only protects availability; reads do not rely on it.
+
+In a leadership transfer, the leader refuses proposals until the target has its whole log, and then
+sends it TimeoutNow. That election skips the pre-vote and overrides the lease.
+"""
 
 from podling.controlplane.raft.messages import (
     NONE,
@@ -63,10 +75,13 @@ def in_lease(raft: Raft, request: VoteRequest) -> bool:
 
 def handle_vote_request(raft: Raft, request: VoteRequest) -> None:
     """Grant at most one vote a term, first come first served, to an up-to-date log only."""
+    # A repeated request gets the vote again. A term that has a leader needs no new votes.
     free = raft.vote == request.sender or (raft.vote == NONE and raft.leader == NONE)
     # A pre-vote commits the voter to nothing, so it depends only on the proposed term.
     free = free or (request.pre and request.term > raft.term)
     granted = free and raft.log.is_up_to_date(request.last_index, request.last_term)
+    # A granted pre-vote names the term that it is for. A refusal has this member's own term, from
+    # which a candidate that is behind learns it.
     term = request.term if granted else raft.term
     raft.send(VoteResponse(raft.id, request.sender, term, granted, request.pre))
     if granted and not request.pre:
@@ -75,6 +90,7 @@ def handle_vote_request(raft: Raft, request: VoteRequest) -> None:
 
 
 def handle_vote_response(raft: Raft, response: VoteResponse) -> None:
+    # A late pre-vote must not count as a vote, nor the reverse.
     if response.pre != (raft.role is Role.PRE_CANDIDATE):
         return
     raft.votes.setdefault(response.sender, response.granted)
@@ -99,6 +115,7 @@ def tick_leader(raft: Raft) -> None:
             raft.become_follower(raft.term)
             return
     raft.transfer_elapsed += 1
+    # Give up on a transfer that takes too long, since it blocks all proposals.
     if raft.transfer_elapsed >= raft.config.election_ticks:
         raft.transfer_target = NONE
     if raft.heartbeat_elapsed >= raft.config.heartbeat_ticks:
@@ -107,6 +124,7 @@ def tick_leader(raft: Raft) -> None:
 
 
 def _quorum_is_active(raft: Raft) -> bool:
+    """Return whether a majority has responded since the last check, and begin a new period."""
     active = {member for member, progress in raft.progress.items() if progress.active}
     for member, progress in raft.progress.items():
         progress.active = member == raft.id
@@ -126,6 +144,7 @@ def handle_transfer_request(raft: Raft, request: TransferRequest) -> None:
         # A transfer has one election timeout to succeed, however often it is requested.
         raft.transfer_elapsed = 0
     raft.transfer_target = target
+    # If the target is behind, `replication.handle_append_response` sends this once it catches up.
     if raft.progress[target].match_index == raft.log.last_index:
         raft.send(TimeoutNow(raft.id, target, raft.term))
 
@@ -145,5 +164,6 @@ def _most_up_to_date_voter(raft: Raft) -> int:
 
 
 def _fitness(progress: Progress, voter: int) -> tuple[bool, bool, int, int]:
+    """Return the sort key of a transferee. The lowest ID wins a tie, so runs are repeatable."""
     reached = progress.state is State.REPLICATE
     return reached, progress.active, progress.match_index, -voter

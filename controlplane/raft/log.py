@@ -7,11 +7,16 @@ Worked example: everything up to 4 compacted away, entries 5 to 9 held.
     committed        |     6                        known to be on a majority; never overwritten
     applied          | 5                            handed to the state machine, which is done
     stable           |         7                    on this member's own disk
-    handed           |             8                given to the driver to be written
+    in_progress      |             8                given to the driver to be written
 
-    applied <= committed <= last_index,   stable <= handed <= last_index
+    applied <= applying <= committed <= last_index,   stable <= in_progress <= last_index
 
 Committed entries may be applied before they are stable here: a majority has them on disk.
+
+`applied` and `committed` only grow. `stable` and `in_progress` go back when a new leader overwrites
+uncommitted entries. Of the base, only the index and term are kept, which is enough to check that an
+append fits after it. The base may be older than the snapshot, so that a follower which is slightly
+behind gets entries instead of the whole state.
 """
 
 from bisect import bisect_right
@@ -61,6 +66,7 @@ class RaftLog:
         self.configurations = ConfigurationHistory(stored.snapshot, self._entries)
         """The cluster's membership configurations according to this log."""
         self.committed = max(self.snapshot.index, min(stored.hard_state.commit, self.last_index))
+        # The state machine starts from the snapshot, so all later entries are applied again.
         self.applied = self.snapshot.index
         self.applying = self.applied
         """The last index handed out to be applied. `applied` follows when the driver reports
@@ -68,8 +74,10 @@ class RaftLog:
         """
         self.stable = self.in_progress = self.last_index
         self._writes: deque[_Write] = deque()
+        """The writes between `stable` and `in_progress`, oldest first."""
 
     def _load(self, stored: StoredState) -> None:
+        """Set the base and the entries. A log that does not agree with the snapshot is dropped."""
         entries = list(stored.entries)
         snapshot = stored.snapshot
         if entries and entries[0].index > snapshot.index + 1:
@@ -126,8 +134,11 @@ class RaftLog:
         skipped in one round trip (paper, end of section 5.3).
         """
         index = min(index, self.last_index)
-        if index <= self._base_index:
-            return index, self._base_term if index == self._base_index else 0
+        if index < self._base_index:
+            return index, 0  # The term of a compacted entry is unknown.
+        if index == self._base_index:
+            return index, self._base_term
+        # Terms never decrease along a log, so the entries are sorted by term.
         count = bisect_right(
             self._entries, term, hi=index - self._base_index, key=lambda entry: entry.term
         )
@@ -183,8 +194,10 @@ class RaftLog:
         self.append(entries)
 
     def _forget_stable_from(self, index: int) -> None:
+        """Mark the entries from `index` on as unwritten, because they are being replaced."""
         self.stable = min(self.stable, index - 1)
         self.in_progress = min(self.in_progress, index - 1)
+        # A write in progress has the old entries. Its end must not make the new ones stable.
         for write in self._writes:
             write.last_index = min(write.last_index, index - 1)
 

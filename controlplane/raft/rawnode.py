@@ -1,4 +1,15 @@
-"""The core's interface: events in, `Ready` out (the package's docstring has the loop)."""
+"""The interface of the Raft core: events go in, and a `Ready` comes out.
+
+Ticks, messages and proposals only change memory. `ready` collects all that they have caused since
+its last call, and hands each piece of work out once. The driver reports back twice, independently:
+
+    advance(ready)       the committed entries are applied
+    persisted(number)    the writes are on disk, which may be several Readies later
+
+So the core keeps working while the disk does. That is safe because nothing counts before it is
+durable: acknowledgments and votes wait in `messages_after_persist`, and the member's own vote and
+entries count toward a majority only in `persisted`. The package's docstring has the driver's loop.
+"""
 
 from collections import deque
 from collections.abc import Sequence
@@ -90,9 +101,12 @@ class RawNode:
         self.raft = Raft(config, stored, rng)
         """The member's state. Others may only read it, as tests and `describe` do."""
         self._number = 0
+        """The sequence number of the last Ready that was handed out."""
         self._writing = 0
         """The sequence number of the last Ready that has something to persist."""
         self._persisted = 0
+        """The last Ready that is on disk. A write is outstanding while this is below `_writing`."""
+        # What the driver already has, so that a Ready carries only changes.
         self._last_hard_state = stored.hard_state
         self._last_configuration = self.raft.configuration
         self._own_votes: deque[tuple[int, VoteResponse]] = deque()
@@ -257,10 +271,12 @@ class RawNode:
         raft = self.raft
         if raft.role is Role.LEADER:
             membership.conclude(raft)
+        # A leader whose removal is committed has just stepped down, so the role is checked again.
         if raft.role is Role.LEADER:
             read_index.flush(raft)
             replication.flush(raft)
         number = self._number + 1
+        # This comes first, because `next_unstable_entries` clears the pending snapshot.
         snapshot = raft.log.pending_snapshot
         entries = raft.log.next_unstable_entries(number)
         hard_state = self._changed_hard_state(bool(entries) or snapshot is not None)
@@ -310,10 +326,12 @@ class RawNode:
             log.applied = max(log.applied, ready.committed[-1].index)
 
     def _changed_hard_state(self, writes: bool) -> HardState | None:
-        """Return the hard state if it must be written. A new commit index alone waits for another
-        write.
+        """Return the hard state if it must be written. `writes`: the Ready goes to disk anyway.
+
+        A new commit index alone is not worth a sync: after a crash, the member learns it again.
         """
-        raft, before = self.raft, self._last_hard_state
+        raft = self.raft
+        before = self._last_hard_state
         same_vote = (raft.term, raft.vote) == (before.term, before.vote)
         if same_vote and not (writes and raft.log.committed != before.commit):
             return None
@@ -321,13 +339,17 @@ class RawNode:
         return now
 
     def _changed_configuration(self) -> Configuration | None:
-        now, before = self.raft.configuration, self._last_configuration
+        now = self.raft.configuration
+        before = self._last_configuration
         self._last_configuration = now
         return None if now is before or now == before else now
 
     def _keep_own_votes(self, number: int, messages: list[Message]) -> tuple[Message, ...]:
+        """Set a candidate's vote for itself aside for `persisted`, and return the rest."""
         own = [message for message in messages if message.to == self.raft.id]
         for message in own:
             assert isinstance(message, VoteResponse)
             self._own_votes.append((number, message))
-        return tuple(messages) if not own else tuple(m for m in messages if m not in own)
+        if not own:
+            return tuple(messages)
+        return tuple(message for message in messages if message not in own)

@@ -2,6 +2,17 @@
 
 The leader sends in `flush`, once per Ready. However many proposals and responses arrived before
 that, each follower gets one message with all the entries and the latest commit index.
+
+An append names the index and term of the entry before its own, and a follower accepts it only if it
+has that entry. So two logs that share an entry agree up to it (paper, 5.3). What the leader sends
+depends on the state of the follower's `Progress`:
+
+    PROBE       one append at a time, further back after each rejection, until one fits
+    REPLICATE   appends without waiting for responses, until the window is full
+    SNAPSHOT    no appends, because the follower needs entries that are compacted
+
+No timer resends a lost append: the response to the next heartbeat does (`resume_replication`). A
+message that is marked `quiet` needs no response if it is accepted.
 """
 
 from podling.controlplane.raft.log import Compacted
@@ -44,8 +55,9 @@ def flush(raft: Raft) -> None:
     proposal was just committed often sends the next one immediately, and the index then goes along
     with it.
     """
-    committed, last_index = raft.log.committed, raft.log.last_index
-    old_news = raft.flushed_commit == committed
+    committed = raft.log.committed
+    last_index = raft.log.last_index
+    commit_has_waited = raft.flushed_commit == committed
     raft.flushed_commit = committed
     for peer in raft.peers:
         progress = raft.progress[peer]
@@ -53,7 +65,7 @@ def flush(raft: Raft) -> None:
         while progress.next_index <= last_index and not progress.paused:
             _send_append(raft, peer, progress)
             commit_sent = True
-        if old_news and not commit_sent and progress.state is State.REPLICATE:
+        if commit_has_waited and not commit_sent and progress.state is State.REPLICATE:
             knows_less = progress.sent_commit < min(committed, progress.next_index - 1)
             if knows_less:
                 _send_append(raft, peer, progress, quiet=True)
@@ -105,6 +117,7 @@ def handle_append_request(raft: Raft, request: AppendRequest) -> None:
             )
         )
         return
+    # Beyond `index`, this log may still have entries of an earlier leader that will be replaced.
     raft.log.commit_to(min(request.commit, index))
     if not request.quiet:
         raft.send(AppendResponse(raft.id, request.sender, raft.term, index))
@@ -139,6 +152,8 @@ def broadcast_heartbeat(raft: Raft) -> None:
     """
     for peer in raft.peers:
         progress = raft.progress[peer]
+        # A follower accepts a heartbeat without comparing logs, so it may only be told to commit
+        # entries that it is known to have.
         commit = min(raft.log.committed, progress.match_index)
         known = progress.active and progress.has_all(raft.log.last_index)
         quiet = known and not raft.reads.confirming
@@ -171,6 +186,7 @@ def handle_install_snapshot(raft: Raft, message: InstallSnapshot) -> None:
     """
     snapshot = message.snapshot
     if snapshot.index > raft.log.committed:
+        # A log that has the snapshot's last entry is kept: later entries may be acknowledged.
         if raft.log.matches(snapshot.index, snapshot.term):
             raft.log.commit_to(snapshot.index)
         else:

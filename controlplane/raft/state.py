@@ -5,6 +5,13 @@
         +----------------------+--- higher term, or a leader --------+---------------------+
 
 The events that trigger them are handled in `election`, `replication`, `read_index` and `core`.
+
+Invariants:
+
+* The term never decreases, and a member votes for at most one candidate in a term.
+* The term, the vote and the log survive a restart. A message that promises any of them waits until
+  they are on disk (`Raft.send`). The role does not survive: a member starts as a follower.
+* Fields marked LEADER have no meaning in the other roles.
 """
 
 import sys
@@ -85,8 +92,10 @@ class Raft:
         self.log = RaftLog(stored)
         self.term = stored.hard_state.term
         self.vote = stored.hard_state.vote
+        """The member that got this one's vote in the current term, or NONE."""
         self.role = Role.FOLLOWER
         self.leader = NONE
+        """The leader of the current term; NONE if it is unknown or presumed to be gone."""
         self.votes: dict[int, bool] = {}
         """The votes received in the current election, by member."""
         self.progress: dict[int, Progress] = {}
@@ -112,6 +121,7 @@ class Raft:
         self.election_elapsed = 0
         """Ticks since a leader was heard or, if leading, since the quorum was last checked."""
         self.heartbeat_elapsed = 0
+        """LEADER: ticks since the last periodic heartbeat."""
         self.election_timeout = 0
         """The election timeout in ticks, randomized again whenever the role or the term changes."""
         self._reset_timers()
@@ -170,10 +180,14 @@ class Raft:
         A vote request promises the candidate's term and log. If the candidate could forget them, a
         vote given for them could arrive late and count for a shorter log in the same term.
         """
-        promises = (isinstance(message, AppendResponse) and not message.rejected) or (
-            isinstance(message, VoteRequest | VoteResponse) and not message.pre
-        )
-        (self.outbox.after_persist if promises else self.outbox.messages).append(message)
+        if isinstance(message, AppendResponse):
+            promises = not message.rejected
+        else:
+            promises = isinstance(message, VoteRequest | VoteResponse) and not message.pre
+        if promises:
+            self.outbox.after_persist.append(message)
+        else:
+            self.outbox.messages.append(message)
 
     def become_follower(self, term: int, leader: int = NONE) -> None:
         self._enter_term(term)
@@ -193,8 +207,11 @@ class Raft:
         next_index = self.log.last_index + 1
         for member in self.configuration.members | {self.id}:
             self.progress[member] = self._new_progress(next_index, active=member == self.id)
+        # The leader counts toward a majority like any member: only with what is on its disk.
         own = self.progress[self.id]
         own.acknowledge(self.log.stable)
+        # Entries of earlier terms commit only along with one of this term (paper, 5.4.2). This
+        # empty one spares them, and all reads, the wait for the first proposal.
         self.log.append([Entry(self.log.last_index + 1, self.term, EntryKind.NOOP, b"")])
 
     def _new_progress(self, next_index: int, *, active: bool) -> Progress:
@@ -205,10 +222,12 @@ class Raft:
         if term < self.term:
             raise AssertionError(f"term would go back from {self.term} to {term}")
         if term > self.term:
-            self.term, self.vote = term, NONE
+            self.term = term
+            self.vote = NONE
 
     def _enter_role(self, role: Role, leader: int) -> None:
-        self.role, self.leader = role, leader
+        self.role = role
+        self.leader = leader
         self.votes = {}
         self.progress = {}
         self.reads = Reads()
@@ -219,6 +238,7 @@ class Raft:
     def _reset_timers(self) -> None:
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
+        # Members that time out together split the vote, so each waits up to half as long again.
         ticks = self.config.election_ticks
         self.election_timeout = ticks + self.rng.randrange(max(ticks // 2, 1))
 

@@ -2,6 +2,13 @@
 
 The disk syncs in a worker outside the event loop, so that a leader replicates while it writes and a
 slow disk does not stall the loop. Readies are handed back in order once they are on disk.
+
+    idle      `add` begins a write at once
+    writing   `_busy`: `add` collects Readies in `_held`, for one write after this one
+    failed    no further batch is begun, since it is unknown what the disk has
+
+A Ready with nothing to write takes its turn too, because its messages may promise what an earlier
+one is still writing. All fields belong to the event loop; the worker only runs the jobs.
 """
 
 import asyncio
@@ -50,7 +57,8 @@ class Persister:
         ended long ago, and the event loop learns that only after the tick.
         """
         overdue = self._busy and now - self._began >= patience
-        before, self._overdue = self._overdue, overdue
+        before = self._overdue
+        self._overdue = overdue
         return overdue and before
 
     def add(self, ready: Ready) -> None:
@@ -104,7 +112,8 @@ class Persister:
             if ready.snapshot is not None:
                 # The snapshot supersedes the earlier entries, so only the hard state is kept.
                 jobs.append(self._writer.reset(ready.hard_state or state, ready.snapshot.index))
-                entries, state = [], None
+                entries = []
+                state = None
             if ready.entries:
                 _replace_tail(entries, ready.entries)
             state = ready.hard_state or state
@@ -112,7 +121,14 @@ class Persister:
             jobs.append(self._writer.append(state, entries))
         if not jobs:
             return None
-        return jobs[0] if len(jobs) == 1 else lambda: [job() for job in jobs].clear()
+        if len(jobs) == 1:
+            return jobs[0]
+        return lambda: _run_in_order(jobs)
+
+
+def _run_in_order(jobs: Sequence[Job]) -> None:
+    for job in jobs:
+        job()
 
 
 def _replace_tail(entries: list[Entry], added: Sequence[Entry]) -> None:

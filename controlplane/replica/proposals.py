@@ -10,6 +10,10 @@ before the proposal, the proposal is certainly lost, and may be proposed again:
     submitted in term 3     the proposal's own entry is applied     -> its result
                             an entry of term 4 is applied           -> lost: queued again
                             the deadline passes                     -> outcome unknown
+
+A proposal is either queued or submitted. It returns to the queue only when it certainly will not be
+applied, so no command is applied twice. For the same reason the two states time out differently:
+NoLeader tells the caller that nothing was written, and ProposalTimeout that it may have been.
 """
 
 import asyncio
@@ -69,6 +73,7 @@ class Proposals:
         self, proposer: int, *, max_count: int, max_bytes: int, max_command_bytes: int
     ) -> None:
         self._head = _HEAD.pack(VERSION, proposer)
+        """The prefix of this replica's envelopes, by which it recognizes its own entries."""
         self._max_count = max_count
         self._max_bytes = max_bytes
         self._max_command_bytes = max_command_bytes
@@ -76,12 +81,16 @@ class Proposals:
         """Number of proposals that ended without a result."""
         self._sequence = 0
         self._bytes = 0
+        """The size of all queued and submitted commands, without their envelopes."""
         self._queue: deque[Proposal] = deque()
         """The proposals that have not been submitted yet."""
         self._submitted: dict[int, Proposal] = {}
         """The submitted proposals, by sequence number."""
         self._forwarded: dict[int, list[Proposal]] = {}
-        """The proposals forwarded to the leader, by request number."""
+        """The forwarded proposals by request number, which is all that a refusal names.
+
+        It may still list finished ones. Only `_submitted` says which are outstanding.
+        """
 
     def __len__(self) -> int:
         return len(self._queue) + len(self._submitted)
@@ -170,7 +179,9 @@ class Proposals:
     def refused(self, request: int) -> None:
         """Requeue the forwarded proposals of a request that the leader refused."""
         proposals = self._forwarded.pop(request, [])
-        again = [each for each in proposals if self._submitted.pop(each.sequence, None) is not None]
+        again = [each for each in proposals if each.sequence in self._submitted]
+        for proposal in again:
+            del self._submitted[proposal.sequence]
         self.requeue(again)
 
     def applied(self, data: bytes, result: object) -> None:
@@ -209,8 +220,12 @@ class Proposals:
 
     def expire(self, now: float) -> None:
         """Fail the proposals whose deadline has passed."""
-        while self._forwarded and self._is_over(next(iter(self._forwarded))):
-            del self._forwarded[next(iter(self._forwarded))]
+        # A leader does not answer a request that it accepts, so those are cleared away here.
+        while self._forwarded:
+            oldest = next(iter(self._forwarded))
+            if not self._is_over(oldest):
+                break
+            del self._forwarded[oldest]
         for proposal in [each for each in self._submitted.values() if each.deadline <= now]:
             del self._submitted[proposal.sequence]
             self._fail(proposal, ProposalTimeout("timed out; the proposal may still be written"))

@@ -29,7 +29,15 @@ class Read:
 
 
 class Reads:
-    """All reads of this replica, in one of three states: queued, requested, or confirmed."""
+    """All reads of this replica. Each passes through three states.
+
+        queued      `_queue`       waits for a request to be made
+        requested   `_sent`        waits for the leader to name an index
+        confirmed   `_confirmed`   waits for this replica to apply that index
+
+    A read never joins a request that was made before it arrived. The index of that request could
+    miss a write which finished in between, and the read would be stale.
+    """
 
     def __init__(self, numbered_from: int = 0) -> None:
         """Requests have numbers above `numbered_from`."""
@@ -37,8 +45,10 @@ class Reads:
         self._request = numbered_from
         """The number of the current or last request."""
         self._under_way = False
+        """Whether a response is awaited. After `retry` it is not, although `_sent` has reads."""
         self._sent: list[Read] = []
         self._sent_at = 0.0
+        """The event loop time of the last request."""
         self._confirmed: list[tuple[int, int, Read]] = []
         """Heap of (index, tie breaker, read): answered when the index is applied."""
         self._order = count()
@@ -104,7 +114,10 @@ class Reads:
 
     def close(self, error: ReplicaError) -> None:
         reads = [*self._queue, *self._sent, *(read for _, _, read in self._confirmed)]
-        self._queue, self._sent, self._confirmed = [], [], []
+        self._queue = []
+        self._sent = []
+        self._confirmed = []
+        # No deadline is later than infinity, so this fails them all.
         _without_expired(reads, float("inf"), error)
 
 
