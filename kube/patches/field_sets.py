@@ -21,6 +21,11 @@ FieldSet = dict[str, Any]
 
 SELF = "."
 EMPTY: FieldSet = {}
+"""At the root, the empty set. Below it, a leaf: the path is in the set, and no deeper one is.
+
+That is why a node with nothing left is deleted instead of emptied, and why `{".": {}}` is written
+as `{}`. This one dict is shared by many sets, and must never be modified.
+"""
 
 
 def field_set(*paths: str) -> FieldSet:
@@ -71,10 +76,13 @@ def union(one: FieldSet, other: FieldSet) -> FieldSet:
             joined = node
         elif mine and node:
             joined = union(mine, node)
+        elif mine or node:
+            # One is a leaf. Beside the other's children, only "." keeps its path in the set.
+            joined = with_self(mine or node)
         else:
-            joined = with_self(mine or node) if mine or node else mine
+            joined = mine
         if joined is not mine:
-            if result is one:
+            if result is one:  # Copy at the first change.
                 result = dict(one)
             result[element] = joined
     return result
@@ -103,6 +111,7 @@ def _left(mine: FieldSet, taken: FieldSet) -> FieldSet | None:
     if not taken:
         return None
     if not mine:
+        # Taking paths below a leaf does not take the leaf itself.
         return None if SELF in taken else mine
     left = without(mine, taken)
     if left is mine:
@@ -121,6 +130,7 @@ def overlap(owned: FieldSet, changed: FieldSet) -> FieldSet:
         mine = owned.get(element)
         if mine is None:
             continue
+        # The whole value has changed, or the path itself has and is owned as a leaf.
         if not node or (not mine and SELF in node):
             result[element] = EMPTY
         elif mine and (both := overlap(mine, node)):

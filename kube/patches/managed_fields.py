@@ -4,6 +4,17 @@ Everything here is upstream's documented behavior, as pure functions. The steps 
 new state is decoded and defaulted; `apply` produces it, or `update` records its ownership; the
 server sets its own fields and runs admission and validation, whose changes have no owner; then
 comes `settled`, and then the store.
+
+Each entry of `metadata.managedFields` has the set of fields that one manager owns:
+
+                                       update                   apply
+    the writer's entry                 gains what it changed    becomes what it sent
+    changing another manager's field   takes the field over     conflicts, unless forced
+    sending that field's same value    has no effect            shares the field
+    omitting a field of its own        removes it, in a PUT     removes it, unless it is shared
+
+An entry names its fields as they are in its own apiVersion, so a write may have to be compared in
+several versions (`_Write`). An entry whose version no longer exists is dropped.
 """
 
 from msgspec import Struct
@@ -59,10 +70,14 @@ class _Write:
     def __init__(
         self, old: Object, new: Object, schema: Schema, reset: FieldSet, subresource: str
     ) -> None:
-        self._old, self._new, self._schema = old, new, schema
+        self._old = old
+        self._new = new
+        self._schema = schema
         self.here = _difference(old, new, schema, reset)
         """The difference in the request's own apiVersion."""
         self._elsewhere: dict[str, _Difference | None] = {}
+        """The differences in other versions, computed once each: a conversion may call a webhook.
+        """
         # Upstream ignores the status in a write to a custom resource only in the request's version.
         self._reset = EMPTY if schema.is_custom and not subresource else reset
 
@@ -74,14 +89,20 @@ class _Write:
         """Return the difference in an entry's apiVersion, or None if there is no such version."""
         if self.is_local(entry):
             return self.here
-        version, schema = entry["apiVersion"], self._schema
+        version = entry["apiVersion"]
         if version not in self._elsewhere:
-            old = other_versions.converted(self._old, version, schema)
-            failure = "failed to convert new object: "
-            new = other_versions.converted(self._new, version, schema, failure)
-            found = _difference(old[0], new[0], new[1], self._reset) if old and new else None
-            self._elsewhere[version] = found
+            self._elsewhere[version] = self._difference_in(version)
         return self._elsewhere[version]
+
+    def _difference_in(self, version: str) -> _Difference | None:
+        old = other_versions.converted(self._old, version, self._schema)
+        failure = "failed to convert new object: "
+        new = other_versions.converted(self._new, version, self._schema, failure)
+        if old is None or new is None:
+            return None
+        old_object, _ = old
+        new_object, schema = new
+        return _difference(old_object, new_object, schema, self._reset)
 
 
 def update(
@@ -125,14 +146,16 @@ def settled(old: Object, new: Object) -> Object:
     """
     if not strict_json.equal(_without_entries(old), _without_entries(new)):
         return new
-    entries = manager_entries.of(old), manager_entries.of(new)
-    return old if manager_entries.equal_but_for_times(*entries) else new
+    if manager_entries.equal_but_for_times(manager_entries.of(old), manager_entries.of(new)):
+        return old
+    return new
 
 
 def _after_update(entries: list[Object], write: _Write, writer: Writer, now: str) -> list[Object]:
     """Return the entries after an update; the same list if it changed nothing that can be owned."""
     if not write.here.taken and all(map(write.is_local, entries)):
         return entries
+    # A write that only removes fields gains none, so its writer needs no new entry.
     if not write.here.changed:
         return _left_of(entries, write)
     own = next((entry for entry in entries if writer.owns(entry)), None)
@@ -151,6 +174,8 @@ def _renewed(owned: FieldSet, difference: _Difference) -> FieldSet:
     removed.
     """
     fields = field_sets.union(owned, difference.changed)
+    # `union` returns its first argument if the second adds nothing. So this says that the writer
+    # owned all that it changed, and removed nothing.
     if fields is owned and difference.taken is difference.changed:
         return owned  # as nearly always: a controller writes the same fields again
     return field_sets.union(field_sets.without(owned, difference.taken), difference.changed)
@@ -211,6 +236,7 @@ def apply(
             # As upstream, the live object must fit every manager's version, even the applier's.
             other_versions.converted(live, last["apiVersion"], schema)
         merged = _pruned(merged, last, configured, others, schema)
+    # Conflicts come from what really changes, so applying a field's current value is never one.
     write = _Write(live, merged, schema, reset, subresource)
     if not force:
         _refuse_conflicts(others, write, live, schema, manager)
@@ -253,6 +279,7 @@ def _refuse_conflicts(
         for entry in others
         if (difference := write.seen_by(entry)) is not None
     ]
+    # kubectl may take over what its client-side apply set, so that users can switch without force.
     claimed: set[str] = set()
     if manager == last_applied.MANAGER and any(fields for _, fields in conflicts):
         claimed = set(field_sets.paths(last_applied.claimed(live, schema)))
@@ -279,17 +306,21 @@ def _by_manager(conflict: tuple[Object, FieldSet]) -> tuple[str, ...]:
     """
     entry, _ = conflict
     version = entry["apiVersion"] if entry["operation"] == UPDATE else ""
+    # "~" sorts after every letter.
     return entry["manager"], entry["operation"], version, entry.get("subresource", "~")
 
 
 def _difference(old: Object, new: Object, schema: Schema, reset: FieldSet) -> _Difference:
     found = structured_merge.compare(old, new, schema)
-    changed, removed = _ownable(found.changed, reset), _ownable(found.removed, reset)
+    changed = _ownable(found.changed, reset)
+    removed = _ownable(found.removed, reset)
     return _Difference(changed, field_sets.union(changed, removed))
 
 
 def _ownable(fields: FieldSet, reset: FieldSet) -> FieldSet:
-    return fields and field_sets.without(field_sets.without(fields, reset), UNOWNED)
+    if not fields:
+        return fields
+    return field_sets.without(field_sets.without(fields, reset), UNOWNED)
 
 
 def _without_null_metadata(applied: Object) -> Object:

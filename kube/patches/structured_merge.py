@@ -3,6 +3,16 @@
 These are the rules of structured-merge-diff, on which server-side apply is built. Compared and
 configured paths are field sets (`field_sets`), and `granular` decides which parts have their own
 owner. Arguments are never modified, and results share their unchanged parts.
+
+An apply uses all four operations, in this order; any other write needs only the last:
+
+    configured   the fields that the configuration claims
+    merge        the live object with the configuration laid over it
+    prune        that, without what the manager has stopped claiming and nobody else owns
+    compare      the fields that differ in the end, from which conflicts and ownership follow
+
+`parts` presents structs, maps and keyed lists alike, as children by name, and returns None for a
+leaf. So each operation is one recursion for all three.
 """
 
 from collections.abc import Mapping
@@ -23,6 +33,7 @@ from podling.kube.patches.granular import (
 from podling.kube.schema_table import Field, Find, Form
 
 _ABSENT: Any = object()
+"""Stands for a missing field, since None is the JSON value null."""
 
 
 class Comparison(NamedTuple):
@@ -46,7 +57,11 @@ def _compare(
     old: Mapping[str, Any], new: Parts, find: Find, changed: FieldSet, removed: FieldSet
 ) -> None:
     """Add the differences of two granular values to the two sets."""
-    values, prefix, fields, rest = new.values, new.prefix, new.fields, new.rest
+    values = new.values
+    prefix = new.prefix
+    fields = new.fields
+    rest = new.rest
+    # Counting the names that both sides have shows whether any were removed, without a set.
     in_both = len(values)
     for name, value in values.items():
         was = old.get(name, _ABSENT)
@@ -59,12 +74,14 @@ def _compare(
             changed[element] = EMPTY
             continue
         field = fields.get(name, rest)
+        # In Go this field exists even when it is empty, so only its content counts as added.
         if was is _ABSENT and field.always:
             if not value:
                 continue
             was = None
         after = None if was is _ABSENT else parts(value, field, find)
         before = None if after is None else _parts_before(was, value, field, find)
+        # The value is new, is a leaf on one side, or went from one empty form to another.
         if before is None or after is None or not (before or after.values):
             changed[element] = _everything(value, field, find)
             continue
@@ -118,12 +135,15 @@ def _configured(value: Any, field: Field, find: Find) -> FieldSet | None:
     if type(value) in SCALARS:
         return EMPTY
     inner = parts(value, field, find)
-    if inner is None or not inner.values:
-        return None if type(value) is list and inner is not None else EMPTY
+    if inner is None:
+        return EMPTY
+    if not inner.values:
+        # A granular list is owned only through its items. An empty object is owned itself.
+        return None if type(value) is list else EMPTY
     node: FieldSet = {}
     for name, child in inner.values.items():
         below = _configured(child, inner.fields.get(name, inner.rest), find)
-        if name not in inner.fields:
+        if name not in inner.fields:  # A list item or a map entry.
             below = field_sets.with_self(below or EMPTY)
         if below is not None:
             node[inner.prefix + name] = below
@@ -161,8 +181,13 @@ def _merge_values(mine: Parts, theirs: Parts, find: Find) -> dict[str, Any]:
 def _merge_lists(mine: Parts, theirs: Parts, live_order: list[str], find: Find) -> list[Any]:
     """Merge two lists. Shared items take the configuration's order; others follow their
     neighbors.
+
+    `mine` is the live list and `theirs` the configuration's. Live [a, x, b] and applied [a, n, b]
+    give [a, x, n, b]; with applied [b, a] the result is [x, b, a].
     """
     merged = _merge_values(mine, theirs, find)
+    # Two stacks, with the next item last: the applied items that are not placed yet, and those
+    # among them that the live list has too. A shared item that comes out of turn is placed later.
     waiting = list(reversed(merged))
     shared = [element for element in waiting if element in mine.values]
     result: list[Any] = []
@@ -202,6 +227,7 @@ def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find
     left = dict(inner.values)
     for name, child in inner.values.items():
         element = inner.prefix + name
+        # `mine` is what the manager applied here last time, and `theirs` what anyone owns now.
         mine = last.get(element)
         if mine is None:
             continue
@@ -217,6 +243,7 @@ def _prune(value: Any, last: FieldSet, owned: FieldSet, field: Field, find: Find
         if type(child) in SCALARS:
             continue
         rest = _prune(child, mine, theirs, inner.fields.get(name, inner.rest), find)
+        # A child that pruning has emptied becomes null; one that was empty before stays as it is.
         left[name] = rest if rest or rest is child else None
     if len(left) == len(inner.values) and all(left[name] is inner.values[name] for name in left):
         return value

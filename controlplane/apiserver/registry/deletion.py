@@ -111,6 +111,7 @@ def plan_deletion(
     if kind != POD and not meta.finalizers(obj):
         return Remove()
     metadata["deletionGracePeriodSeconds"] = grace
+    # Controllers that react only to a new generation must notice the deletion too.
     if metadata.get("generation"):
         metadata["generation"] += 1
     return Mark(obj, is_finished(kind, obj))
@@ -119,15 +120,21 @@ def plan_deletion(
 def _plan_again(kind: Kind, obj: Object, options: DeleteOptions, now: float) -> Deletion:
     """Decide what a delete does to an object that is already marked."""
     metadata = obj["metadata"]
+    # The namespace controller removes its finalizer from the spec once the namespace is empty.
     if kind == NAMESPACE and (obj.get("spec") or {}).get("finalizers"):
         return Keep()
     if period := metadata.get("deletionGracePeriodSeconds"):
         wanted = options.grace_period_seconds
-        if wanted is None or (grace := 1 if wanted < 0 else wanted) >= period:
+        if wanted is None:
+            return Keep()
+        # A negative period counts as one second; only an explicit 0 forces the deletion.
+        grace = 1 if wanted < 0 else wanted
+        if grace >= period:
             return Keep()
         _shorten(metadata, grace, now)
         _propagate(kind, obj, options.propagation_policy)
         return Mark(obj, is_finished(kind, obj))
+    # Only finalizers can hold the object now, and a new propagation policy may change those.
     before = dict(metadata)
     _propagate(kind, obj, options.propagation_policy)
     if not meta.finalizers(obj):
@@ -141,7 +148,9 @@ def _shorten(metadata: Object, grace: int, now: float) -> None:
     end = timestamps.parse_time(metadata["deletionTimestamp"])
     end += grace - metadata["deletionGracePeriodSeconds"]
     if end < now:
-        end, grace = now, min(grace, 1)  # With 0 it would go before its node has stopped it.
+        end = now
+        # Unless the client asked for 0, the pod must stay until its node has stopped it.
+        grace = min(grace, 1)
     metadata["deletionTimestamp"] = timestamps.format_time(end)
     metadata["deletionGracePeriodSeconds"] = grace
 
@@ -153,8 +162,11 @@ def _propagate(kind: Kind, obj: Object, policy: str) -> None:
         return
     before = meta.finalizers(obj)
     after = [name for name in before if name not in (FOREGROUND_FINALIZER, ORPHAN_FINALIZER)]
-    after += {FOREGROUND: [FOREGROUND_FINALIZER], ORPHAN: [ORPHAN_FINALIZER]}.get(policy, [])
+    if policy == FOREGROUND:
+        after.append(FOREGROUND_FINALIZER)
+    elif policy == ORPHAN:
+        after.append(ORPHAN_FINALIZER)
     if not after:
         obj["metadata"].pop("finalizers", None)
-    elif set(after) != set(before):
+    elif set(after) != set(before):  # A new order alone is not worth a write.
         obj["metadata"]["finalizers"] = after

@@ -1,4 +1,17 @@
-"""The synchronous steps of a write, which run in a thread for large objects."""
+"""The synchronous steps of a write, which run in a thread for large objects.
+
+`registry` calls them in this order, and awaits admission between them:
+
+    manage                         defaults, and the client's field ownership
+      (mutating admission)
+    finish_create, finish_update   the fields that the server sets, and validation
+      (validating admission)
+    dump                           the bytes to store
+
+Ownership is recorded first, so that the client does not own what admission adds. Validation follows
+mutation, so that a webhook cannot make an invalid object. The steps modify the new object in place
+and store nothing, so a write that loses a race can run them again on a fresh one.
+"""
 
 from podling.controlplane.apiserver.registry import object_meta, version_rules
 from podling.controlplane.apiserver.registry.call import Call
@@ -25,7 +38,8 @@ def finish_create(resource: Resource, obj: Object, call: Call) -> None:
     """Default, prepare and validate a new object after mutating admission. Raises
     errors.Invalid.
     """
-    kind, strategy = resource.kind, resource.strategy
+    kind = resource.kind
+    strategy = resource.strategy
     strategy.default(obj)
     strategy.prepare_create(obj, call.context())
     resource.structure.fill_zeros(obj, ("status",))
@@ -39,6 +53,7 @@ def finish_update(
     kind: Kind, strategy: Strategy, new: Object, old: Object, call: Call, subresource: str
 ) -> None:
     """Prepare and validate an update after mutating admission. Raises errors.Invalid."""
+    # A strategy may take the metadata from the old object, which would undo `manage`.
     entries = manager_entries.of(new)
     if subresource == "status":
         strategy.prepare_status(new, old, call.context())
@@ -72,9 +87,11 @@ def manage(
     resource.structure.fill_zeros(new, ("status",) if subresource in STATUS_WRITES else None)
     if old is not None and subresource != "binding":
         resource.upgrade(old, new)
+    # An apply and a write to /scale have worked out their ownership already.
     if call.has_managers or subresource == "binding":
         return new
-    now, reset = timestamps.format_time(call.now), resource.reset.get(subresource, EMPTY)
+    now = timestamps.format_time(call.now)
+    reset = resource.reset.get(subresource, EMPTY)
     if call.version is not None:
         return version_rules.manage(call.version, old, new, call.manager, now, subresource)
     return managed_fields.update(old, new, resource.schema, call.manager, now, subresource, reset)
@@ -103,17 +120,21 @@ def dump(resource: Resource, obj: Object, kv: KeyValue | None, values_max: int =
         raise errors.BadRequest(
             f"{kind.resource} {meta.name(obj)!r} cannot be stored: {error}"
         ) from error
+    # An object that is over the limit already can still shrink, and lose its finalizers.
     grows = kv is None or len(value) > len(kv.value)
     if grows and values_max and strict_json.has_more_values(value, values_max):
         text = f"must not have more than {values_max} values, defaults included"
         _raise_invalid(kind, meta.name(obj), [FieldError.forbidden("", text)])
-    if resource.versions is None:
+    if resource.versions is None:  # A built-in kind.
         return value
     version = meta.resource_version(obj)
     shown = resource.load(KeyValue(b"", value, 0, 0, 0, 0))
+    # The caller responds with `obj`, so its content is replaced in place.
     obj.clear()
     obj.update(shown)
     obj["metadata"]["resourceVersion"] = version
     if not version:
         del obj["metadata"]["resourceVersion"]
-    return None if kv and resource.converts and encoded.holds(kv, value) else value
+    if kv and resource.converts and encoded.holds(kv, value):
+        return None
+    return value

@@ -3,6 +3,9 @@
 Example with `window_events_max=2`: the cache is loaded at revision 10, then events 11, 12 and 15
 are applied. The window holds 12 and 15, and `forgotten` is 11. A watch may start after revision 11
 or later. One that starts after 10 would miss event 11, and gets "too old resource version".
+
+The window also serves lists at an earlier revision, such as the later pages of one list. Each event
+has the object's previous state, so the present can be rewound (`past`) and no copy is kept.
 """
 
 import heapq
@@ -55,8 +58,11 @@ class Change(Struct, frozen=True):
 
     revision: int
     before: Encoded | None
+    """None if the object was created."""
     after: Encoded | None
+    """None if the object was deleted."""
     _frames: dict[Hashable, bytes] = field(default_factory=dict)
+    """The encoded events, by event type and format."""
 
     def __repr__(self) -> str:
         return f"Change({self.revision}, {self.before}, {self.after})"
@@ -125,7 +131,14 @@ class TooOld(Exception):
 
 
 class KindCache:
-    """The cached objects and recent events of one kind."""
+    """The cached objects and recent events of one kind.
+
+    Each key of `_keys` is in exactly one of `_entries` and `_unencoded`. Objects are unencoded
+    after their CRD has appeared or changed, because encoding them all at once would block the event
+    loop. Readers never see that state: a method encodes what it needs first.
+
+    A write replaces an entry and never modifies it, so snapshots and events can share entries.
+    """
 
     def __init__(self, resource: Resource, window_events_max: int, window_bytes_max: int) -> None:
         self.resource = resource
@@ -134,12 +147,15 @@ class KindCache:
         self.forgotten = 0
         """The event window holds every event after this revision."""
         self._entries: dict[bytes, Encoded] = {}
+        """The objects that are ready to be served, by storage key."""
         self._unencoded: dict[bytes, Stored] = {}
         """The objects that still have to be encoded in the form that `resource` requires."""
         self._keys: SortedList = SortedList()
+        """All keys in the store's order, in which a namespace or a page is a range."""
         self._labels = LabelIndex()
         """The label index of the objects that are already encoded."""
         self._window: deque[Change] = deque()
+        """The recent changes, oldest first."""
         self._window_bytes = 0
         self._events_max = window_events_max
         self._bytes_max = window_bytes_max
@@ -151,12 +167,14 @@ class KindCache:
         """Switch to a changed resource record; `encode_next` then re-encodes the objects if
         needed.
         """
-        old, self.resource = self.resource, resource
+        old = self.resource
+        self.resource = resource
         if (old.indexed, old.selectable, old.restore) != (
             resource.indexed, resource.selectable, resource.restore
         ):  # fmt: skip
             self._unencoded = self.stored()
-            self._entries, self._labels = {}, LabelIndex()
+            self._entries = {}
+            self._labels = LabelIndex()
 
     @property
     def is_encoded(self) -> bool:
@@ -245,6 +263,7 @@ class KindCache:
 
     def past(self, revision: int, prefix: bytes, start: bytes) -> Past:
         """Return how a range of keys differed at `revision`. Raises TooOld."""
+        # Newest first, so that the state before a key's oldest change is the one that remains.
         return {
             entry.key: change.before
             for change in reversed(self.since(revision))
@@ -267,6 +286,7 @@ class KindCache:
         self._encode_all()
         first, end = max(prefix, start), prefix_end(prefix)
         labelled = self._labels.candidates(labels)
+        # The index's keys must be sorted first, which pays only if they are few.
         if labelled is not None and len(labelled) * 4 < len(self._entries):
             keys = sorted(key for key in labelled if first <= key < end)
             return Snapshot(keys, {key: self._entries[key] for key in keys})
@@ -285,7 +305,12 @@ class KindCache:
         keys = self._keys.irange(first, end, inclusive=(True, False))
         keys = list(islice(_keys_then(keys, past) if past else keys, limit))
         total = self._keys.bisect_left(end) - self._keys.bisect_left(first)
-        total += sum((entry is not None) - (key in self._entries) for key, entry in past.items())
+        # Count each changed object as it was then, instead of as it is now.
+        for key, entry in past.items():
+            if key in self._entries:
+                total -= 1
+            if entry is not None:
+                total += 1
         return [past.get(key) or self._entries[key] for key in keys], total - len(keys)
 
     def _encode_all(self) -> None:

@@ -42,6 +42,7 @@ from podling.controlplane.apiserver.watch_cache.watchers import End, Watcher, Wa
 log = logging.getLogger(__name__)
 
 START, END = b"/registry/", b"/registry0"
+"""The range of all keys below /registry/: "0" is the character after "/"."""
 PAGE = 500
 """The number of objects that are loaded from the store in one request."""
 SLICE = 0.005
@@ -70,7 +71,16 @@ class NotLoaded(StorageError):
 
 
 class WatchCache:
-    """The watch cache component. It fills in the background once the store can be read."""
+    """The watch cache component. It fills in the background once the store can be read.
+
+        loading        `loaded` is clear, and `of` raises NotLoaded
+        following      `loaded` is set, and `_watch` delivers the store's events
+        disconnected   `loaded` is set and `_watch` is None; the content is served, but ages
+
+    Only the task `_feed` applies events, and it yields only between revisions. So code that does
+    not await sees every kind as of `revision`, without a lock. That is how a watch begins with no
+    gap and no duplicate: it reads the state and calls `add_watcher` in one step.
+    """
 
     name = "watch-cache"
 
@@ -90,6 +100,7 @@ class WatchCache:
         self._caches: dict[bytes, KindCache] = {}
         """The cache of each kind by storage prefix, which all versions of a kind share."""
         self._watchers: dict[bytes, Watchers] = {}
+        """The open watches of each kind. It always has the same keys as `_caches`."""
         self._indexes = Indexes()
         self._unclaimed: dict[bytes, dict[bytes, Stored]] = {}
         """Stored objects that belong to no served resource, by storage prefix, in case their CRD
@@ -112,6 +123,7 @@ class WatchCache:
         """A heap of the readers that wait for a revision: (revision, tiebreaker, future)."""
         self._numbers = itertools.count()
         self._has_waiters = asyncio.Event()
+        """Wakes `_poll_progress`, which sleeps while no reader waits."""
         self._follow_catalogue((), tuple(catalogue))
         catalogue.subscribe(self._follow_catalogue)
 
@@ -179,6 +191,7 @@ class WatchCache:
         Raises StorageError, or TimeoutError after `timeout` seconds.
         """
         async with asyncio.timeout(timeout):
+            # The key need not exist: any read reports the store's current revision.
             revision = (await self._storage.get(b"/registry/health")).revision
             await self.reached(revision)
         return revision
@@ -207,7 +220,9 @@ class WatchCache:
         revision.
         """
         stored = {each.storage_prefix.encode(): each.stored for each in new if each.is_stored}
-        for prefix in {each.storage_prefix.encode() for each in old} - {b"", *stored}:
+        # The empty prefix is that of resources which are not stored, and so have no cache.
+        removed = {each.storage_prefix.encode() for each in old} - {b"", *stored}
+        for prefix in removed:
             if left := self._caches.pop(prefix).stored():
                 self._unclaimed[prefix] = left
             self._watchers.pop(prefix).end(End.EXPIRED)
@@ -224,7 +239,8 @@ class WatchCache:
                 resource, self._config.window_events_max, self._config.window_bytes_max
             )
             cache.load((), self.revision, self._unclaimed.pop(prefix, {}))
-            self._caches[prefix], self._watchers[prefix] = cache, Watchers()
+            self._caches[prefix] = cache
+            self._watchers[prefix] = Watchers()
             self._check_encoded(prefix)
 
     def _check_encoded(self, prefix: bytes) -> None:
@@ -247,6 +263,7 @@ class WatchCache:
                     if loop.time() > turn_ends:
                         await asyncio.sleep(0)
                         turn_ends = loop.time() + SLICE
+            # Another kind may have been redefined while this task yielded.
             if not self._unencoded.is_set():
                 self._encoded.set()
 
@@ -286,6 +303,7 @@ class WatchCache:
         self._end_watches(End.EXPIRED)
 
     async def _reload_when_readable(self, unreadable: Unreadable) -> None:
+        # A later load replaces `_unreadable`, and starts its own task if it needs one.
         while unreadable is self._unreadable:
             if await unreadable.has_recovered() and self._watch is not None:
                 log.info("the encrypted objects can be read now: listing everything again")
@@ -304,12 +322,16 @@ class WatchCache:
             log.log(level, "the store cannot be read yet: %s", text)
 
     async def _load(self) -> None:
+        """Read the whole store in pages, and then replace the cache's content in one step."""
         found: dict[bytes, list[Encoded]] = {}
         unclaimed: dict[bytes, dict[bytes, Stored]] = {}
         unreadable = Unreadable(self._storage)
-        start, revision, more = START, 0, True
+        start = START
+        revision = 0
+        more = True
         while more:
             page = await self._storage.list(start, END, limit=PAGE, revision=revision)
+            # The first page is read at the newest revision, and all others at the same one.
             revision = revision or page.revision
             readable = unreadable.set_aside(page.kvs)
             for prefix, kvs in itertools.groupby(readable, lambda kv: self._prefix(kv.key)):
@@ -322,7 +344,8 @@ class WatchCache:
             more = page.total > len(page.kvs)
             if page.kvs:
                 start = page.kvs[-1].key + b"\0"
-        self._unclaimed, self._unreadable = unclaimed, unreadable
+        self._unclaimed = unclaimed
+        self._unreadable = unreadable
         if unreadable.keys:
             self._tasks.spawn(self._reload_when_readable(unreadable), name="unreadable")
         for prefix, cache in self._caches.items():
@@ -366,7 +389,8 @@ class WatchCache:
         if prefix is None:
             self._apply_unclaimed(event)
             return
-        cache, obj = self._caches[prefix], None
+        cache = self._caches[prefix]
+        obj = None
         try:
             if not event.deleted:
                 obj = encoded.load(cache.resource.kind, event.kv, cache.resource.restore)
@@ -389,6 +413,7 @@ class WatchCache:
 
     def _prefix(self, key: bytes) -> bytes | None:
         """Return the storage prefix of the served kind that a key belongs to, or None."""
+        # A prefix has one segment after /registry/, or two.
         first = key.find(b"/", len(START)) + 1
         if key[:first] in self._caches:
             return key[:first]
@@ -403,6 +428,11 @@ class WatchCache:
                 arrived.set_result(None)
 
     async def _poll_progress(self) -> None:
+        """Ask the store to report its revision on the watch, for as long as readers wait.
+
+        A write outside /registry/ raises the store's revision without an event for this cache. A
+        reader would otherwise wait for that revision until some object changes.
+        """
         while True:
             await self._has_waiters.wait()
             while any(not arrived.done() for _, _, arrived in self._waiting):
@@ -421,7 +451,9 @@ class WatchCache:
 
 def _custom_prefix(key: bytes) -> bytes:
     """Return a key's prefix in the form `/registry/GROUP/PLURAL/`, which custom resources use."""
-    return key[: key.find(b"/", key.find(b"/", len(START)) + 1) + 1]
+    group_end = key.find(b"/", len(START))
+    plural_end = key.find(b"/", group_end + 1)
+    return key[: plural_end + 1]
 
 
 def _readable(resource: Resource, kvs: Iterable[KeyValue]) -> Iterator[Encoded]:

@@ -57,7 +57,15 @@ class Caller(NamedTuple):
 
 
 class Watcher:
-    """One watch. Changes are queued while its initial events are written, and then sent live."""
+    """One watch, in one of three states.
+
+        catching up   its owner writes the initial events, and new changes queue up in `_held`
+        live          `release` has found the queue empty, and changes go straight to the sink
+        ended         `ended` has the reason, and changes are dropped
+
+    The cache never waits for a client, and a watch must not skip an event. So one that falls more
+    than `buffer_bytes_max` behind is ended, and its client resumes from the last event it read.
+    """
 
     def __init__(
         self,
@@ -74,9 +82,11 @@ class Watcher:
         self.tap: Callable[[Change, str], None] | None = None
         """If it is set, it gets the changes instead of the sink, and passes on what it likes."""
         self._form = form
+        """The format of the next event. It becomes `_later` once one has been written."""
         self._later = form.later
         self._sink = sink
         self._after = after
+        """Changes up to this revision are covered by the initial events, or were not requested."""
         self._buffer_bytes_max = buffer_bytes_max
         self._held: deque[tuple[Change, str]] | None = deque()
         """The changes that are queued behind the initial events; None once the watch is live."""
@@ -86,7 +96,7 @@ class Watcher:
         self._over = asyncio.Event()
 
     def offer(self, change: Change, seen_as: str) -> None:
-        """Send a change to the watcher if its selection can see it, unless it was sent before."""
+        """Send or queue a change that the selection sees as the event type `seen_as`."""
         if change.revision <= self._after or self.ended is not None:
             return
         if self._held is not None:
@@ -128,11 +138,14 @@ class Watcher:
 
     def release(self) -> bool:
         """Write the queued changes. Returns True if there were none; the watch is then live."""
-        held, self._held, self._held_bytes = self._held, None, 0
+        held = self._held
+        self._held = None
+        self._held_bytes = 0
         if not held:
             return True
         for change, seen_as in held:
             self.write(change, seen_as)
+        # Queue again, so that the owner can wait for the client to read what was just written.
         self._held = deque()
         return False
 
@@ -156,7 +169,11 @@ class Watchers:
 
     def __init__(self) -> None:
         self._by_field: dict[str, dict[str, Groups]] = {}
-        """The watchers, by the field and value of their `Selection.index_key`."""
+        """The watchers, by the field and value of their `Selection.index_key`.
+
+        Those that require no value are under the field "" and the value "". Every object matches
+        that, since `dispatch` reads a missing field as "".
+        """
 
     def __len__(self) -> int:
         return len(self.all())
@@ -183,9 +200,11 @@ class Watchers:
         for field, by_value in self._by_field.items():
             old = None if before is None else before.fields.get(field, "")
             new = None if after is None else after.fields.get(field, "")
-            for value in (new,) if old == new else (old, new):
-                if value in by_value:
-                    _offer(by_value[value], change)
+            # If the value has changed, the watchers of the old one must see the object leave.
+            if old != new and old in by_value:
+                _offer(by_value[old], change)
+            if new in by_value:
+                _offer(by_value[new], change)
         change.forget_frames()
 
     def end(self, reason: End) -> None:
