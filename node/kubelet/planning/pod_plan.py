@@ -1,5 +1,10 @@
 """Plans the next actions for one pod from everything that is known about it. Pure.
 
+No plan remembers the previous one. The pod's worker carries a plan out, observes the runtime and
+plans again, so a failed action or a restarted kubelet needs no recovery of its own. Kills take
+time, and `view.killing` keeps those in progress from being planned twice. The functions that take
+`result` add to it, even those that answer a question.
+
 Each step is taken once the previous one is seen to be done:
 
 1. If the pod must stop, kill its containers (main containers first, then sidecars in reverse
@@ -47,6 +52,7 @@ class Start:
 
     name: str
     attempt: int
+    """The number of earlier runs of this container, which is its `restartCount`."""
     replaces: str = ""
     """Id of a container that was created but never started, to be removed first."""
     restart: bool = False
@@ -114,9 +120,12 @@ def plan(view: PodView, now: float) -> PodPlan:
     _kill_in_other_sandboxes(view, sandbox, result)
     used = {container.sandbox_id for container in view.runtime.containers}
     result.remove_sandboxes = [old.id for old in view.runtime.sandboxes[1:] if old.id not in used]
-    if not _restarting_all(view, now, result) and _init(view, sandbox, now, result):
-        _main(view, now, result)
+    if not _restarting_all(view, now, result):
+        initialized = _init(view, sandbox, now, result)
+        if initialized:
+            _main(view, now, result)
     _ephemeral(view, now, result)
+    # A container that was stopped for a resize is reported as waiting, not as terminated.
     for old in filter(None, map(view.runtime.by_id, view.resize.restarted)):
         if view.current(old.name) is None:
             result.waiting.setdefault(old.name, Waiting("ContainerCreating"))
@@ -147,6 +156,8 @@ def _exit_code(view: PodView, name: str) -> int | None:
     container = view.runtime.newest(name)
     if container is not None:
         return container.exit_code if container.ended and not view.superseded(container) else None
+    # The runtime may have lost the container, as after a reboot. The pod's status then shows that
+    # it ran, which keeps a container that must not restart from running twice.
     recorded = view.recorded(name)
     if recorded is None:
         return None
@@ -155,18 +166,22 @@ def _exit_code(view: PodView, name: str) -> int | None:
 
 
 def _kill_in_order(view: PodView, result: PodPlan) -> None:
+    """Plan to kill all containers, such that a sidecar outlives those that may depend on it."""
     running = view.runtime.running
     sidecars = [s["name"] for s in pod_spec.init_containers(view.pod) if pod_spec.is_sidecar(s)]
+    # The last sidecar has turn 1. A Counter gives all containers that are not sidecars turn 0.
     turns = Counter({name: turn for turn, name in enumerate(reversed(sidecars), 1)})
     for container in sorted(running, key=lambda each: turns[each.name]):
         if container.id not in view.killing:
-            name, message = container.name, f"Stopping container {container.name}"
+            name = container.name
+            message = f"Stopping container {container.name}"
             after = tuple(each.id for each in running if turns[each.name] < turns[name])
             result.kill.append(Kill(container.id, name, view.grace_period, message, after))
 
 
 def _stop(view: PodView, result: PodPlan) -> None:
     _kill_in_order(view, result)
+    # Stopping the sandbox now would cut the containers' grace period short.
     if view.runtime.running or view.killing:
         return
     result.stop_sandboxes = [sandbox.id for sandbox in view.runtime.sandboxes if sandbox.ready]
@@ -186,9 +201,11 @@ def _new_sandbox(view: PodView, now: float, result: PodPlan) -> None:
     old = view.runtime.sandbox
     for container in view.runtime.running:
         if container.id not in view.killing:
-            grace, message = pod_spec.grace_period(view.pod), f"Stopping container {container.name}"
+            grace = pod_spec.grace_period(view.pod)
+            message = f"Stopping container {container.name}"
             restart = _restarts_on_failure(view, container.name)
             result.kill.append(_kill(container, grace, message, restart=restart))
+    # The sandbox's own back-off is kept under the empty name.
     if view.runtime.running or _is_on_hold(view, "", now, result):
         return
     result.create_sandbox = 0 if old is None else old.attempt + 1
@@ -237,8 +254,9 @@ def _init(view: PodView, sandbox: Sandbox, now: float, result: PodPlan) -> bool:
             _advance(view, spec, current, now, result)
             done = current is not None and current.running and view.health_of(current).started
         else:
-            done = current is not None and current.ended and current.exit_code == 0
-            done = done and not view.restarts(spec, 0)
+            succeeded = current is not None and current.ended and current.exit_code == 0
+            # A restart rule, or a kill by the kubelet, can make it run again even after exit 0.
+            done = succeeded and not view.restarts(spec, 0)
             if not done and not main_begun:
                 _advance(view, spec, current, now, result)
         if not done and not main_begun:
@@ -264,15 +282,21 @@ def _advance(
     """Plan the next step of one container that should run."""
     if current is not None and current.running:
         _check_running(view, spec, current, result)
-    elif current is not None and current.ended:
-        if not _backs_off(view, current, now, result) and not _is_on_hold(
-            view, spec["name"], now, result
-        ):
-            result.start.append(Start(spec["name"], current.attempt + 1, restart=True))
-    elif not _is_on_hold(view, spec["name"], now, result):
-        replaces = current.id if current is not None else ""
-        attempt = current.attempt if current is not None else _next_attempt(view, spec["name"])
-        result.start.append(Start(spec["name"], attempt, replaces, restart=attempt > 0))
+        return
+    if current is not None and current.ended and _backs_off(view, current, now, result):
+        return
+    name = spec["name"]
+    if _is_on_hold(view, name, now, result):
+        return
+    if current is None:
+        attempt = _next_attempt(view, name)
+        start = Start(name, attempt, restart=attempt > 0)
+    elif current.ended:
+        start = Start(name, current.attempt + 1, restart=True)
+    else:
+        # It was created but never started, so its replacement is still the same attempt.
+        start = Start(name, current.attempt, replaces=current.id, restart=current.attempt > 0)
+    result.start.append(start)
 
 
 def _next_attempt(view: PodView, name: str) -> int:
@@ -292,8 +316,10 @@ def _check_running(view: PodView, spec: Object, current: Container, result: PodP
         own = spec.get(f"{failed}Probe", {}).get("terminationGracePeriodSeconds")
         restart = _restarts_on_failure(view, current.name)
         message = f"Container {current.name} failed {failed} probe"
-        message += ", will be restarted" if restart else ""
-        grace = grace if own is None else int(own)
+        if restart:
+            message += ", will be restarted"
+        if own is not None:
+            grace = int(own)
         result.kill.append(_kill(current, grace, message, restart=restart))
     elif resize.needs_restart(view.pod, spec, current):
         message = f"Container {current.name} resize requires restart"
@@ -326,9 +352,11 @@ def _duration(seconds: float) -> str:
 
 
 def _is_on_hold(view: PodView, name: str, now: float, result: PodPlan) -> bool:
+    """Whether a start must wait because the last one failed, as when an image cannot be pulled."""
     hold = view.holds.get(name)
     if hold is None:
         return False
+    # The reason stays in the status during the next attempt too.
     result.waiting[name] = hold.waiting
     if hold.until <= now:
         return False
@@ -341,7 +369,9 @@ def _leftovers(view: PodView) -> list[str]:
     name.
     """
     seen: Counter[str] = Counter()
-    old, kept = [], (view.restart_trigger, view.first_restarted)
+    old = []
+    # `view.superseded` tells from these two which containers predate a restart of all.
+    kept = (view.restart_trigger, view.first_restarted)
     for container in view.runtime.containers:
         seen[container.name] += 1
         if seen[container.name] > 2 and container.ended and container not in kept:

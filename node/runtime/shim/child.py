@@ -9,6 +9,10 @@
 
 The record is on disk before a line of the command runs: even after a crash, its processes can be
 found again. In a sandbox the fork only joins the namespaces and forks the child as its sibling.
+
+The second fork is needed because a process cannot change its own PID namespace. It makes a sibling,
+so that the shim is the parent and gets the exit status. The first fork sends the sibling's PID
+through a pipe and exits.
 """
 
 import contextlib
@@ -106,7 +110,14 @@ def failure(report: bytes) -> str:
 def _set_up_and_exec(
     plan: ChildPlan, pid_pipe: int, go: int, status: int, calls: socket.socket | None
 ) -> NoReturn:
-    code, message = EXIT_SETUP, ""
+    """In the child: become the command, or report the failure and exit.
+
+    No exception may leave this function, or a copy of the shim would run on. Privileges are dropped
+    last, because the steps before need them.
+    """
+    code = EXIT_SETUP
+    message = ""
+    # Ask now: inside a user namespace, the ID no longer shows whether the node runs as root.
     is_root = os.getuid() == 0
     try:
         if plan.namespaces is not None and (sibling := plan.namespaces.fork()):
@@ -116,7 +127,9 @@ def _set_up_and_exec(
         os.umask(0o022)
         linux.die_with_parent()
         cgroup = resources.prepare(plan.spec.resources)
-        kept = [go, status, *([calls.fileno()] if calls else [])]
+        kept = [go, status]
+        if calls is not None:
+            kept.append(calls.fileno())
         _isolate(plan, [*kept, *cgroup])
         resources.join_cgroup(cgroup, plan.spec)
         # Through /proc/self/fd, the working directory or the command could name the node's files.
@@ -137,13 +150,17 @@ def _set_up_and_exec(
         message = linux.describe(error)
     finally:
         try:
+            # The report fits into one page, so the write is atomic and does not block.
             os.write(status, json.dumps({"message": message}).encode()[:4000])
         finally:
             os._exit(code)
 
 
 def _isolate(plan: ChildPlan, kept: list[int]) -> None:
-    user = (plan.spec.user or 0) + (plan.namespaces.sandbox.spec.host_uid if plan.namespaces else 0)
+    """Connect the standard streams, and enter the container's root if it has one."""
+    user = plan.spec.user or 0
+    if plan.namespaces is not None:
+        user += plan.namespaces.sandbox.spec.host_uid  # The same user, as the node sees it.
     for number, fd in enumerate((plan.stdin, plan.stdout, plan.stderr)):
         os.dup2(fd, number)
         own = plan.spec.terminal or stat.S_ISFIFO(os.fstat(fd).st_mode)
@@ -175,8 +192,12 @@ def _reset_signals() -> None:
 
 
 def _candidates(spec: ProcessSpec) -> list[str]:
-    name, folders = spec.argv[0], spec.env.get("PATH", os.defpath).split(":")
-    return [name] if "/" in name else [os.path.join(folder or ".", name) for folder in folders]
+    """Return the paths at which to look for the command, in the order of the container's PATH."""
+    name = spec.argv[0]
+    if "/" in name:
+        return [name]
+    folders = spec.env.get("PATH", os.defpath).split(":")
+    return [os.path.join(folder or ".", name) for folder in folders]
 
 
 def _is_shim(path: str) -> bool:

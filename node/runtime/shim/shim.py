@@ -65,7 +65,18 @@ class ShimLimits:
 
 
 class Shim:
-    """Manages all container processes of one node, on one event loop in the main thread."""
+    """Manages all container processes of one node, on one event loop in the main thread.
+
+    The state of a container is the set of tables that have its ID:
+
+        starting   `_records`, `_running`, `_starting`   forked; its exec may still fail
+        running    `_records`, `_running`                until all of its processes are gone
+        ended      `_records`                            until `forget`
+
+    A container that exits while it is starting is recorded by `start`, not by the reaper's
+    callback, so that the one report of its end says whether the command ran, and if not, why. Exec
+    commands have no record: only their caller learns the result.
+    """
 
     def __init__(
         self,
@@ -81,6 +92,7 @@ class Shim:
         self._limits = limits
         self._files = files
         self._marker = reaper_marker
+        """Goes into each child's environment, by which its descendants can be recognized."""
         self.sandboxes = Sandboxes(way)
         self._wall_clock = wall_clock
         self._on_ended = on_ended
@@ -91,8 +103,10 @@ class Shim:
         self._starting: set[str] = set()
         """The processes whose exec has not yet succeeded or failed."""
         self._execs: set[int] = set()
+        """The PIDs of the exec commands in progress, which count toward the process limit."""
         self._reaper = Reaper(reaper_marker, self._process_ended)
         self._null = -1
+        """A descriptor of /dev/null, for the streams that a process does not use. Set by `open`."""
         self._closing = False
 
     def open(self, remembered: Sequence[ProcessRecord]) -> None:
@@ -101,7 +115,8 @@ class Shim:
         for record in remembered:
             if not record.finished_at:
                 record.finished_at = self._now()
-                record.exit_code, record.reason = EXIT_UNKNOWN, STATUS_UNKNOWN
+                record.exit_code = EXIT_UNKNOWN
+                record.reason = STATUS_UNKNOWN
                 record.message = "the node's shim ended while this container was running"
                 self._files.save(record)
             self._records[record.id] = record
@@ -149,6 +164,8 @@ class Shim:
         for pump in process.pumps:
             pump.copies.append(Throttle(pump, self._limits.log_rate))
         self._starting.add(process_id)
+        # PIDs are reused, so the record also has the start time and the boot ID. It is saved before
+        # the child may exec, so that no command runs which a later shim could not find.
         stat = process_table.stat(process.pid)
         record = ProcessRecord(
             process_id, process.pid, stat.start_ticks if stat else 0, self._boot_id, self._now(),
@@ -158,7 +175,8 @@ class Shim:
         self._files.save(record)
         record.message = await _release_child(forked.child, plan.spec, self._files)
         self._starting.discard(process_id)
-        record.ran, record.started_at = not record.message, self._now()
+        record.ran = not record.message
+        record.started_at = self._now()
         if process.ended.is_set():
             self._record_exit(process)
         else:
@@ -214,14 +232,18 @@ class Shim:
                 failure = await _release_child(forked.child, plan.spec, self._files)
                 await process.ended.wait()
         except TimeoutError:
-            timed_out, failure = True, ""
+            timed_out = True
+            failure = ""
         finally:
             if not process.ended.is_set():
                 self._reaper.kill(process)
             process.close_output()
         if failure:
             raise ShimError("start_failed", failure)
-        code = decode_status(process.exit_status)[0] if process.exit_status is not None else 137
+        if process.exit_status is None:  # It was just killed, and has not been reaped yet.
+            code = 128 + signal.SIGKILL
+        else:
+            code, _ = decode_status(process.exit_status)
         return ExecResult(code, out.content(), err.content(), timed_out)
 
     async def attach(self, process_id: str, streams: Descriptors, *, types: bool) -> None:
@@ -292,6 +314,7 @@ class Shim:
         if not self._reaper.signal(process, number):
             return
         deadline = asyncio.get_running_loop().time() + grace
+        # A repeated stop can bring the SIGKILL forward, but never postpone it.
         if process.kill_timer is None or process.kill_timer.when() > deadline:
             process.cancel_kill()
             process.kill_timer = asyncio.get_running_loop().call_at(
@@ -356,6 +379,7 @@ class Shim:
         self._on_ended(record)
 
     def _remember_refused(self, process_id: str, message: str) -> None:
+        """Record a process that could not even be forked as ended, like any other failed start."""
         now = self._now()
         record = ProcessRecord(
             process_id, 0, 0, self._boot_id, now, now, child.EXIT_SETUP, message=message
@@ -400,7 +424,8 @@ async def _release_child(made: child.Child, spec: ProcessSpec, files: ProcessFil
         with made.calls:
             _, listeners, _, _ = socket.recv_fds(made.calls, 1, 1, socket.MSG_DONTWAIT)
         for listener in listeners:
-            pod, rules = IPv4Address(spec.address), None if spec.host_network else files.rules
+            pod = IPv4Address(spec.address)
+            rules = None if spec.host_network else files.rules
             SocketKeeper(listener, pod, files.listeners, rules, host_network=spec.host_network)
     return failure
 

@@ -57,6 +57,7 @@ REQUEST_MAX = 64 * 1024
 REQUEST_SECONDS = 5.0
 BACKLOG = 1024
 DESCRIPTORS = 1024
+"""A child closes the inherited descriptors below this number."""
 
 
 class Processes(Protocol):
@@ -87,7 +88,18 @@ class Processes(Protocol):
 
 
 class ForkServer:
-    """Forks processes on request, restarts crashed ones, and holds their shared listeners."""
+    """Forks processes on request, restarts crashed ones, and holds their shared listeners.
+
+    A process of the cluster is in one of four states:
+
+        child     in `_children`; SIGCHLD reports its end, with the exit code
+        adopted   in `_adopted`; a pidfd reports its end, with no exit code, so it is not restarted
+        crashed   in `_restarts`, until its delay has passed and its prerequisites run
+        down      in none of them, until a client starts it
+
+    What keeps a process from running twice is its lock file, not these tables. The lock is taken
+    before the fork and inherited, so it also holds when the fork server is killed and replaced.
+    """
 
     def __init__(
         self,
@@ -101,11 +113,15 @@ class ForkServer:
         """`api_servers` names the processes that inherit `listener`. For `tether`, see `serve`."""
         self._layout = layout
         self._api_listener = ApiListener(listener)
+        """Open only while an API server runs, so that clients are refused instead of left waiting.
+        """
         self._lent = LentListeners()
+        """The listeners that were handed out by `listen`."""
         self._api_servers = api_servers
         self._tether = tether
         self._processes = processes
         self._children: dict[int, str] = {}
+        """The names of the children that have not been reaped yet, by PID."""
         self._adopted: dict[int, tuple[str, process_lock.Holder]] = {}
         """The running processes that this fork server did not start, by pidfd."""
         self._clock = clock
@@ -120,6 +136,8 @@ class ForkServer:
         """
         path = self._layout.socket(NAME)
         path.unlink(missing_ok=True)
+        # A signal wakes the selector through this pipe, but only if it has a Python handler. That
+        # of SIGCHLD is empty, so that children are reaped between requests, never within one.
         wake_read, wake_write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(wake_write)
         signal.signal(signal.SIGCHLD, lambda *_: None)
@@ -132,8 +150,10 @@ class ForkServer:
             server.listen(BACKLOG)
             selector.register(server, selectors.EVENT_READ)
             selector.register(wake_read, selectors.EVENT_READ)
-            for descriptor in (*self._adopted, *([] if self._tether is None else [self._tether])):
+            for descriptor in self._adopted:
                 selector.register(descriptor, selectors.EVENT_READ)
+            if self._tether is not None:
+                selector.register(self._tether, selectors.EVENT_READ)
             while not self._exit:
                 for key, _ in selector.select(self._restarts.timeout(self._clock())):
                     if key.fileobj is server:
@@ -143,8 +163,9 @@ class ForkServer:
                     elif key.fd in self._adopted:
                         selector.unregister(key.fd)
                         self._adopted_ended(key.fd)
-                    else:
-                        return self._cut()
+                    else:  # The other end of the tether has closed.
+                        self._kill_all()
+                        return True
                 self._reap()
                 for name in self._restarts.due(self._clock()):
                     self._restart(name)
@@ -166,7 +187,7 @@ class ForkServer:
         os.close(descriptor)
         self._ended(holder.pid, name)
 
-    def _cut(self) -> bool:
+    def _kill_all(self) -> None:
         """Kill all processes and wait for them, because the holder of the tether has exited."""
         for pid in self._children:
             os.kill(pid, signal.SIGKILL)
@@ -177,9 +198,8 @@ class ForkServer:
             os.waitpid(pid, 0)
             self._processes.ended(name)
         for descriptor, (name, _) in self._adopted.items():
-            select.select([descriptor], [], [])
+            select.select([descriptor], [], [])  # A pidfd is readable once its process has exited.
             self._processes.ended(name)
-        return True
 
     def _request_exit(self) -> None:
         self._exit = True
@@ -187,6 +207,7 @@ class ForkServer:
     def _accept(self, server: socket.socket) -> None:
         connection, _ = server.accept()
         with connection:
+            # Requests are served one at a time, so a silent client would block all others.
             connection.settimeout(REQUEST_SECONDS)
             try:
                 request = json.loads(_read_line(connection))
@@ -199,7 +220,8 @@ class ForkServer:
                 answer = {"error": error.strerror or str(error), "errno": error.errno}
                 descriptor = None
             except (LauncherError, ValueError, KeyError, TypeError, AttributeError) as error:
-                answer, descriptor = {"error": str(error)}, None
+                answer = {"error": str(error)}
+                descriptor = None
             data = json.dumps(answer).encode() + b"\n"
             with contextlib.suppress(OSError):  # the client has gone
                 if descriptor is None:
@@ -208,6 +230,7 @@ class ForkServer:
                     socket.send_fds(connection, [data], [descriptor])
 
     def _handle(self, request: dict[str, Any], client: int) -> tuple[dict[str, Any], int | None]:
+        """Return the response to the process `client`, and the descriptor to send with it."""
         match request["op"]:
             case "start":
                 return {"pid": self._start(str(request["name"]))}, None
@@ -242,7 +265,8 @@ class ForkServer:
                 connection.sendall(json.dumps(answer).encode() + b"\n")
             finally:
                 os._exit(0)
-        self._children[pid] = "credentials"  # It must not write into a folder that is removed.
+        # Listed so that `_kill_all` ends it: it must not write into a directory being removed.
+        self._children[pid] = "credentials"
         connection.close()
         self._processes.load_first()
 
@@ -280,9 +304,10 @@ class ForkServer:
         return process_lock.holder(self._layout.lock(name)) is not None
 
     def _start(self, name: str) -> int:
+        # Import before the fork, so that later processes share the modules' memory.
         self._processes.load(name)
         try:
-            # Before there is a process, lest two be started who want the same lock.
+            # If the child took the lock, a second request could fork before the first had it.
             lock = process_lock.take(self._layout.lock(name))
         except process_lock.AlreadyRunning as error:
             raise ValueError(str(error)) from None
@@ -310,7 +335,10 @@ class ForkServer:
         try:
             _forget_parent()
             redirect_output(self._layout, name)
-            _close_all_but(lock, *([] if listener is None else [listener]))
+            if listener is None:
+                _close_all_but(lock)
+            else:
+                _close_all_but(lock, listener)
             setproctitle(f"podling: {name} ({self._layout.root})")
             logs.configure(name, rotated=self._layout.log(name))
             code = self._processes.run(name)
@@ -321,6 +349,7 @@ class ForkServer:
             with contextlib.suppress(OSError):  # The disk may be full.
                 logging.shutdown()
                 sys.stderr.flush()
+            # `sys.exit` would unwind into this child's copy of the fork server's loop.
             os._exit(code)
 
     def _reap(self) -> None:
@@ -345,9 +374,9 @@ class ForkServer:
         self._processes.ended(name)
 
     def _is_api_served(self) -> bool:
-        return any(name in self._api_servers for name in self._children.values()) or any(
-            holder.listener is not None for _, holder in self._adopted.values()
-        )
+        if any(name in self._api_servers for name in self._children.values()):
+            return True
+        return any(holder.listener is not None for _, holder in self._adopted.values())
 
 
 def _check_protocol(request: dict[str, Any]) -> None:

@@ -58,21 +58,32 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
     kernel_files.mount(layers.root, spec, sandbox)
     linux.pivot_root(layers.root)
-    for path in spec.root.writable_paths if spec.root.read_only else ():
-        _keep_writable(os.path.realpath(path))
+    # From here on, every path and symbolic link resolves inside the container.
+    if spec.root.read_only:
+        for path in spec.root.writable_paths:
+            _keep_writable(os.path.realpath(path))
     shared = [bind.target for bind in spec.binds if bind.propagation == "shared"]
+    # Outer volumes come first, or they would cover those that are mounted inside them.
     for volume in sorted(volumes, key=lambda each: os.path.realpath(each.bind.target).count("/")):
         _attach(volume, shared)
-    for directory in filter(None, (spec.root.home, spec.cwd)):
-        os.makedirs(os.path.realpath(directory), exist_ok=True)
-    if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
-        os.chown(spec.root.home, sandbox.spec.host_uid + spec.user, -1)
+    _make_home_and_cwd(spec, sandbox)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
     for path in (*spec.root.masked_paths, *_node_credentials(spec)):
         _mask(path)
-    for mount in layers.writable if spec.root.read_only else ():
-        linux.set_read_only(mount, recursive=False)
+    # This comes last, since the steps above create mount points. It is not recursive, so that
+    # volumes stay writable.
+    if spec.root.read_only:
+        for mount in layers.writable:
+            linux.set_read_only(mount, recursive=False)
+
+
+def _make_home_and_cwd(spec: ProcessSpec, sandbox: Sandbox) -> None:
+    for directory in filter(None, (spec.root.home, spec.cwd)):
+        os.makedirs(os.path.realpath(directory), exist_ok=True)
+    # A volume that is mounted as the home directory keeps its owner.
+    if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
+        os.chown(spec.root.home, sandbox.spec.host_uid + spec.user, -1)
 
 
 def _node_credentials(spec: ProcessSpec) -> list[str]:
@@ -90,6 +101,7 @@ def _node_credentials(spec: ProcessSpec) -> list[str]:
 
 
 def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> _Volume:
+    """Clone a path of the node as a detached mount, which stays usable after `pivot_root`."""
     if not os.path.exists(bind.source):
         raise _cannot_mount(bind, "it does not exist")
     bind = replace(bind, source=os.path.realpath(bind.source))
@@ -139,7 +151,10 @@ def _not_propagating(path: str) -> Iterator[None]:
     What is mounted there would otherwise appear on the node, and stay when the container ends.
     """
     point = _mount_point_of(path)
-    holder, peer = os.open(point, os.O_PATH), linux.clone_tree(point, recursive=False)
+    holder = os.open(point, os.O_PATH)
+    # This clone stays in the peer group, so that the mount can rejoin the group through it.
+    peer = linux.clone_tree(point, recursive=False)
+    # Leaving and rejoining is tried on another clone first, where a failure does no harm.
     trial = linux.clone_tree(point, recursive=False)
     try:
         linux.set_propagation(trial, linux.MS_PRIVATE)
@@ -164,6 +179,7 @@ def _keep_writable(path: str) -> None:
 
 
 def _mask(path: str) -> None:
+    """Hide a path, if it exists, under an empty directory or /dev/null."""
     if os.path.isdir(path):
         linux.mount("tmpfs", path, "tmpfs", linux.MS_RDONLY)
     elif os.path.exists(path):

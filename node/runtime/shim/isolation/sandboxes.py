@@ -2,6 +2,22 @@
 
 A short-lived child creates them and the shim keeps them open, so a sandbox costs a few descriptors
 and no process. Only a shared PID namespace needs one as its init. Sandboxes end with the shim.
+
+The shim (`_create`) and the child (`_build`) take turns over a socket pair:
+
+    child                                      shim
+    joins the network namespace, if any
+    without root: creates a user namespace --> maps its IDs, and lets the child go on
+    creates the other namespaces ------------> maps the IDs of the pod's own user namespace, if any
+                                               opens /proc/PID/ns/*
+    exits <----------------------------------- closes the socket
+
+A user namespace has one of two purposes. Without root it comes first, because it grants the right
+to create the others. One that the pod asked for (`mapped_ids`) comes last, so the others belong to
+the node, and the pod's root has no privileges over them.
+
+Containers do not run in the sandbox's mount namespace. It only keeps their shared /dev/shm alive
+without a mount on the node, which would need cleaning up.
 """
 
 import os
@@ -22,6 +38,7 @@ SHARED_MEMORY: Final = "mode=1777,size=65536k"
 """Mount options of a pod's /dev/shm; the size is that of other runtimes."""
 
 _OK = b"\0"
+"""The message that a step has succeeded. Anything else from the child is the text of an error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +91,7 @@ class Sandboxes:
 
     def create(self, sandbox_id: str, spec: SandboxSpec) -> None:
         """Create or replace a sandbox. Blocks for milliseconds. Raises ShimError and OSError."""
+        # The old one is closed last, because `spec.network` may name one of its descriptors.
         created = _create(spec, self._way)
         self.delete(sandbox_id)
         self._sandboxes[sandbox_id] = created
@@ -85,7 +103,10 @@ class Sandboxes:
             raise ShimError("not_found", f"no sandbox {sandbox_id}")
         if sandbox.init is not None and _is_closed(sandbox.init):
             # Its init was killed, and every container with it: no process can enter any more.
-            self.create(sandbox_id, replace(sandbox.spec, network="".join(sandbox.paths("net"))))
+            # The new sandbox joins the old one's network namespace, so the pod keeps its address.
+            paths = sandbox.paths("net")
+            network = paths[0] if paths else ""
+            self.create(sandbox_id, replace(sandbox.spec, network=network))
         return self._sandboxes[sandbox_id]
 
     def delete(self, sandbox_id: str) -> None:
@@ -96,9 +117,14 @@ class Sandboxes:
 
 def _create(spec: SandboxSpec, way: Way) -> Sandbox:
     wanted = {
-        "net": spec.network, "user": way == "user" or spec.mapped_ids, "ipc": not spec.host_ipc,
-        "uts": True, "mnt": True, "pid_for_children": spec.shares_pids,
-    }  # fmt: skip
+        "net": bool(spec.network),
+        "user": way == "user" or bool(spec.mapped_ids),
+        "ipc": not spec.host_ipc,
+        "uts": True,
+        "mnt": True,
+        # A process does not enter the PID namespace that it creates; only its children do.
+        "pid_for_children": spec.shares_pids,
+    }
     channel, remote = socket.socketpair()
     init = socket.socketpair() if spec.shares_pids else None
     sandbox = Sandbox(spec, {}, init[0] if init else None)
@@ -115,8 +141,9 @@ def _create(spec: SandboxSpec, way: Way) -> Sandbox:
         _expect_ok(channel)
         if spec.mapped_ids:
             user_namespaces.map_pod_ids(pid, spec)
-        for name in filter(wanted.get, wanted):
-            sandbox.namespaces[name] = os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY)
+        for name, is_wanted in wanted.items():
+            if is_wanted:
+                sandbox.namespaces[name] = os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY)
     except BaseException:
         sandbox.close()
         raise
@@ -159,10 +186,12 @@ def _build(
             socket.sethostname(spec.hostname)
         for name, value in spec.sysctls.items():
             _set_sysctl(name, value)
+        # Keep the following mounts from propagating to the node.
         linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
         os.chdir("/")
         if init:
-            _start_init(*init)
+            shim_end, init_end = init
+            _start_init(shim_end, init_end)
         # Also moves the init out of the node's files, which /proc/1/root would lead to.
         linux.mount("shm", "/dev", "tmpfs", linux.MS_RESTRICTED, SHARED_MEMORY)
         linux.pivot_root("/dev")
@@ -178,13 +207,18 @@ def _build(
 
 def _set_sysctl(name: str, value: str) -> None:
     try:
+        # Dots and slashes swap: in a sysctl's name, a slash stands for a dot, as in "eth0/100".
         Path("/proc/sys", name.translate(str.maketrans("./", "/."))).write_text(value)
     except OSError as error:
         raise OSError(error.errno, f"sysctl {name}={value}: {error.strerror}") from None
 
 
 def _start_init(ours: socket.socket, its: socket.socket) -> None:
-    """Start `cat` as the init of a new PID namespace; with SIGCHLD ignored, the kernel reaps."""
+    """Start `cat` as the init of a new PID namespace; with SIGCHLD ignored, the kernel reaps.
+
+    `cat` reads from the socket `its`, so it exits when the shim closes `ours` or dies. The kernel
+    then kills every process in the namespace.
+    """
     program = shutil.which("cat") or "/bin/cat"
     linux.bind(program, program, read_only=True)  # Containers reach it as /proc/1/exe.
     linux.unshare(linux.CLONE_NEWPID)
@@ -195,7 +229,7 @@ def _start_init(ours: socket.socket, its: socket.socket) -> None:
                 os.dup2(its.fileno(), number)
             linux.close_all_but(())
             signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-            privileges.withhold(range(64))
+            privileges.withhold(range(64))  # All capabilities.
             os.execve(program, ["cat"], {})
         except OSError:
             os.write(1, b"!")
