@@ -1,4 +1,15 @@
-"""Sends one request to a backend: chooses an endpoint, connects, and retries where it may."""
+"""Sends one request to a backend: chooses an endpoint, connects, and retries where it may.
+
+A request is sent again for one of three reasons, each with its own limit:
+
+    no endpoint has received it           any request, at once           UNSENT_ATTEMPTS
+    the connection broke                  an idempotent one, at once     BROKEN_ATTEMPTS
+    a listed status, an attempt timeout   an idempotent one, after a     the rule's `retry`, and
+                                          back-off                       the backend's budget
+
+For that the body is kept, up to `limits.BUFFER_BYTES`. Once more than that has been sent, or the
+caller has seen the head of a response, the current attempt is the last.
+"""
 
 import asyncio
 import math
@@ -51,20 +62,45 @@ class Caller(Protocol):
 
 
 class Call:
-    """The `Stream` to a backend, over as many attempts as it takes."""
+    """The `Stream` to a backend, over as many attempts as it takes.
 
+        state         `_stream`   `_waiting`                      next, unless it is over
+        dialing       None        the task that connects          attached, or another attempt
+        attached      set         the attempt's timeout, if any   backing off, or another attempt
+        backing off   None        the timer of the next attempt   another attempt
+        over          None        nothing pending
+
+    Attempts never overlap. Each begins with dialing, unless the pool has a connection.
+
+    The caller does not see these states: it may write, end, hold and half-close at any time, even
+    before `start`. The call remembers all four, and `_send` replays them on each new stream. That
+    stream reports back through the methods of `ResponseReceiver`.
+    """
+
+    # The initial values are class attributes, so that a request pays only for those it changes.
     endpoint: Address | None = None
+    """The endpoint of the current or last attempt."""
     attempts = 0
     http2 = False
+    """Whether that attempt uses HTTP/2."""
     _stream: Upstream | None = None
     _waiting: asyncio.Task[None] | asyncio.TimerHandle | None = None
     """The dial or the back-off that is in progress, or the timeout of the attempt."""
     _tried: tuple[Address, ...] = ()
     _trailers: Sequence[Header] | None = None
-    _body_size = _retries = 0
+    """None until the request's body has ended; then its trailers, which may be empty."""
+    _body_size = 0
+    """The bytes of the body so far, whether or not they are still kept."""
+    _retries = 0
+    """The attempts that count toward the rule's `retry`."""
     _repeatable = True
     """Whether the whole body is kept, and no response has been passed on."""
-    _held = _half_closed = _grpc_failed = False
+    _held = False
+    """Whether the caller has paused the response."""
+    _half_closed = False
+    """Whether the client has closed its sending side."""
+    _grpc_failed = False
+    """Whether the head of a gRPC response already showed a failure."""
 
     def __init__(
         self, forwarding: Forwarding, caller: Caller, backend: Backend, request: Request
@@ -77,6 +113,7 @@ class Call:
         self._backend = backend
         self._request = request
         self._body: list[bytes] = []
+        """The request's body from its beginning, for the next attempt."""
         self._balancer: Balancer = forwarding.balancers.get(backend.target)
 
     def start(self) -> None:
@@ -92,6 +129,7 @@ class Call:
             self._limit_kept_body()
             self._stream.write(data)
         elif self._body_size > limits.BUFFER_BYTES:
+            # Nothing can be sent or dropped yet, so the client must pause until `_send`.
             self._caller.backlog(True)
 
     def end(self, trailers: Sequence[Header] = ()) -> None:
@@ -126,6 +164,7 @@ class Call:
 
     def response(self, status: int, headers: Headers, length: int) -> None:
         if self._request.grpc:
+            # A gRPC call usually fails with status 200, so it is judged when its trailers arrive.
             self._grpc_failed = status >= 500 or replies.is_grpc_failure(headers)
         else:
             self._record(failed=status >= 500)
@@ -136,6 +175,7 @@ class Call:
             return
         self._repeatable = False
         self._body.clear()
+        # An upgraded connection may outlast the attempt's timeout.
         if status == 101 and self._waiting is not None:
             self._waiting.cancel()
         self._caller.responded(status, headers, length)
@@ -157,6 +197,8 @@ class Call:
 
     def endpoint_failed(self, reason: str, *, processed: bool = True) -> None:
         self._detach()
+        # Many servers take a half-close for the client leaving, and close. That is not a failure of
+        # the endpoint, and no reason to retry.
         if self._half_closed:
             self._caller.client_failed(0)
             return
@@ -173,19 +215,27 @@ class Call:
             self._caller.failed(reply)
 
     def _attempt(self, otherwise: Reply, *, same_endpoint: bool = False) -> None:
-        """Try an endpoint that has not been tried, or else one that has, if `same_endpoint`."""
-        forwarding, backend, request = self._forwarding, self._backend, self._request
+        """Try an endpoint that has not been tried, or else one that has, if `same_endpoint`.
+
+        The caller gets `otherwise` if there is none, so it learns why the last attempt failed.
+        """
+        forwarding = self._forwarding
+        backend = self._backend
+        request = self._request
         if self.attempts:
             self._balancer = forwarding.balancers.get(self._target)
         try:
-            endpoint = self._choose(self._tried) or (self._choose(()) if same_endpoint else None)
+            endpoint = self._choose(self._tried)
+            if endpoint is None and same_endpoint:
+                endpoint = self._choose(())
         except Refused as refusal:
             self._caller.failed(Reply(refusal.status, str(refusal)))
             return
         if endpoint is None:
             self._caller.failed(otherwise if self.attempts else self._why_no_endpoint(otherwise))
             return
-        self.endpoint, self._tried = endpoint, (*self._tried, endpoint)
+        self.endpoint = endpoint
+        self._tried = (*self._tried, endpoint)
         self.attempts += 1
         protocol = backend.protocol or self._balancer.endpoints.protocol
         http2 = request.grpc if protocol is None else protocol is table.Protocol.HTTP2
@@ -193,6 +243,7 @@ class Call:
         if forwarding.steering is not None:
             path = forwarding.steering.path(self._caller.peer, self._target, endpoint)
             http2 = http2 or request.version == "2"
+        # HTTP/2 has no Upgrade header.
         self.http2 = http2 and not request.upgrade
         destination = Destination(endpoint, self.http2, backend.tls, path)
         if (connection := forwarding.pools.take(destination)) is not None:
@@ -201,7 +252,9 @@ class Call:
             self._waiting = forwarding.tasks.spawn(self._dial(destination), name="dial")
 
     def _choose(self, without: tuple[Address, ...]) -> Address | None:
-        forwarding, peer, affinity = self._forwarding, self._caller.peer, self._rule.affinity
+        forwarding = self._forwarding
+        peer = self._caller.peer
+        affinity = self._rule.affinity
         if forwarding.steering is not None:
             among, token = forwarding.steering.choices(peer, self._target)
             return self._balancer.pick(forwarding.loop.time(), without, token, among)
@@ -209,12 +262,14 @@ class Call:
         endpoint = self._balancer.pick(forwarding.loop.time(), without, token)
         if endpoint is None or forwarding.allows(peer, endpoint):
             return endpoint
+        # A NetworkPolicy denies that endpoint. Only now is it worth checking all the others.
         addresses = self._balancer.endpoints.addresses
         denied = {one for one in addresses if not forwarding.allows(peer, one)}
         return self._balancer.pick(forwarding.loop.time(), denied.union(without), token)
 
     def _why_no_endpoint(self, none_ready: Reply) -> Reply:
-        addresses, peer = self._balancer.endpoints.addresses, self._caller.peer
+        addresses = self._balancer.endpoints.addresses
+        peer = self._caller.peer
         if not addresses:
             return none_ready
         if any(self._forwarding.allows(peer, one) for one in addresses):
@@ -242,6 +297,7 @@ class Call:
             self._send(connection)
 
     def _send(self, connection: Connection) -> None:
+        """Begin the request on a connection, and replay what the caller has done so far."""
         if seconds := self._rule.timeouts.attempt:
             self._waiting = self._forwarding.loop.call_later(seconds, self._attempt_timed_out)
         stream = self._stream = connection.begin(self._request, self)
@@ -271,6 +327,7 @@ class Call:
             self._caller.failed(reply)
 
     def _may_retry(self) -> bool:
+        """Return whether the rule allows a retry, and if so, charge it to the backend's budget."""
         retry = self._rule.retry
         if retry is None or self._retries >= retry.attempts:
             return False
@@ -285,7 +342,9 @@ class Call:
         )
 
     def _record(self, *, failed: bool) -> None:
-        endpoint, forwarding = self.endpoint, self._forwarding
+        """Count the attempt's outcome for its endpoint, which repeated failures may eject."""
+        endpoint = self.endpoint
+        forwarding = self._forwarding
         if endpoint is None:
             return
         forwarding.attempted(self._target, endpoint, failed)
@@ -296,7 +355,10 @@ class Call:
                 observer(self._target, endpoint)
 
     def _detach(self) -> Upstream | None:
+        """Cancel what is pending and give up the stream, whose connection may be reused."""
         if self._waiting is not None:
             self._waiting.cancel()
-        stream, self._stream, self._waiting = self._stream, None, None
+        stream = self._stream
+        self._stream = None
+        self._waiting = None
         return stream

@@ -19,6 +19,17 @@ class Http1Client(asyncio.Protocol):
 
     The methods that begin with `on_` are the parser's callbacks. `changed` is called when the
     connection becomes `available` or `closed`.
+
+        available   no request; any byte from the endpoint ends the connection
+        waiting     `_receiver` is set, and the head of the final response has not arrived
+        receiving   `_responded`: the body goes to `_receiver`
+        complete    `_receiver` is None again; `_release_if_done` makes it available, or aborts it
+        tunnel      `_raw`: after status 101, bytes pass unparsed until the connection ends
+        closed      `closed`, which any state can lead to
+
+    The next request may be another client's. So a connection is reused only if both messages were
+    complete and nothing followed the response. `_receiver` is cleared before it is told of the end
+    or a failure, so it is told at most once.
     """
 
     transport: asyncio.Transport
@@ -28,21 +39,34 @@ class Http1Client(asyncio.Protocol):
         self.available = True
         self.closed = False
         self.used = 0.0
+        """The event loop time at which it was opened or last released. The pool sets it."""
         self._changed = changed
         self._parser = self._new_parser()
         self._fields = Fields()
         self._receiver: ResponseReceiver | None = None
         self._undelivered = 0
-        self._sent = self._responded = self._until_eof = self._raw = False
-        self._reusable = self._held = False
-        self._eof_sent = self._eof_received = False
+        """The bytes fed since the parser last delivered a head or data; it has no limit of its own.
+        """
+        self._sent = False
+        """Whether the whole request is written. An endpoint may respond before that."""
+        self._responded = False
+        self._until_eof = False
+        """Whether the response has no framing, so that a clean close is the end of its body."""
+        self._raw = False
+        self._reusable = False
+        """Whether the last response has left the connection fit for another request."""
+        self._held = False
+        """Whether reading is paused, because the client cannot take more."""
+        self._eof_sent = False
+        self._eof_received = False
 
     @property
     def idle(self) -> bool:
         return self.available
 
     def begin(self, request: Request, receiver: ResponseReceiver) -> Upstream:
-        self._request, self._receiver = request, receiver
+        self._request = request
+        self._receiver = receiver
         self.available = self._responded = self._until_eof = self._reusable = False
         self._sent = not (request.length or request.upgrade)
         framing = b"host: %b\r\n" % request.authority
@@ -119,23 +143,28 @@ class Http1Client(asyncio.Protocol):
                 self._release_if_done()
 
     def on_message_begin(self) -> None:
+        # If the response was complete, this is a second one that nobody asked for.
         self._reusable = False
 
     def on_header(self, name: bytes, value: bytes) -> None:
         self._fields.add(name, value)
 
     def on_headers_complete(self) -> None:
-        status, fields = self._parser.get_status_code(), self._fields
+        status = self._parser.get_status_code()
+        fields = self._fields
+        # After 101 the parser raises HttpParserUpgrade, and `_switch` takes the headers.
         if status == 101 or self._receiver is None:
             return
-        self._fields, self._undelivered = Fields(), 0
+        self._fields = Fields()
+        self._undelivered = 0
         length = fields.finish()
         if status < 100:
             raise Refused(502, f"the status {status} is not valid")
         if status < 200:
             self._receiver.interim_response(status, fields.headers)
             return
-        self._responded, self._until_eof = True, length is None
+        self._responded = True
+        self._until_eof = length is None
         self._receiver.response(status, fields.headers, UNKNOWN if length is None else length)
         if self._request.method == b"HEAD":  # The parser cannot know that no body follows.
             self.on_message_complete()
@@ -149,12 +178,15 @@ class Http1Client(asyncio.Protocol):
             self._receiver.response_data(data)
 
     def on_message_complete(self) -> None:
-        receiver, trailers = self._receiver, self._fields
+        receiver = self._receiver
+        trailers = self._fields
+        # The parser also reports the end of each interim response.
         if receiver is not None and self._responded:
             if trailers.size:
                 self._fields = Fields()
                 trailers.finish()
-            self._receiver, self._undelivered = None, 0
+            self._receiver = None
+            self._undelivered = 0
             self._reusable = self._sent and not self._eof_sent and self._parser.should_keep_alive()
             receiver.response_end(trailers.headers)
 
@@ -167,13 +199,16 @@ class Http1Client(asyncio.Protocol):
             self._receiver.endpoint_full(False)
 
     def eof_received(self) -> bool:
-        self.available, self._eof_received = False, True
+        """Return whether to stay open for writing, which only a tunnel does."""
+        self.available = False
+        self._eof_received = True
         is_open = self._raw and not self._eof_sent and self.transport.can_write_eof()
         return is_open and self._receiver is not None and self._receiver.endpoint_half_closed()
 
     def connection_lost(self, exc: Exception | None) -> None:
         receiver, self._receiver = self._receiver, None
-        self.available, self.closed = False, True
+        self.available = False
+        self.closed = True
         self._changed(self)
         if receiver is not None and exc is None and (self._until_eof or self._raw):
             receiver.response_end(())
@@ -193,7 +228,8 @@ class Http1Client(asyncio.Protocol):
             self.transport.write(data)
 
     def _switch(self, rest: bytes) -> None:
-        fields, receiver = self._fields, self._receiver
+        fields = self._fields
+        receiver = self._receiver
         wanted = self._request.upgrade and self._parser.get_status_code() == 101
         if receiver is None or not wanted or fields.size > limits.HEAD_BYTES:
             self._fail("the endpoint switched protocols without being asked to")

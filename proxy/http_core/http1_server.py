@@ -20,7 +20,8 @@ _URL = re.compile(rb"https?://([^/?]*)/?(.*)", re.IGNORECASE)
 
 def _request(method: bytes, target: bytes, version: str, fields: Fields) -> Request:
     """Return the request that the parser has just read the headers of. Raises Refused."""
-    length, noted = fields.finish() or 0, fields.noted
+    length = fields.finish() or 0
+    noted = fields.noted
     authority = noted.get(b"host")
     if version != "1.1" and (version != "1.0" or length == UNKNOWN):
         raise Refused(400, "the version of HTTP is not supported, or has no chunks")
@@ -29,32 +30,52 @@ def _request(method: bytes, target: bytes, version: str, fields: Fields) -> Requ
     if version == "1.1" and authority is None:
         raise Refused(400, "the Host header is missing")
     if target[:1] != b"/" and (url := _URL.fullmatch(target)):
-        authority, target = url[1], b"/" + url[2]
+        authority = url[1]
+        target = b"/" + url[2]
     return Request(method, target, authority or b"", fields.headers, length, b"", version)
 
 
 class Http1Server:
-    """The `Codec` of HTTP/1.1. The methods that begin with `on_` are the parser's callbacks."""
+    """The `Codec` of HTTP/1.1. The methods that begin with `on_` are the parser's callbacks.
+
+    Input and output advance separately. The input is in one of these states:
+
+        between requests   none of the following
+        in a head          `_in_head`
+        in a body          `_reading` is the request, which is the last one in `_queue`
+        raw                `_raw`: after an upgrade request, bytes go to `_reading` unparsed
+        discarding         `closing` without `_reading`: bytes are dropped
+
+    The output belongs to the first request in `_queue`. No other has a handler yet, so responses go
+    out in the order of their requests. Reading pauses while a second request waits, which limits
+    what a client can make the proxy hold.
+    """
 
     def __init__(self, connection: ClientConnection) -> None:
         self.connection = connection
         self.closing = False
         """Whether no request after those in the queue will be served."""
         self.full = False
+        """Whether the write buffer is full, because the client reads too slowly."""
         self._parser = self._new_parser()
         self._heads = Heads()
         self._target = b""
         self._fields = Fields()
+        """The headers or trailers that are being parsed."""
         self._in_head = False
         self._undelivered = 0
         """An upper bound of the bytes that the parser holds, which it does not limit itself."""
         self._queue: deque[Http1Downstream] = deque()
+        """The requests whose head has arrived and whose response has not ended, oldest first."""
         self._reading: Http1Downstream | None = None
         """The request whose body comes next."""
         self._upgrade: Request | None = None
+        """An upgrade request, from its last header until the parser stops and `_upgraded` runs."""
         self._raw = False
         self._lingering = False
+        """Whether the last response is written, and the client only has to close its side."""
         self._paused = False
+        """Whether reading from the transport is paused."""
 
     @property
     def busy(self) -> bool:
@@ -72,11 +93,14 @@ class Http1Server:
                 self._refuse(refusal)
                 return
             if rest := self._feed(piece):
-                data, start = rest + data[start:], 0
+                data = rest + data[start:]
+                start = 0
+        # The parser has not seen this partial head, but its timeout must begin.
         if self._heads.held:
             self.on_message_begin()
 
     def eof_received(self) -> bool:
+        """Return whether to stay open for the response, which needs a single, complete request."""
         complete = len(self._queue) == 1 and (self._raw or self._reading is None)
         handler = self._queue[0].handler if complete else None
         if handler is None or not self.connection.transport.can_write_eof():
@@ -97,6 +121,7 @@ class Http1Server:
         except httptools.HttpParserUpgrade as upgrade:
             return self._upgraded(data[upgrade.args[0] :])
         except httptools.HttpParserCallbackError as error:
+            # httptools wraps whatever a callback raises.
             if not isinstance(error.__context__, Refused):
                 raise
             self._refuse(error.__context__)
@@ -119,8 +144,13 @@ class Http1Server:
         self._fields.add(name, value)
 
     def on_headers_complete(self) -> None:
-        fields, target, parser = self._fields, self._target, self._parser
-        self._fields, self._target, self._in_head, self._undelivered = Fields(), b"", False, 0
+        fields = self._fields
+        target = self._target
+        parser = self._parser
+        self._fields = Fields()
+        self._target = b""
+        self._in_head = False
+        self._undelivered = 0
         if self.closing or len(self._queue) >= limits.PIPELINED:
             raise Refused(429, "too many requests are waiting on this connection")
         heads = self._heads
@@ -149,7 +179,9 @@ class Http1Server:
         if self._reading is not None:
             fields, self._fields = self._fields, Fields()
             fields.finish()
-            reading, self._reading, self._undelivered = self._reading, None, 0
+            reading = self._reading
+            self._reading = None
+            self._undelivered = 0
             reading.receive_end(fields.headers)
             self.update()
 
@@ -171,15 +203,19 @@ class Http1Server:
             self.connection.close()
 
     def lost(self) -> None:
-        queue, self._queue, self._reading = self._queue, deque(), None
+        queue = self._queue
+        self._queue = deque()
+        self._reading = None
         if queue:
             queue[0].client_left()
 
     def update(self) -> None:
         """Pause or resume reading, and set the deadline, according to the current request."""
-        connection, queue = self.connection, self._queue
+        connection = self.connection
+        queue = self._queue
         if queue:
             paused = queue[0].held or len(queue) > 1
+            # The client has a deadline only while the proxy is waiting for its body.
             awaited = queue[0] is self._reading and not (paused or self._raw)
             connection.deadline = (
                 connection.now() + connection.service.limits.stall if awaited else NEVER
@@ -195,15 +231,19 @@ class Http1Server:
 
     def is_last(self, response: Http1Downstream) -> bool:
         """Whether the connection ends with this response."""
+        # After an early response, the rest of the body would be in the way of the next request.
         return response is self._reading or (self.closing and len(self._queue) == 1)
 
     def finished(self, response: Http1Downstream, *, close: bool) -> None:
         """Go on to the next request, after the response to the current one has been written."""
-        connection, close = self.connection, close or self.is_last(response)
+        connection = self.connection
+        close = close or self.is_last(response)
         self._queue.popleft()
         if close:
             self._linger()
         elif self._queue:
+            # A handler may respond within `start`, so a direct call could recurse through the
+            # queue.
             asyncio.get_running_loop().call_soon(self._start_next)
         else:
             waits = connection.service.limits
@@ -227,6 +267,7 @@ class Http1Server:
             self.update()
 
     def _upgraded(self, rest: bytes) -> bytes:
+        """Begin a tunnel or ignore the upgrade, and return the bytes to process next."""
         request, self._upgrade = self._upgrade, None
         assert request is not None
         # A tunnel to HTTP/2 would carry requests that no rule has seen.
@@ -243,7 +284,9 @@ class Http1Server:
 
     def _refuse(self, refusal: Refused) -> None:
         """End the connection because of bad input, after the responses that are due before it."""
-        reading, self._reading, self.closing = self._reading, None, True
+        reading = self._reading
+        self._reading = None
+        self.closing = True
         if reading is not None and reading.handler is not None:
             reading.handler.client_failed(refusal.status)
         elif reading is not None:
@@ -264,7 +307,9 @@ class Http1Server:
         """Stop writing but go on reading, since closing with unread data would send a reset."""
         connection = self.connection
         self._queue.clear()
-        self._reading, self.closing, self._lingering = None, True, True
+        self._reading = None
+        self.closing = True
+        self._lingering = True
         if connection.transport.can_write_eof() and not connection.transport.is_closing():
             connection.transport.write_eof()
             connection.deadline = connection.now() + connection.service.limits.linger

@@ -1,4 +1,10 @@
-"""Keeps connections to endpoints open between requests."""
+"""Keeps connections to endpoints open between requests.
+
+An HTTP/1.1 connection carries one request: `take` removes it from its list, and `_changed` puts it
+back. The most recently used one is taken first, so the surplus of a burst stays idle until `sweep`
+closes it. An HTTP/2 connection stays listed while requests share it, and they share its dial too,
+or a burst would open a connection for each.
+"""
 
 import asyncio
 import contextlib
@@ -49,8 +55,11 @@ class Pools:
         self._dial = dial
         self._now = asyncio.get_running_loop().time
         self._listed: dict[Destination, list[Connection]] = {}
+        """The candidates for a request. One may be closing or full, so `take` checks each."""
         self._open: set[Connection] = set()
+        """Every connection, listed or not."""
         self._shared_dials: dict[Destination, asyncio.Task[Connection | OSError]] = {}
+        """The HTTP/2 dials in progress."""
         self._tasks = TaskSet("http-pools", contain)
 
     def __len__(self) -> int:
@@ -71,10 +80,12 @@ class Pools:
         if not destination.http2:
             return await self._open_one(destination, seconds)
         async with asyncio.timeout(seconds or None):
+            # Other waiters may use up the streams of the new connection; then another is dialed.
             while (connection := self.take(destination)) is None:
                 if destination not in self._shared_dials:
                     dial = self._tasks.spawn(self._share(destination, seconds), name="dial")
                     self._shared_dials[destination] = dial
+                # A request that gives up must not cancel the dial for the others.
                 result = await asyncio.shield(self._shared_dials[destination])
                 if isinstance(result, OSError):
                     raise result
@@ -94,6 +105,7 @@ class Pools:
             connection.transport.abort()
 
     async def _share(self, destination: Destination, seconds: float) -> Connection | OSError:
+        """Dial for all waiters. An error is returned, or the task would be logged as dead."""
         try:
             connection = await self._open_one(destination, seconds)
         except OSError as error:
