@@ -82,7 +82,10 @@ def _export(config: Kubeconfig, layout: Layout | None, target: Path) -> None:
         written, left_out = asyncio.run(export.write(config, layout, target, title=config.server))
     except OSError as error:
         raise click.ClickException(f"cannot write {target}: {error.strerror}") from None
-    click.echo(f"wrote {written} writes to {target}" + f"; {left_out} did not fit" * bool(left_out))
+    message = f"wrote {written} writes to {target}"
+    if left_out:
+        message += f"; {left_out} did not fit"
+    click.echo(message)
 
 
 async def _serve(

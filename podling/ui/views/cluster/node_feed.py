@@ -40,20 +40,30 @@ class NodeFeed:
     async def follow(self, parameters: Parameters) -> AsyncGenerator[object, None]:
         """The cards are those of the first nodes whose names contain the parameter `node`."""
         await self._wait_for_nodes()
-        board, wanted = self._board, parameters.get("node", "")
-        version, has_pods, order, matches = -1, False, None, []
+        board = self._board
+        wanted = parameters.get("node", "")
+        # What the page was last sent, so that a message has only the changes.
+        version = -1
+        has_pods = False
+        order = None
+        matches = []
         cards: dict[str, Json] = {}
         usage: dict[str, Json] = {}
         async with TaskSet("nodes") as tasks:
             tasks.keep(partial(self._measure, cards, usage), name="usage")
             failure = tasks.spawn(probing.first_failure(self._client, NODE), name="probe")
             while not failure.done():
-                changed, message = board.changed(version), {}
+                changed = board.changed(version)
+                message = {}
                 if order is not board.order():
                     order = message["order"] = board.order()
                     matches = [wanted] if wanted in order else [n for n in order if wanted in n]
-                shown = [UNSCHEDULED] * bool(board.count(UNSCHEDULED)) + matches[:CARDS_MAX]
-                faults, before = self._controls.faults(), dict(cards)
+                shown = matches[:CARDS_MAX]
+                if board.count(UNSCHEDULED):
+                    shown.insert(0, UNSCHEDULED)
+                faults = self._controls.faults()
+                before = dict(cards)
+                # The dict is refilled in place, because `_measure` reads it.
                 cards.clear()
                 for name in shown:
                     card = (
@@ -64,12 +74,10 @@ class NodeFeed:
                         "faults": injuries.of(name, faults) if name else [],
                         "target": name in self._controls.targets,
                     }
-                if message or (version, has_pods, before) != (
-                    board.version,
-                    self._pods.synced,
-                    cards,
-                ):
-                    version, has_pods = board.version, self._pods.synced
+                is_outdated = version != board.version or has_pods != self._pods.synced
+                if message or is_outdated or cards != before:
+                    version = board.version
+                    has_pods = self._pods.synced
                     yield message | {
                         "tiles": {name: board.tile(name) for name in changed & board.nodes.keys()},
                         "cards": [card for name, card in cards.items() if card != before.get(name)],
