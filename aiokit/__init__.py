@@ -1,6 +1,9 @@
-"""General asyncio building blocks: tasks, backoff, clocks, IDs, process lifecycle and logging.
+"""General building blocks for asyncio programs on Linux.
 
-Modules here deal with time, tasks, queues and processes, and know nothing of Raft, etcd or
-Kubernetes. A file belongs here if it could be published as part of a general library. This package
-imports no other Podling package.
+They cover tasks and the lifecycle of a process, clocks and timers, logging, files, sockets and
+relays, HTTP, and TLS with its certificates. `activity`, `cluster_clock` and `links` let tests wait
+for a process, move its time and disturb its connections.
+
+Nothing here knows a Kubernetes object, Raft or etcd. This package imports no other Podling package,
+except `podling.compat` for names that earlier releases had.
 """

@@ -1,5 +1,5 @@
-"""The Kubernetes library of all components: kinds, selectors, patches, client, informer, queue.
+"""The Kubernetes library of all components: kinds, schemas, patches, CEL, client and informers.
 
-It serves nothing and imports no Podling package but `aiokit`. A file belongs here if a scheduler, a
-controller, a kubelet and a proxy could all use it.
+It serves nothing, and imports no Podling package but `aiokit` and `compat`. A file belongs here if
+it implements Kubernetes' formats or rules without depending on the component that uses them.
 """

@@ -2,5 +2,6 @@
 
 The two communicate only through CRI, and never import each other. `runtime` knows nothing of
 Kubernetes. `images` pulls and stores container images, and `network` provides pod addresses and
-connectivity.
+connectivity. `hollow` runs kubelets on a runtime that only pretends to run containers. The modules
+beside these packages hold what they share, and `cripb` and `csipb` are generated.
 """

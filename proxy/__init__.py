@@ -1,4 +1,14 @@
-"""Makes Services reachable from a node: `services` balances connections, `dns` resolves names.
+"""Carries traffic to Services and pods, and decides which of it is allowed.
 
-The two never import each other. Both watch Services and EndpointSlices through `podling.kube`.
+    services    balances connections to cluster IPs, node ports and external addresses
+    dns         resolves the cluster's names
+    policy      compiles NetworkPolicies, and keeps a node's rules up to date
+    http_core   is the HTTP proxy, which knows no Kubernetes object
+    routes      holds what the next three share to configure that proxy
+    ingress     implements Ingress
+    gateway     implements Gateway API
+    mesh        implements the service mesh, without sidecars
+
+Traffic flows through the node processes, while the controllers that write statuses run in the
+leading replica. The modules beside these packages hold what several of them share.
 """

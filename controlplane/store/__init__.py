@@ -1,8 +1,8 @@
 """The MVCC key-value store behind the etcd v3 API.
 
 This package holds etcd's data model and semantics, and its gRPC frontend. Keys and values are
-opaque bytes. Nothing here knows of Kubernetes, of files, or of consensus beyond proposing a command
-and requesting a read index.
+opaque bytes, and nothing here knows of Kubernetes. A running member leaves consensus and its data
+directory to `replica`. `offline/` inspects and restores that directory without a member.
 
 Each layer imports only those below it:
 

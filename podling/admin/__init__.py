@@ -1,1 +1,5 @@
-"""Administration of a running cluster: machines, the machine agent, and backups."""
+"""Administration of a cluster: machines and their agent, backups, encryption keys and diagnosis.
+
+`doctor` checks this machine, `network_explain` judges a connection by the NetworkPolicies, and
+`newly_enforced` lists the objects that take effect after an upgrade.
+"""

@@ -1,4 +1,4 @@
 """The clusters and namespaces that the pytest plugin gives to tests.
 
-The product itself imports nothing from here. Tests in other frameworks may use it too.
+In the product, only that plugin imports it. Tests in other frameworks may use it too.
 """

@@ -45,8 +45,7 @@ class Http1Client(asyncio.Protocol):
         self._fields = Fields()
         self._receiver: ResponseReceiver | None = None
         self._undelivered = 0
-        """The bytes fed since the parser last delivered a head or data; it has no limit of its own.
-        """
+        """The bytes fed since the parser last delivered anything. It sets no limit itself."""
         self._sent = False
         """Whether the whole request is written. An endpoint may respond before that."""
         self._responded = False

@@ -1,1 +1,1 @@
-"""Controllers that clean up or count: garbage collection, namespaces, pod GC, quota usage."""
+"""Controllers of garbage collection, namespaces, pod GC, quota usage and storage migration."""

@@ -1,3 +1,1 @@
-"""Controllers of Services: EndpointSlices, Endpoints, their mirroring, and load balancer
-addresses.
-"""
+"""Controllers of Services: EndpointSlices, Endpoints, mirroring, load balancers, ServiceCIDRs."""

@@ -1,1 +1,1 @@
-"""Controllers of volumes and their claims: binding, provisioning, reclaiming, protection."""
+"""Controllers that provision, bind, attach, resize, protect and reclaim volumes."""

@@ -14,5 +14,5 @@ requests.
     shrinking       minimizes a failing schedule
     injected_bugs   deliberate bugs that the simulation must detect
 
-The parts that are not specific to the store (event loop, network, disk) are in the parent package.
+`network` and `disk` are the simulated devices. The event loop is in the parent package.
 """
