@@ -89,7 +89,20 @@ class Observer(Protocol):
 
 
 class Driver:
-    """Runs one member's Ready loop: it persists, sends and applies what the Raft core asks for."""
+    """Runs one member's Ready loop: it persists, sends and applies what the Raft core asks for.
+
+        running   each flush submits the queued requests, and carries out at most one Ready
+        stalled   a disk write hangs: the member does not campaign, and steps down if there is
+                  another voter. It runs again once the write ends.
+        stopped   final, after `stop` or `fail`; every pending request has failed
+
+    Only a flush applies entries, in log order and without yielding, so other code always sees the
+    state machine as of `applied_index`. Any exception in a flush stops the member: the core hands
+    out each Ready once, and going on without part of one would make this replica diverge.
+
+    A patient proposal waits for the leader's next tick, so that writes which are not urgent share
+    one disk sync and one round of messages.
+    """
 
     def __init__(
         self, config: ReplicaConfig, dependencies: DriverDependencies, callbacks: DriverCallbacks
@@ -110,9 +123,11 @@ class Driver:
         self._stall_after = config.election_timeout
         self._loop = asyncio.get_running_loop()
         self._scheduled = False
+        """Whether a flush is scheduled, so that many events cause only one."""
         self.stopped = False
         self.observers: list[Observer] = []
         self._request = dependencies.numbered_from
+        """The number of the last submitted batch or membership change, which a refusal names."""
         self._refused = False
         """Whether proposals were refused. They stay queued until the next tick or leader."""
         self._batcher = ProposalBatcher(self._loop, self.wake)
@@ -126,6 +141,7 @@ class Driver:
         self.stalled = False
         """Whether a disk write has been unfinished for as long as an election takes."""
         self._seen = (node.role, node.term, node.leader, False)
+        """The role, term, leader and `leads` that were last reported."""
         self.applied_index = node.raft.log.applied
         self.applied_term = node.raft.log.term(self.applied_index) or 0
         """Term of the last entry applied."""
@@ -165,7 +181,8 @@ class Driver:
         if self.stopped:
             return
         now = self._loop.time()
-        proposals, reads = self._proposals, self._reads
+        proposals = self._proposals
+        reads = self._reads
         proposals.expire(now)
         reads.expire(now)
         self._changes.expire(now)
@@ -255,12 +272,15 @@ class Driver:
 
     def _submit(self) -> None:
         """Submit the queued proposals and reads to the core."""
-        proposals, reads = self._proposals, self._reads
+        proposals = self._proposals
+        reads = self._reads
         while proposals.waiting and not self._refused:
             patient = proposals.patient
-            if self._waits(patient=patient) or (
-                not self._on_beat
-                and self._batcher.hold(proposals.queued, in_flight=proposals.in_flight)
+            if self._waits(patient=patient):
+                break
+            # After a tick everything goes out. Otherwise a short wait may gather a larger batch.
+            if not self._on_beat and self._batcher.hold(
+                proposals.queued, in_flight=proposals.in_flight
             ):
                 break
             self._request += 1
@@ -272,6 +292,7 @@ class Driver:
                 proposals.requeue(batch)
                 self._refused = True
             else:
+                # Only a forwarded batch, which has no index yet, can still be refused by number.
                 proposals.submitted(batch, to.term, 0 if to.first_index else self._request)
                 self._batcher.submitted(len(batch))
         self._on_beat = False
@@ -297,11 +318,13 @@ class Driver:
         """Carry out one Ready, in the order that the `raft` package requires."""
         if log.isEnabledFor(logging.DEBUG):
             log.debug("%s %s", self._name, describe.ready(ready))
+        # The transport must know a new member before the first message to it.
         if ready.configuration is not None:
             self.update_members()
         self._send(ready.messages)
         if ready.snapshot is not None:
             self._install(ready.snapshot)
+        # Even with nothing to write, such messages must wait for the earlier writes.
         if ready.must_persist or ready.messages_after_persist:
             self._persister.add(ready)
         for entry in ready.committed:
@@ -357,6 +380,8 @@ class Driver:
         self._callbacks.restored()
 
     def _apply(self, entry: Entry) -> None:
+        # No entry of an earlier term can follow, so what was submitted then and is still not
+        # applied is lost.
         if entry.term != self.applied_term:
             self.applied_term = entry.term
             self._proposals.entered_term(entry.term)
@@ -377,7 +402,8 @@ class Driver:
 
     def update_members(self) -> None:
         """Update the transport's list of members."""
-        roster, in_force = self._roster, self._node.configuration
+        roster = self._roster
+        in_force = self._node.configuration
         self._transport.set_members(
             roster.reached(in_force), roster.membership.removed, roster.newest(in_force).version
         )
@@ -394,10 +420,13 @@ class Driver:
         seen = (node.role, node.term, node.leader, self.leads)
         if seen == self._seen:
             return
-        before, self._seen = self._seen, seen
-        for observer in self.observers if before[:3] != seen[:3] else ():
-            observer.changed(*seen[:3])
-        if before[1:3] != seen[1:3]:
+        old_role, old_term, old_leader, _ = self._seen
+        self._seen = seen
+        leadership_changed = node.term != old_term or node.leader != old_leader
+        if leadership_changed or node.role is not old_role:
+            for observer in self.observers:
+                observer.changed(node.role, node.term, node.leader)
+        if leadership_changed:
             log.info(
                 "%s is %s in term %d, leader %s",
                 self._name, node.role.value, node.term, self._shown(node.leader),

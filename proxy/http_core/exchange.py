@@ -17,20 +17,51 @@ _NO_RULE = Rule(name="")
 
 
 class Exchange:
-    """The `Handler` of a request, and the `Caller` of its call. It keeps the rule it began with."""
+    """The `Handler` of a request, and the `Caller` of its call. It keeps the rule it began with.
 
+        state        marked by            the request's body
+        checking     `_checks`            collects in `_early`, during a password check or a delay
+        holding      `_upload.holding`    collects in `_early`, so that its length can be sent
+        calling      `_call`              goes to the call and the mirrors
+        responding   `_call`, `_status`   still does, while the response goes to the client
+        over         `_over`              is dropped
+
+    States only advance, and most requests skip the first two. Until the response begins, a failure
+    becomes a reply of the proxy's own. After that, only breaking off can tell the client.
+
+    Every path ends in `_finish`, which takes effect once: it releases what the request holds and
+    reports it. It runs before the client's stream is ended or aborted, so anything that calls back
+    from there finds the exchange over.
+
+    Backpressure passes through in both directions: `client_full` pauses the endpoint's response,
+    and `backlog` pauses the client's body.
+    """
+
+    # The initial values are class attributes, so that a request pays only for those it changes.
     rule = _NO_RULE
     _backend: Backend | None = None
     _call: Call | None = None
     _mirrors: Sequence[MirrorCall] = ()
     _timer: asyncio.TimerHandle | None = None
+    """The request timeout, or else the idle timeout."""
     _leaving: asyncio.TimerHandle | None = None
     """Ends the request of a client that has closed its side, if no response begins."""
     _upload: uploads.HeldUpload | None = None
     _checks: asyncio.Task[None] | None = None
     _trailers: Sequence[Header] | None = None
-    _status = _received = _sent = _interim_responses = 0
-    _client_full = _counted = _over = False
+    """None until the request's body has ended; then its trailers, which may be empty."""
+    _status = 0
+    """The status to report; 0 until the response begins or the client leaves."""
+    _received = 0
+    """The bytes of the request's body so far."""
+    _sent = 0
+    """The bytes of the response's body so far."""
+    _interim_responses = 0
+    _client_full = False
+    """Whether the client's buffer is full. A call that starts later must begin paused."""
+    _counted = False
+    """Whether the request counts among those in progress on its route, until `_finish`."""
+    _over = False
 
     def __init__(
         self,
@@ -47,10 +78,13 @@ class Exchange:
         self._downstream = downstream
         self._early = bytearray()
         """The body that arrives during a password check or a delay, or while an upload is held."""
-        self._began = self._active = forwarding.loop.time()
+        self._began = forwarding.loop.time()
+        self._active = self._began
+        """The time of the last progress. Noting it is cheaper than resetting the idle timer."""
 
     def start(self) -> None:
-        forwarding, request = self._forwarding, self._request
+        forwarding = self._forwarding
+        request = self._request
         try:
             rule = self.rule = self._router.route(request, self.peer)
             reply = replies.before_authentication(rule, request, self.peer, self._router.site)
@@ -83,6 +117,7 @@ class Exchange:
 
     def request_end(self, trailers: Sequence[Header]) -> None:
         self._trailers = trailers
+        # Releasing an upload starts the call, and `_start_call` then calls this method again.
         if self._upload is not None and self._upload.holding:
             self._upload.release()
             return
@@ -92,7 +127,8 @@ class Exchange:
             mirror.end(trailers)
 
     def client_full(self, full: bool) -> None:
-        self._client_full, self._active = full, self._forwarding.loop.time()
+        self._client_full = full
+        self._active = self._forwarding.loop.time()
         if self._call is not None:
             self._call.hold(full)
 
@@ -125,15 +161,19 @@ class Exchange:
     def informed(self, status: int, headers: Headers) -> None:
         self._active = self._forwarding.loop.time()
         self._interim_responses += 1
+        # The proxy sends its own 100 Continue, in `Downstream.proceed`.
         if status != 100 and self._interim_responses <= limits.INTERIM_RESPONSES:
             self._downstream.inform(status, headers)
 
     def responded(self, status: int, headers: Headers, length: int) -> None:
-        backend, call, affinity = self._backend, self._call, self.rule.affinity
+        backend = self._backend
+        call = self._call
+        affinity = self.rule.affinity
         if backend is not None and backend.response_headers is not None:
             headers = rewriting.edited(headers, backend.response_headers)
         if affinity is not None and call is not None and call.endpoint is not None:
-            name, token = affinity.cookie.encode(), balancing.affinity_token(call.endpoint)
+            name = affinity.cookie.encode()
+            token = balancing.affinity_token(call.endpoint)
             if self._request.cookie(name) != token:
                 cookie = b"%b=%b; %b" % (name, token, affinity.attributes.encode())
                 headers.append((b"set-cookie", cookie))
@@ -158,14 +198,17 @@ class Exchange:
             return
         status, headers, body = reply.message(grpc=self._request.grpc)
         self._respond(status, headers, len(body))
-        self._status, self._sent = reply.status, len(body)
+        # A gRPC error goes out with status 200, but is reported with the status it stands for.
+        self._status = reply.status
+        self._sent = len(body)
         self._finish(reply.reason)
         self._downstream.write(body)
         self._downstream.end()
 
     def _respond(self, status: int, headers: Headers, length: int) -> None:
         forwarding = self._forwarding
-        self._status, self._active = status, forwarding.loop.time()
+        self._status = status
+        self._active = forwarding.loop.time()
         if self._leaving is not None:
             self._leaving.cancel()
         date = None if self._router.site.transparent else forwarding.date()
@@ -173,7 +216,9 @@ class Exchange:
         self._downstream.respond(status, headers, length)
 
     async def _check_and_forward(self) -> None:
-        auth, fault, rng = self.rule.basic_auth, self.rule.fault, self._forwarding.rng
+        auth = self.rule.basic_auth
+        fault = self.rule.fault
+        rng = self._forwarding.rng
         reply = None
         if auth is not None:
             given = self._request.header(b"authorization")
@@ -184,6 +229,7 @@ class Exchange:
                 await asyncio.sleep(fault.delay)
             if rng.random() < fault.status_fraction:
                 reply = Reply(fault.status, "this error was injected")
+        # Otherwise `_finish` would cancel this very task.
         self._checks = None
         if reply is None:
             self._forward()
@@ -191,15 +237,21 @@ class Exchange:
             self.failed(reply)
 
     def _forward(self) -> None:
-        forwarding, rule, backends = self._forwarding, self.rule, self.rule.backends
-        only = len(backends) == 1 and backends[0].weight
-        backend = backends[0] if only else balancing.weighted(backends, forwarding.rng.random())
+        forwarding = self._forwarding
+        rule = self.rule
+        backends = self.rule.backends
+        backend: Backend | None
+        if len(backends) == 1 and backends[0].weight:
+            backend = backends[0]
+        else:
+            backend = balancing.weighted(backends, forwarding.rng.random())
         if rule.status or backend is None or backend.target is None:
             self.failed(Reply(rule.status or 500, "the route or its backend is invalid"))
             return
         if backend.fallback and not forwarding.balancers.get(backend.target).endpoints.addresses:
             backend = backend.fallback
         site = self._router.site
+        # The number becomes the request's ID, which the mesh does not add.
         number = 0 if site.transparent else forwarding.rng.getrandbits(128)
         try:
             request = rewriting.forwarded(self._request, self.peer, rule, site, number)
@@ -228,7 +280,8 @@ class Exchange:
             upload.release()
 
     def _call_backend(self, backend: Backend, request: Request) -> None:
-        forwarding, rule = self._forwarding, self.rule
+        forwarding = self._forwarding
+        rule = self.rule
         # Only a chunked body can have trailers.
         if self._upload is not None and self._trailers is not None and not self._trailers:
             request.length = self._received
@@ -240,10 +293,12 @@ class Exchange:
             ]
         if backend.request_headers is not None:
             request = rewriting.edited_request(request, backend.request_headers)
-        self._backend, self._call = backend, Call(forwarding, self, backend, request)
+        self._backend = backend
+        self._call = Call(forwarding, self, backend, request)
         self._start_call(self._call)
 
     def _start_call(self, call: Call) -> None:
+        """Give the call what has arrived so far, then start it, which may fail at once."""
         if self._client_full:
             call.hold(True)
         if self._request.length:
@@ -291,8 +346,11 @@ class Exchange:
     def _finish(self, problem: str) -> None:
         if self._over:
             return
-        forwarding, call, request = self._forwarding, self._call, self._request
-        self._over, self._call = True, None
+        forwarding = self._forwarding
+        call = self._call
+        request = self._request
+        self._over = True
+        self._call = None
         if self._counted:
             forwarding.leave(self.rule.name)
         if self._timer is not None:
@@ -305,6 +363,7 @@ class Exchange:
             self._checks.cancel()
         if call is not None:
             call.abort()
+        # Mirrors that have the whole request go on by themselves. The others would wait forever.
         if request.length and self._trailers is None:
             for mirror in self._mirrors:
                 mirror.abort()
