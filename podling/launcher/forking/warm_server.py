@@ -10,6 +10,14 @@ privileges, limits, namespaces and installation, and each side checks the other'
 namespaces. A pod, which cannot see the cluster's directory, can therefore neither start a process
 outside its sandbox nor impersonate the server. The server exits when it has been idle for a while,
 or when the code that it imported has changed.
+
+One connection carries one request:
+
+    client -> server   a length with the descriptors, then that many bytes of JSON
+    server -> client   the PID of the forked child
+    client -> child    GO; without it the child exits, since a client that gave up has moved on
+    client -> child    for a command: one byte for each signal to raise
+    child -> client    for a command: its exit code, as one byte
 """
 
 import contextlib
@@ -83,17 +91,20 @@ def serve(
     with socket.socket(socket.AF_UNIX) as server:
         try:
             server.bind(f"\0{address}")
-        except OSError:  # there is one
+        except OSError:  # Another warm server has this address.
             return
-        # Before any client can find this server, and then change a file.
+        # Take the fingerprint before listening: a client that finds this server may then edit a
+        # file, and that must count as a change.
         files = sorted(_imported_files())
         code = _stamps(files)
         server.listen()
         server.settimeout(idle)
         command = load_command()
-        # Once: what is imported on first use is no change.
+        # The list of files is final after this, so a later import does not look like a change.
         added = sorted(_imported_files().difference(files))
-        files, code, forked = files + added, code + _stamps(added), None
+        files = files + added
+        code = code + _stamps(added)
+        forked = None
         while True:
             try:
                 connection, _ = server.accept()
@@ -130,7 +141,8 @@ def _serve_one(
         for descriptor in received:
             stack.callback(os.close, descriptor)
         request = json.loads(_receive(connection, int.from_bytes(length, "big")))
-        environment, held = request["environment"], None
+        environment = request["environment"]
+        held = None
         if command and "arguments" in request:
             run = partial(_run_command, connection, command, request["arguments"], received)
         else:
