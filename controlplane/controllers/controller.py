@@ -1,4 +1,4 @@
-"""The base class of controllers, which wires up informers, subscriptions and the work queue.
+"""The base classes of controllers, which wire up informers, subscriptions and the work queue.
 
     class JobController(Controller):
         def __init__(self, context: ControllerContext, workers: int) -> None:
@@ -7,12 +7,14 @@
         async def reconcile(self, key: str) -> Result: ...
 
 `reconcile` is called with an owner's key when the owner changes, or an object that it controls or
-might adopt. Use `also` to add other objects that affect it.
+might adopt. Use `also` to add other objects that affect it. A controller that decides for itself
+which keys to enqueue derives from `KeyController` instead.
 """
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 
+from podling.aiokit.cluster_clock import ClusterClock
 from podling.controlplane.controllers import indexes, ownership
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import (
@@ -29,7 +31,38 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 
-class Controller(ABC):
+class KeyController(ABC):
+    """The base of a component that runs one `Reconciler`, fed by subscriptions to informers."""
+
+    name: str
+
+    def __init__(
+        self, context: ControllerContext, workers: int = 1, clock: ClusterClock | None = None
+    ) -> None:
+        """Delays pass on `clock` (default: the cluster's time). `name` must already be set."""
+        self._reconciler = Reconciler(
+            self.name, self._reconcile, context.backoff(), workers, clock or context.time
+        )
+        self._subscriptions = Subscriptions()
+
+    @abstractmethod
+    async def _subscribe(self) -> None:
+        """Subscribe to the changes that enqueue keys. No worker runs before this returns."""
+
+    @abstractmethod
+    async def _reconcile(self, key: str, /) -> Result:
+        """Process one key; see `Reconciler`."""
+
+    async def start(self) -> None:
+        await self._subscribe()
+        await self._reconciler.start()
+
+    async def stop(self) -> None:
+        self._subscriptions.end()
+        await self._reconciler.stop()
+
+
+class Controller(KeyController):
     """The base of a component that reconciles the objects of one kind, by key."""
 
     def __init__(
@@ -45,6 +78,7 @@ class Controller(ABC):
         kind.
         """
         self.name = name or kind.kind.lower()
+        super().__init__(context, workers)
         self.kind = kind
         self.context = context
         self.owners = context.informers.informer(kind)
@@ -58,14 +92,6 @@ class Controller(ABC):
             self.also(children, self._owners_of)
         self._superseded: dict[str, str] = {}
         """By key, the stale resourceVersion that `write_status` has replaced."""
-        self._reconciler = Reconciler(
-            self.name,
-            self._reconcile_current,
-            context.backoff(),
-            workers=workers,
-            clock=context.time,
-        )
-        self._subscriptions = Subscriptions()
 
     @abstractmethod
     async def reconcile(self, key: str) -> Result:
@@ -93,7 +119,7 @@ class Controller(ABC):
         """
         self._observed.append((informer, subscriber))
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         enqueue = self._reconciler.enqueue
         # Subscribe before any key is enqueued.
         for informer, subscriber in self._observed:
@@ -101,14 +127,9 @@ class Controller(ABC):
         for informer, relate in self._relations:
             await self._subscriptions.relate(informer, relate, enqueue)
         await self._subscriptions.add(self.owners, self._owner_changed)
-        await self._reconciler.start()
 
     def clock_jumped(self) -> None:
         self._reconciler.expedite()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     async def write_status(self, owner: Object, status: Object) -> bool:
         """Write the status if it has changed, and return whether it had. Raises ApiError or
@@ -129,7 +150,7 @@ class Controller(ABC):
         if owner is None or self.concerns(owner):
             self._reconciler.enqueue(key)
 
-    async def _reconcile_current(self, key: str) -> Result:
+    async def _reconcile(self, key: str) -> Result:
         if self._superseded.get(key) == self.owners.resource_version(key):
             return DONE  # the informer will enqueue it
         self._superseded.pop(key, None)

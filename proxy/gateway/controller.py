@@ -6,11 +6,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import NoReturn
 
-from podling.aiokit import cluster_clock
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import Informer, Subscriber
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
@@ -60,24 +59,9 @@ class GatewayController:
         """The objects to reconcile after the next translation."""
         self._busy_until = 0.0
         # Routes have their own queue, so that thousands of them never delay a Gateway.
-        self._routes = Reconciler(
-            "gateway-routes",
-            self._reconcile,
-            context.backoff(),
-            clock=cluster_clock.of(context.clock).real,
-        )
-        self._others = Reconciler(
-            self.name,
-            self._reconcile,
-            context.backoff(),
-            clock=cluster_clock.of(context.clock).real,
-        )
-        self._granting = Reconciler(
-            "gateway-grants",
-            self._grant,
-            context.backoff(),
-            clock=cluster_clock.of(context.clock).real,
-        )
+        self._routes = context.reconciler("gateway-routes", self._reconcile)
+        self._others = context.reconciler(self.name, self._reconcile)
+        self._granting = context.reconciler("gateway-grants", self._grant)
         self._unsubscribes: list[Callable[[], None]] = []
         self._tasks = TaskSet(self.name)
 

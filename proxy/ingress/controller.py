@@ -4,12 +4,11 @@ import contextlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from podling.aiokit import cluster_clock
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.errors import AlreadyExists, NotFound
 from podling.kube.objects.meta import Object
@@ -71,12 +70,7 @@ class IngressController:
         self._reported: set[tuple[str, Problem]] = set()
         self._backend_problems: dict[str, tuple[Ingress, list[Problem]]] = {}
         self._settling = Settling(self._plan)
-        self._reconciler = Reconciler(
-            self.name,
-            self._reconcile,
-            context.backoff(),
-            clock=cluster_clock.of(context.clock).real,
-        )
+        self._reconciler = context.reconciler(self.name, self._reconcile)
         self._subscriptions = contextlib.ExitStack()
         self._tasks = TaskSet(self.name)
 

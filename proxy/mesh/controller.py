@@ -3,12 +3,11 @@
 import contextlib
 from collections.abc import Iterator
 
-from podling.aiokit import cluster_clock
 from podling.aiokit.components import Component
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
@@ -74,12 +73,7 @@ class MeshController:
         self._catalog = Catalog(context.informers, self._settling.changed)
         self._sources = Sources(context.informers, self._catalog.put_route, self._settling.changed)
         self._served = api.preferred_kinds(())
-        self._reconciler = Reconciler(
-            self.name,
-            self._reconcile,
-            context.backoff(),
-            clock=cluster_clock.of(context.clock).real,
-        )
+        self._reconciler = context.reconciler(self.name, self._reconcile)
         self._subscriptions = contextlib.ExitStack()
         self._tasks = TaskSet(self.name)
 

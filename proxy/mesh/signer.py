@@ -6,7 +6,7 @@ from functools import cached_property
 
 from podling.aiokit import cluster_clock
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.proxy.mesh import authority, callers, names
@@ -35,12 +35,7 @@ class Signer:
         self._secret = secret
         self._requests = context.informers.informer(_KIND)
         self._pods = context.informers.informer(kinds.POD)
-        self._reconciler = Reconciler(
-            self.name,
-            self._reconcile,
-            context.backoff(),
-            clock=cluster_clock.of(context.clock).real,
-        )
+        self._reconciler = context.reconciler(self.name, self._reconcile)
         self._unsubscribe: Callable[[], None] = lambda: None
 
     async def start(self) -> None:

@@ -24,12 +24,12 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     Tolerances,
 )
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
 from podling.kube.client.transport import TransportError
 from podling.kube.control.event_recorder import NORMAL, WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, label_selectors, meta, quantity, timestamps
 from podling.kube.objects.errors import ApiError, Conflict, NotFound
@@ -92,7 +92,7 @@ class Report:
         self._recorder.event(self.autoscaler, NORMAL, reason, message)
 
 
-class HorizontalPodAutoscalerController:
+class HorizontalPodAutoscalerController(KeyController):
     """Periodically scales the target of each HorizontalPodAutoscaler, and writes the HPA's
     status.
     """
@@ -106,6 +106,7 @@ class HorizontalPodAutoscalerController:
         served: ServedKinds,
         config: AutoscalerConfig,
     ) -> None:
+        super().__init__(context, workers)
         self._context = context
         self._served = served
         self._config = config
@@ -116,18 +117,9 @@ class HorizontalPodAutoscalerController:
         self._histories: dict[str, History] = {}
         self._selectors: dict[str, LabelSelector] = {}
         """The selector of the pods that each HPA scales, by the HPA's key."""
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._autoscalers, self._changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _changed(self, key: str) -> None:
         """Enqueue an HPA that was added, removed or had its spec changed. Status changes are

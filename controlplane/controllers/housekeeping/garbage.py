@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.housekeeping.owner_graph import (
     FOREGROUND,
     ORPHAN,
@@ -22,7 +23,7 @@ from podling.controlplane.controllers.housekeeping.owner_graph import (
 from podling.controlplane.controllers.housekeeping.owner_lookup import Owner, OwnerLookup
 from podling.controlplane.controllers.served_kinds import PERIOD, ServedKinds
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
@@ -57,7 +58,7 @@ def plan_dependent(
     return GarbagePlan(delete="Background")
 
 
-class GarbageCollector:
+class GarbageCollector(KeyController):
     """Deletes objects whose owners are gone, and finishes orphan and foreground deletions, by
     UID.
     """
@@ -65,24 +66,21 @@ class GarbageCollector:
     name = "garbage"
 
     def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+        super().__init__(context, workers)
         self._context = context
         self._client = context.client
         self._served = served
         self._graph = OwnerGraph()
         self._owners = OwnerLookup(context, self._graph, served)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._owners.start()
         await self._served.observe(self.observe)
-        await self._reconciler.start()
 
     async def stop(self) -> None:
         self._served.end(self.observe)
         self._owners.stop()
-        await self._reconciler.stop()
+        await super().stop()
 
     def observe(self, kind: Kind, informer: Informer, key: str) -> None:
         """Update the owner graph for a changed object, and enqueue the UIDs that it affects."""

@@ -13,15 +13,15 @@ from collections.abc import Sequence
 from podling.controlplane.controllers import batches
 from podling.controlplane.controllers.batches import FAILURES, Failure
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.housekeeping.namespace_conditions import (
     Remaining,
     plan_conditions,
 )
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import Conflict, NotFound
@@ -47,30 +47,25 @@ def deletion_order(served: Sequence[Kind]) -> list[Kind]:
     return sorted(namespaced, key=lambda kind: weight.get(kind, 0))
 
 
-class NamespaceController:
+class NamespaceController(KeyController):
     """Deletes the contents of each terminating namespace, and then removes its finalizer."""
 
     name = "namespace"
 
     def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+        super().__init__(context, workers)
         self._context = context
         self._client = context.client
         self._served = served
         self._namespaces = context.informers.informer(kinds.NAMESPACE)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._namespaces, self._reconciler.enqueue)
         await self._served.observe(self._content_changed)
-        await self._reconciler.start()
 
     async def stop(self) -> None:
-        self._subscriptions.end()
         self._served.end(self._content_changed)
-        await self._reconciler.stop()
+        await super().stop()
 
     def _content_changed(self, kind: Kind, informer: Informer, key: str) -> None:
         """Enqueue a terminating namespace when its last object is gone."""

@@ -7,10 +7,10 @@ the controllers serviceaccount and root-ca-publisher.
 """
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
@@ -49,7 +49,7 @@ def root_ca(namespace: str, certificate: str) -> Object:
     }
 
 
-class NamespaceContentsController:
+class NamespaceContentsController(KeyController):
     """Maintains the `default` ServiceAccount and the `kube-root-ca.crt` ConfigMap of each
     namespace.
     """
@@ -58,25 +58,17 @@ class NamespaceContentsController:
 
     def __init__(self, context: ControllerContext, workers: int, certificate: str) -> None:
         """`certificate` is the root CA certificate in PEM. If it is empty, none is published."""
+        super().__init__(context, workers)
         self._client = context.client
         self._certificate = certificate
         self._namespaces = context.informers.informer(kinds.NAMESPACE)
         self._accounts = context.informers.informer(kinds.SERVICE_ACCOUNT)
         self._config_maps = context.informers.informer(kinds.CONFIG_MAP)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._namespaces, self._reconciler.enqueue)
         await self._watch(self._accounts, DEFAULT_ACCOUNT)
         await self._watch(self._config_maps, ROOT_CA)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     async def _watch(self, informer: Informer, name: str) -> None:
         def changed(key: str) -> None:

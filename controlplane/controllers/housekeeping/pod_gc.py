@@ -8,10 +8,10 @@ Source: the Kubernetes document "Pod Lifecycle: garbage collection of Pods".
 
 from podling.controlplane.controllers import pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import MIRROR, Object
@@ -21,7 +21,7 @@ UNSCHEDULED = "(unscheduled)"
 """The key for pods that are deleted before they have a node; no node can have this name."""
 
 
-class PodGcController:
+class PodGcController(KeyController):
     """Deletes the pods that are bound to nodes that no longer exist. Its keys are node names."""
 
     name = "pod-gc"
@@ -30,25 +30,17 @@ class PodGcController:
         """`quarantine` is the seconds that a missing node is given to come back under the same
         name.
         """
+        super().__init__(context, workers)
         self._context = context
         self._client = context.client
         self._quarantine = quarantine
         self._nodes = context.informers.informer(kinds.NODE)
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(NODE_INDEX, by_node)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._nodes, self._node_changed)
         await self._subscriptions.relate(self._pods, self._bound_to_nothing, self._node_changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _node_changed(self, name: str) -> None:
         if name == UNSCHEDULED:

@@ -6,9 +6,9 @@ Source: the page "Pod Lifecycle", section "Garbage collection of Pods"; pkg/cont
 from contextlib import suppress
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
@@ -23,29 +23,21 @@ def by_end(pod: Object) -> list[str]:
     return [FINISHED] if pod_state.is_finished(pod) else []
 
 
-class FinishedPodsController:
+class FinishedPodsController(KeyController):
     """Deletes the oldest finished pods when there are too many. Its only key is FINISHED."""
 
     name = "pod-gc-finished"
 
     def __init__(self, context: ControllerContext, threshold: int) -> None:
         """`threshold` is the number of finished pods to keep; 0 keeps all."""
+        super().__init__(context)
         self._client = context.client
         self._threshold = threshold
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(FINISHED_INDEX, by_end)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.relate(self._pods, by_end, self._count_soon)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _count_soon(self, key: str) -> None:
         self._reconciler.enqueue_soon(key, SETTLE_SECONDS)

@@ -9,12 +9,12 @@ Source: the page "Resource Quotas", pkg/controller/resourcequota.
 from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NAMESPACE_INDEX, by_namespace
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
 from podling.kube.control.informer import Informer
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, resource_lists
 from podling.kube.objects.errors import NotFound
@@ -32,30 +32,25 @@ time.
 """
 
 
-class ResourceQuotaController:
+class ResourceQuotaController(KeyController):
     """Recomputes the status of each ResourceQuota from the objects in its namespace."""
 
     name = "resourcequota"
 
     def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+        super().__init__(context, workers)
         self._context = context
         self._served = served
         self._quotas = context.informers.informer(kinds.RESOURCE_QUOTA)
         self._quotas.add_index(NAMESPACE_INDEX, by_namespace)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._quotas, self._quota_changed)
         await self._served.observe(self._object_changed)
-        await self._reconciler.start()
 
     async def stop(self) -> None:
         self._served.end(self._object_changed)
-        self._subscriptions.end()
-        await self._reconciler.stop()
+        await super().stop()
 
     def _quota_changed(self, key: str) -> None:
         """Enqueue a quota, immediately if its status is outdated, since API servers refuse writes

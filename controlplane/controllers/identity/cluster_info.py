@@ -13,9 +13,9 @@ import json
 from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.errors import AlreadyExists, NotFound
 from podling.kube.objects.meta import Object
@@ -68,13 +68,14 @@ def end_of(secret: Object) -> float:
         return 0.0
 
 
-class ClusterInfoController:
+class ClusterInfoController(KeyController):
     """Maintains the `cluster-info` ConfigMap, and deletes expired bootstrap tokens."""
 
     name = "cluster-info"
 
     def __init__(self, context: ControllerContext, server: str, ca: str) -> None:
         """`server` is the API server's URL, and `ca` is its root CA certificate in PEM."""
+        super().__init__(context, clock=context.time.real)
         self._client = context.client
         self._clock = context.time.real
         self._content = kubeconfig(server, ca)
@@ -82,24 +83,15 @@ class ClusterInfoController:
         self._tokens = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
         )
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time.real
-        )
-        self._subscriptions = Subscriptions()
         self._key = meta.join_key(NAMESPACE, NAME)
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._config_maps, self._changed)
         await self._subscriptions.add(self._tokens, lambda _: self._reconciler.enqueue(self._key))
         self._reconciler.enqueue(self._key)
-        await self._reconciler.start()
 
     def clock_jumped(self) -> None:
         self._reconciler.expedite()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _changed(self, key: str) -> None:
         if key == self._key:

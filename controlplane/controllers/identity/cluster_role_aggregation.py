@@ -3,14 +3,14 @@ select.
 """
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.cluster_roles import aggregated_rules
 
 
-class ClusterRoleAggregationController:
+class ClusterRoleAggregationController(KeyController):
     """Keeps the rules of each aggregated ClusterRole equal to those of the roles that it
     selects.
     """
@@ -18,21 +18,13 @@ class ClusterRoleAggregationController:
     name = "clusterrole-aggregation"
 
     def __init__(self, context: ControllerContext) -> None:
+        super().__init__(context)
         self._client = context.client
         self._roles = context.informers.informer(kinds.CLUSTER_ROLE)
         self._aggregated: set[str] = set()
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._roles, self._role_changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _role_changed(self, key: str) -> None:
         """Enqueue all aggregated roles, since any of them may select the changed role or have

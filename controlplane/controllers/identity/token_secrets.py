@@ -14,9 +14,9 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
@@ -64,7 +64,7 @@ def claims(secret: Object, account: Object) -> Object:
     }
 
 
-class TokenSecretsController:
+class TokenSecretsController(KeyController):
     """Fills in each service account token Secret, and deletes those whose account is gone."""
 
     name = "serviceaccount-token"
@@ -73,6 +73,7 @@ class TokenSecretsController:
         """`key` is the PEM key that the API servers sign tokens with, and `ca` is the root CA
         certificate.
         """
+        super().__init__(context)
         self._client = context.client
         self._ca = ca
         loaded = serialization.load_pem_private_key(key, password=None)
@@ -83,19 +84,10 @@ class TokenSecretsController:
         self._secrets = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
         )
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._secrets, self._reconciler.enqueue)
         await self._subscriptions.add(self._accounts, self._account_changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _account_changed(self, key: str) -> None:
         for secret in self._secrets.objects():

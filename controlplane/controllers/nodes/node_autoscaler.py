@@ -17,14 +17,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import node_fit, taints
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
 from podling.controlplane.controllers.nodes.node_fit import Host
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import NotFound, TooManyRequests
 from podling.kube.objects.meta import Object
@@ -48,7 +48,7 @@ class NodeAutoscalerConfig:
     """Seconds to wait for a new instance's node."""
 
 
-class NodeAutoscaler:
+class NodeAutoscaler(KeyController):
     """Adds and removes nodes through the cloud provider. Its only key stands for the whole
     cluster.
     """
@@ -58,6 +58,7 @@ class NodeAutoscaler:
     def __init__(
         self, context: ControllerContext, config: NodeAutoscalerConfig, provider: CloudProvider
     ) -> None:
+        super().__init__(context, clock=context.time.real)
         self._context = context
         self._config = config
         self._provider = provider
@@ -67,19 +68,10 @@ class NodeAutoscaler:
         self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
         self._unneeded_since: dict[str, float] = {}
         self._starting_since: dict[str, float] = {}
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time.real
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._pods, self._pod_changed)
         self._reconciler.enqueue(self.name)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _pod_changed(self, key: str) -> None:
         pod = self._pods.get(key)

@@ -6,10 +6,10 @@ from collections.abc import Collection
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -113,30 +113,22 @@ def plan_network(range_: Range, node: str, taken: Collection[str]) -> str | None
     return allocator.free_part(node)
 
 
-class NodeIpamController:
+class NodeIpamController(KeyController):
     """Allocates a pod CIDR to each node, one node at a time."""
 
     name = "node-ipam"
 
     def __init__(self, context: ControllerContext, range_: Range) -> None:
+        super().__init__(context)
         self._context = context
         self._range = range_
         self._nodes = context.informers.informer(kinds.NODE)
         self._allocator = Allocator(range_)
         self._waiting: dict[str, None] = {}
         """Nodes for which no subnet was left, in order of arrival."""
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._nodes, self._node_changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _node_changed(self, name: str) -> None:
         node = self._nodes.view(name)

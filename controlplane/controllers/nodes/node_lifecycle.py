@@ -17,13 +17,13 @@ import logging
 from dataclasses import dataclass
 
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import NORMAL
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
@@ -88,7 +88,7 @@ def _unknown(listed: list[Object], type_: str, now: float) -> list[Object]:
     return conditions.set_condition(listed, type_, "Unknown", reason, text, now)
 
 
-class NodeLifecycleController:
+class NodeLifecycleController(KeyController):
     """Marks nodes that stop sending heartbeats as Unknown, and keeps their health taints up to
     date.
     """
@@ -99,6 +99,7 @@ class NodeLifecycleController:
         self, context: ControllerContext, workers: int, grace: float, *, partitions: bool
     ) -> None:
         """`grace` is the seconds without a Lease renewal after which a node counts as silent."""
+        super().__init__(context, workers, clock=context.time.real)
         self._context = context
         self._client = context.client
         self._grace = grace
@@ -117,19 +118,10 @@ class NodeLifecycleController:
         self._unhealthy: set[str] = set()
         #: Silent nodes whose Ready=Unknown was seen: any later change is their kubelet's.
         self._declared: set[str] = set()
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time.real
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._leases, self._lease_changed)
         await self._subscriptions.add(self._nodes, self._node_changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _lease_changed(self, key: str) -> None:
         namespace, name = meta.split_key(key)

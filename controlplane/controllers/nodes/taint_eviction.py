@@ -11,12 +11,12 @@ from dataclasses import dataclass
 
 from podling.controlplane.controllers import pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import conditions, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
@@ -66,7 +66,7 @@ def _arrival(pod: Object) -> float:
     return timestamps.parse_time(bound or meta.metadata(pod)["creationTimestamp"])
 
 
-class TaintEvictionController:
+class TaintEvictionController(KeyController):
     """Deletes each pod whose toleration of its node's NoExecute taints is missing or has run
     out.
     """
@@ -74,6 +74,7 @@ class TaintEvictionController:
     name = "taint-eviction"
 
     def __init__(self, context: ControllerContext, workers: int, *, partitions: bool) -> None:
+        super().__init__(context, workers)
         self._partitions = partitions
         self._context = context
         self._nodes = context.informers.informer(kinds.NODE)
@@ -83,22 +84,13 @@ class TaintEvictionController:
         self._evicting: set[str] = set()
         #: The monotonic time at which each pod to be evicted was first seen on a tainted node.
         self._noticed: dict[str, float] = {}
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._nodes, self._node_changed)
         await self._subscriptions.add(self._pods, self._pod_changed)
-        await self._reconciler.start()
 
     def clock_jumped(self) -> None:
         self._reconciler.expedite()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _node_changed(self, name: str) -> None:
         node = self._nodes.view(name)

@@ -10,12 +10,12 @@ from contextlib import suppress
 from random import Random
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import Ports
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import generated_names, meta
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.kube.objects.meta import Object
@@ -110,33 +110,25 @@ def _slice(found: Object, family: str, ports: Ports, listed: list[Object]) -> Ob
     }
 
 
-class EndpointsMirroringController:
+class EndpointsMirroringController(KeyController):
     """Keeps the mirrored EndpointSlices of each Endpoints object up to date."""
 
     name = "endpoints-mirroring"
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
+        super().__init__(context, workers)
         self._client = context.client
         self._recorder = context.recorder
         self._services = context.informers.informer(kinds.SERVICE)
         self._endpoints = context.informers.informer(kinds.ENDPOINTS)
         self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
         self._slices.add_index(MIRROR_INDEX, by_mirrored_service)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         enqueue = self._reconciler.enqueue
         await self._subscriptions.relate(self._slices, by_mirrored_service, enqueue)
         await self._subscriptions.add(self._services, enqueue)
         await self._subscriptions.add(self._endpoints, enqueue)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     async def _reconcile(self, key: str) -> Result:
         found, service = self._endpoints.get(key), self._services.get(key)

@@ -8,12 +8,12 @@ Source: the page "Service", section "Endpoints (deprecated)"; pkg/controller/end
 from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import HEADLESS, Ports
 from podling.controlplane.controllers.services.endpointslice import SERVICE_INDEX, by_service
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.kube.objects.meta import Object
@@ -90,12 +90,13 @@ def _ports(ports: Ports) -> Object:
     return {"ports": shown} if shown else {}
 
 
-class EndpointsController:
+class EndpointsController(KeyController):
     """Keeps the Endpoints object of each Service in sync with its EndpointSlices."""
 
     name = "endpoints"
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
+        super().__init__(context, workers)
         self._client = context.client
         self._services = context.informers.informer(kinds.SERVICE)
         self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
@@ -103,21 +104,12 @@ class EndpointsController:
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._abandoned: dict[str, str] = {}
         """The UID of the Endpoints that a Service had when it was deleted, by the Service's key."""
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         enqueue = self._reconciler.enqueue
         await self._subscriptions.relate(self._slices, by_service, enqueue)
         await self._subscriptions.add(self._services, self._service_changed)
         await self._subscriptions.add(self._endpoints, enqueue)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _service_changed(self, key: str) -> None:
         """Enqueue a Service. If it was deleted, note its Endpoints for deletion.

@@ -8,13 +8,13 @@ from random import Random
 
 from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.expected_writes import ExpectedWrites
-from podling.controlplane.controllers.relations import Subscriptions
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import Ports
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import generated_names, label_selectors, meta
 from podling.kube.objects.errors import Invalid
 from podling.kube.objects.meta import Object
@@ -162,12 +162,13 @@ def _new_slice(
     }
 
 
-class EndpointSliceController:
+class EndpointSliceController(KeyController):
     """Keeps the EndpointSlices of each Service in sync with the pods that it selects."""
 
     name = "endpointslice"
 
     def __init__(self, context: ControllerContext, workers: int, capacity: int) -> None:
+        super().__init__(context, workers)
         self._context = context
         self._client = context.client
         self._capacity = capacity
@@ -180,25 +181,16 @@ class EndpointSliceController:
         self._pods.add_index(indexes.NODE_INDEX, indexes.by_node)
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._writes = ExpectedWrites(context, kinds.ENDPOINT_SLICE)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
         self._zones: dict[str, str] = {}
         """The zone of each node that has one."""
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         enqueue = self._reconciler.enqueue
         await self._subscriptions.add(self._nodes, self._note_zone)
         await self._subscriptions.add(self._slices, self._writes.observe)
         await self._subscriptions.relate(self._slices, by_service, enqueue)
         await self._subscriptions.relate(self._pods, self._selecting, enqueue)
         await self._subscriptions.add(self._services, enqueue)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _selecting(self, pod: Object) -> list[str]:
         """The Services that select a pod."""

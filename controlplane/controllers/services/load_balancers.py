@@ -8,10 +8,10 @@ from collections.abc import Collection
 from ipaddress import IPv4Network
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, Result
+from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
@@ -51,12 +51,13 @@ def _ingress(service: Object) -> list[str]:
     return [point.get("ip") or "" for point in points]
 
 
-class LoadBalancerController:
+class LoadBalancerController(KeyController):
     """Allocates addresses to LoadBalancer Services, one Service at a time."""
 
     name = "load-balancers"
 
     def __init__(self, context: ControllerContext, pool: IPv4Network) -> None:
+        super().__init__(context)
         self._context = context
         self._pool = pool
         self._services = context.informers.informer(kinds.SERVICE)
@@ -64,18 +65,9 @@ class LoadBalancerController:
         self._given: dict[str, str] = {}
         #: Services without an address, and why.
         self._waiting: dict[str, str] = {}
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._services, self._changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _changed(self, key: str) -> None:
         for each in (key, *self._waiting):  # An address may have become free.

@@ -11,13 +11,13 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Subscriptions
+from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.storage import attachment_plan
 from podling.controlplane.controllers.storage.attachment_caches import AttachmentCaches, listed_as
 from podling.controlplane.controllers.storage.attachment_plan import Plan, Site, Step
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta
 from podling.kube.objects.csi_volumes import VOLUME
 from podling.kube.objects.errors import ApiError, NotFound
@@ -39,33 +39,25 @@ class _Memory:
     """The UID of each pod that has been warned, with the message."""
 
 
-class AttachDetachController:
+class AttachDetachController(KeyController):
     """Reconciles the attachments of each CSI volume with the pods that use it."""
 
     name = "attach-detach"
 
     def __init__(self, context: ControllerContext) -> None:
+        super().__init__(context)
         self._context = context
         self._client = context.client
         self._caches = AttachmentCaches(context.informers)
         self._memories: dict[str, _Memory] = {}
         # With more workers, the volumes of a node would only conflict over its status.
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         for informer, _ in self._caches.relations:
             await informer.wait_synced()
         for informer, relate in self._caches.relations:
             await self._subscriptions.relate(informer, relate, self._reconciler.enqueue)
         await self._subscriptions.add(self._caches.nodes, self._node_changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def clock_jumped(self) -> None:
         self._reconciler.expedite()

@@ -8,9 +8,10 @@ import contextlib
 from collections.abc import Mapping
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.relations import Relate, Subscriptions
+from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.relations import Relate
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Reconciler, RequeueAfter, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
@@ -75,12 +76,13 @@ returns the keys in use.
 """
 
 
-class InUseProtectionController:
+class InUseProtectionController(KeyController):
     """Removes the protection finalizer from deleted objects of one `PROTECTED` kind once unused."""
 
     def __init__(self, context: ControllerContext, kind: Kind, workers: int) -> None:
         self._finalizer, uses = PROTECTED[kind]
         self.name = self._finalizer.rpartition("/")[2]
+        super().__init__(context, workers)
         self._kind = kind
         self._client = context.client
         self._objects = context.informers.informer(kind)
@@ -88,20 +90,11 @@ class InUseProtectionController:
         self._users = [(context.informers.informer(user), uses[user]) for user in uses]
         for informer, relate in self._users:
             informer.add_index(self._index, relate)
-        self._reconciler = Reconciler(
-            self.name, self._reconcile, context.backoff(), workers=workers, clock=context.time
-        )
-        self._subscriptions = Subscriptions()
 
-    async def start(self) -> None:
+    async def _subscribe(self) -> None:
         await self._subscriptions.add(self._objects, self._changed)
         for informer, relate in self._users:
             await self._subscriptions.relate(informer, relate, self._changed)
-        await self._reconciler.start()
-
-    async def stop(self) -> None:
-        self._subscriptions.end()
-        await self._reconciler.stop()
 
     def _changed(self, key: str) -> None:
         if self._waits(self._objects.get(key)):
