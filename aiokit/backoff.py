@@ -1,4 +1,4 @@
-"""Capped exponential backoff with jitter.
+"""Capped exponential backoff, with or without jitter.
 
 With `Backoff(first=0.1, cap=1.0, rng=Random(0))`, the upper bounds of successive delays are 0.1,
 0.2, 0.4, 0.8, 1.0 and 1.0 seconds. Each delay is drawn from the upper half of its bound, so that
@@ -20,7 +20,8 @@ class Backoff:
     """Upper bound of the first delay, in seconds; must be above zero."""
     cap: float
     """Upper bound of any delay, in seconds; at least `first`."""
-    rng: "random.Random"
+    rng: "random.Random | None" = None
+    """The source of jitter. Without one, each delay equals its bound."""
     factor: float = 2.0
     _failures: int = field(default=0, init=False)
 
@@ -30,7 +31,7 @@ class Backoff:
         # Beyond the cap the exponent must not grow: factor**10_000 overflows.
         if bound < self.cap:
             self._failures += 1
-        return bound * self.rng.uniform(0.5, 1.0)
+        return bound if self.rng is None else bound * self.rng.uniform(0.5, 1.0)
 
     def reset(self) -> None:
         """Record a success, so that the next failure starts from `first` again."""

@@ -16,6 +16,8 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Final, Self, TypeVar
 from weakref import WeakKeyDictionary
 
+from podling.aiokit.backoff import Backoff
+
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
@@ -43,7 +45,7 @@ async def restarting(work: Callable[[], Awaitable[object]]) -> None:
     """Run `work` until it returns, and start it again after each failure."""
     task = asyncio.current_task()
     assert task is not None
-    pause = FIRST_RESTART
+    backoff = Backoff(FIRST_RESTART, LAST_RESTART)
     while True:
         began = task.get_loop().time()
         try:
@@ -53,10 +55,10 @@ async def restarting(work: Callable[[], Awaitable[object]]) -> None:
             if task.cancelling():
                 raise
             if task.get_loop().time() - began > LAST_RESTART:
-                pause = FIRST_RESTART
+                backoff.reset()
+            pause = backoff.next()
             log.exception("task %s failed, and restarts in %g s: %r", task.get_name(), pause, error)
         await asyncio.sleep(pause)
-        pause = min(2 * pause, LAST_RESTART)
 
 
 class TaskSet:

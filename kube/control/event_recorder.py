@@ -8,11 +8,13 @@ import asyncio
 import copy
 import itertools
 import logging
+import math
 from collections import Counter, OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from podling.aiokit import cluster_clock
+from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -177,7 +179,7 @@ class EventRecorder:
         """Write one Event, retrying transient failures up to `TRIES` times. Raises ApiError or
         TransportError.
         """
-        pause = FIRST_PAUSE
+        backoff = Backoff(FIRST_PAUSE, cap=math.inf)
         for attempt in range(TRIES):
             try:
                 await self._write_once(series)
@@ -185,8 +187,7 @@ class EventRecorder:
                 refused = isinstance(error, ApiError) and error.code not in _TRANSIENT
                 if refused or attempt == TRIES - 1:
                     raise
-                await asyncio.sleep(pause)
-                pause *= 2
+                await asyncio.sleep(backoff.next())
             else:
                 return
 

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from podling.aiokit import cluster_clock
+from podling.aiokit.backoff import Backoff
 from podling.aiokit.clock import WallClock, next_beat
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -133,12 +134,13 @@ class LeaderElector:
             await self._release()
 
     async def _compete(self) -> None:
-        pause = FIRST_RETRY
+        backoff = Backoff(2 * FIRST_RETRY, self._config.retry_period)
         while True:
             if await self._try(self._config.request_timeout):
                 await self._be_leader()
-            pause = min(self._config.retry_period, pause * 2 if self._unknown else FIRST_RETRY)
-            await asyncio.sleep(pause if self._unknown else self._until_next_look())
+            if not self._unknown:
+                backoff.reset()
+            await asyncio.sleep(backoff.next() if self._unknown else self._until_next_look())
 
     def _until_next_look(self) -> float:
         """Return the seconds until the next attempt: `retry_period`, or less if the lease expires

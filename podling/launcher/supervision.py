@@ -13,6 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from podling.aiokit.backoff import Backoff
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
@@ -75,13 +76,14 @@ def supervise(layout: Layout) -> None:
     process_lock.hold(layout.lock(NAME))
     # An exception, so that `subprocess.call` ends an `up` that is under way.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-    interval = INTERVAL
+    backoff = Backoff(2 * INTERVAL, INTERVAL_MAX)
     while True:
         names = (fork_client.NAME, *cluster_file.load(layout.cluster_file).process_names)
         missing = any(process_lock.holder(layout.lock(name)) is None for name in names)
         failed = missing and subprocess.call(command(layout, "up", f"--timeout={UP_SECONDS}"))
-        interval = min(2 * interval, INTERVAL_MAX) if failed else INTERVAL
-        signal.sigtimedwait((), interval)
+        if not failed:
+            backoff.reset()
+        signal.sigtimedwait((), backoff.next() if failed else INTERVAL)
 
 
 def start_service(layout: Layout) -> bool:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any
 
+from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet, restarting
 from podling.controlplane.apiserver.aggregation.availability import (
     AVAILABLE,
@@ -96,7 +97,7 @@ class Backend:
             await self._client.close()
 
     async def _keep_checking(self) -> None:
-        delay = RETRY_FIRST
+        backoff = Backoff(2 * RETRY_FIRST, RETRY_CAP)
         while True:
             self._woken.clear()
             try:
@@ -106,10 +107,11 @@ class Backend:
                 verdict, self.forwarder.addresses = error.condition, ()
                 self._publish(stale=True)
             settled = await self._report(verdict) and verdict.reason != "FailedDiscoveryCheck"
-            delay = RETRY_FIRST if settled else min(2 * delay, RETRY_CAP)
+            if settled:
+                backoff.reset()
             await asyncio.sleep(CHECK_GAP)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_PERIOD if settled else delay):
+                async with asyncio.timeout(CHECK_PERIOD if settled else backoff.next()):
                     await self._woken.wait()
 
     async def _check(self) -> None:

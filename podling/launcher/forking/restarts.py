@@ -6,6 +6,8 @@ A process that exits with 0 or is ended by SIGKILL or SIGTERM was stopped on pur
 
 from signal import SIGKILL, SIGTERM
 
+from podling.aiokit.backoff import Backoff
+
 ON_PURPOSE = (0, -SIGKILL, -SIGTERM)
 """The exit codes of an intentional stop, in the form of `os.waitstatus_to_exitcode`."""
 FIRST_DELAY, DELAY_MAX = 0.5, 30.0
@@ -23,7 +25,7 @@ class Restarts:
 
     def __init__(self) -> None:
         self._started: dict[str, float] = {}
-        self._delays: dict[str, float] = {}
+        self._backoffs: dict[str, Backoff] = {}
         self._due: dict[str, float] = {}
 
     @property
@@ -41,7 +43,7 @@ class Restarts:
         if started is None:
             return
         if exit_code in ON_PURPOSE or now - started >= HEALTHY_SECONDS:
-            self._delays.pop(name, None)
+            self._backoffs.pop(name, None)
         if exit_code not in ON_PURPOSE:
             self.failed(name, now)
 
@@ -49,9 +51,8 @@ class Restarts:
         """Record that a process crashed or failed to start, and schedule a retry with a longer
         delay.
         """
-        delay = self._delays.get(name, FIRST_DELAY)
-        self._delays[name] = min(2 * delay, DELAY_MAX)
-        self._due[name] = now + delay
+        backoff = self._backoffs.setdefault(name, Backoff(FIRST_DELAY, DELAY_MAX))
+        self._due[name] = now + backoff.next()
 
     def postpone(self, name: str, now: float) -> None:
         """Retry a blocked restart shortly, without increasing its backoff."""
