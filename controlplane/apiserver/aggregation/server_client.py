@@ -12,6 +12,7 @@ from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Upgrade
 from podling.aiokit.low_ports import actual_port
 from podling.aiokit.tls import verifying_context
+from podling.aiokit.tls_contexts import unverified_context
 from podling.controlplane.apiserver.aggregation.availability import Address
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
 from podling.controlplane.apiserver.users import MASTERS, User
@@ -125,8 +126,7 @@ class ServerClient:
         """Raises OSError if the `caBundle` or the client certificate cannot be used."""
         if self._context is None:
             if self._spec.get("insecureSkipTLSVerify"):
-                context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-                context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+                context = unverified_context()
             else:
                 try:
                     bundle = base64.b64decode(self._spec.get("caBundle") or "")

@@ -24,6 +24,7 @@ from podling.aiokit import http_upgrade
 from podling.aiokit.acceptor import Acceptor, PeerTimeouts, listen
 from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
 from podling.aiokit.tasks import OnDeath, TaskSet, contain
+from podling.aiokit.tls_contexts import serving_context
 from podling.controlplane.apiserver.authentication import web_socket_tokens
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends import web_socket_body
@@ -99,11 +100,7 @@ class HttpServerConfig:
 
 def server_context(files: TlsFiles) -> ssl.SSLContext:
     """Return a TLS context in which client certificates are optional. Raises OSError."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.load_cert_chain(files.certificate, files.key)
-    context.load_verify_locations(files.client_ca)
-    context.verify_mode = ssl.CERT_OPTIONAL
+    context = serving_context(files.certificate, files.key, files.client_ca, ssl.CERT_OPTIONAL)
     context.set_alpn_protocols(["http/1.1"])
     # Kubernetes' clients resume no sessions, and a ticket takes a third of a handshake's time.
     context.num_tickets = 0

@@ -4,6 +4,8 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.aiokit.tls_contexts import serving_context
+
 
 @dataclass(frozen=True, slots=True)
 class ServerCertificate:
@@ -18,13 +20,7 @@ class ServerCertificate:
 
     def context(self) -> ssl.SSLContext:
         """Return a TLS context for listeners that use the standard library. Raises OSError."""
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.minimum_version = ssl.TLSVersion.TLSv1_2
-        context.load_cert_chain(self.certificate, self.key)
-        if self.client_ca is not None:
-            context.load_verify_locations(self.client_ca)
-            context.verify_mode = ssl.CERT_REQUIRED
-        return context
+        return serving_context(self.certificate, self.key, self.client_ca, ssl.CERT_REQUIRED)
 
 
 class CertificateFiles:

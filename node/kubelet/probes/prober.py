@@ -6,7 +6,6 @@ success or failure, with a message.
 
 import asyncio
 import os
-import ssl
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
@@ -18,6 +17,7 @@ import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from podling.aiokit.low_ports import actual_port
+from podling.aiokit.tls_contexts import unverified_context
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.planning import pod_spec
@@ -66,11 +66,7 @@ class Prober:
 
     async def start(self) -> None:
         # Certificates are not checked, as upstream: the probe is whether the server answers.
-        # So the system's authorities, which take long to load, are not loaded.
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-        connector = aiohttp.TCPConnector(ssl=context, limit=0, force_close=True)
+        connector = aiohttp.TCPConnector(ssl=unverified_context(), limit=0, force_close=True)
         self._session = aiohttp.ClientSession(
             connector=connector, auto_decompress=False, cookie_jar=aiohttp.DummyCookieJar()
         )

@@ -30,6 +30,7 @@ from aiohttp import web
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, Gauge, generate_latest
 
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.aiokit.tls_contexts import serving_context
 from podling.aiokit.web_server import WebServer
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
@@ -125,12 +126,10 @@ class NodeApi:
         )
 
     def _tls(self) -> ssl.SSLContext:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.minimum_version = ssl.TLSVersion.TLSv1_2
-        context.load_cert_chain(self._config.certificate, self._config.key)
-        context.load_verify_locations(self._config.client_authority)
-        context.verify_mode = ssl.CERT_OPTIONAL
-        return context
+        config = self._config
+        return serving_context(
+            config.certificate, config.key, config.client_authority, ssl.CERT_OPTIONAL
+        )
 
     @web.middleware
     async def _authorize(self, request: web.Request, handler: Any) -> web.StreamResponse:

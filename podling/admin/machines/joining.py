@@ -19,6 +19,7 @@ from podling.admin.machines import tokens, tunnel_probe
 from podling.admin.machines.tokens import Token
 from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
+from podling.aiokit.tls_contexts import unverified_context
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.identity import certificates, credentials
 from podling.cluster.layout import Layout
@@ -141,10 +142,8 @@ def _route(host: str) -> tuple[str, str]:
 
 def _hello(server: str, token: Token, clock: WallClock) -> Hello:
     """Fetch the cluster's CA certificate, and trust it only if it matches the token's pin."""
-    unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
     try:
-        answer = ApiProbe(unverified).get(server, AGENT_PORT, "/v1/hello", PROBE_SECONDS)
+        answer = ApiProbe(unverified_context()).get(server, AGENT_PORT, "/v1/hello", PROBE_SECONDS)
         hello = msgspec.json.decode(answer, type=Hello)
     except (ProbeError, msgspec.DecodeError) as error:
         if isinstance(error.__cause__, TimeoutError) and _is_open(server, AGENT_PORT):

@@ -9,6 +9,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Any, Self
 
+from podling.aiokit.tls_contexts import mutual_context
 from podling.cluster.layout import ADMIN, Layout
 
 ERROR_TEXT_MAX = 500
@@ -38,8 +39,7 @@ class ApiProbe:
 
     @classmethod
     def of(cls, layout: Layout) -> "ApiProbe":
-        tls = ssl.create_default_context(cafile=layout.certificate("ca"))
-        tls.load_cert_chain(layout.certificate(ADMIN), layout.key(ADMIN))
+        tls = mutual_context(layout.certificate(ADMIN), layout.key(ADMIN), layout.certificate("ca"))
         return cls(tls)
 
     def get(self, address: str, port: int, path: str, timeout: float) -> bytes:

@@ -3,6 +3,7 @@
 import ssl
 from dataclasses import replace
 
+from podling.aiokit.tls_contexts import mutual_context
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state.cluster_file import Cluster, ReplicaEntry
@@ -13,9 +14,9 @@ def client_context(layout: Layout, identity: str) -> ssl.SSLContext:
     """Return a TLS context that trusts the cluster's CA and presents the certificate of
     `identity`.
     """
-    context = ssl.create_default_context(cafile=layout.certificate("ca"))
-    context.load_cert_chain(layout.certificate(identity), layout.key(identity))
-    return context
+    return mutual_context(
+        layout.certificate(identity), layout.key(identity), layout.certificate("ca")
+    )
 
 
 def replicas_transport(

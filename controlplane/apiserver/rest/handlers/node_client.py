@@ -14,6 +14,7 @@ from podling.aiokit import http_upgrade
 from podling.aiokit.http_upgrade import Upgrade, UpgradeError
 from podling.aiokit.links import HERE, INTACT, Links
 from podling.aiokit.tls import verifying_context
+from podling.aiokit.tls_contexts import unverified_context
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
 from podling.controlplane.apiserver.rest.handlers.proxy_targets import Target
 
@@ -89,7 +90,7 @@ class KubeletClient:
     async def forward_upgrade(
         self, method: str, target: Target, path: str, headers: Mapping[str, str]
     ) -> Upgrade:
-        context = self._context if target.is_node_agent else _unverified()
+        context = self._context if target.is_node_agent else unverified_context()
         return await self._upgrade(
             method, target.url + path, headers, context if target.scheme == "https" else None
         )
@@ -167,13 +168,6 @@ class KubeletClient:
             raise OSError(str(error)) from error
         async with response:
             yield _HttpAnswer(response, self._links, host)
-
-
-def _unverified() -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context
 
 
 class _HttpAnswer:
