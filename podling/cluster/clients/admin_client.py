@@ -6,7 +6,7 @@ import ssl
 from typing import Any, Self
 from urllib.parse import urlsplit
 
-from podling.cluster.clients.api_client import ApiProbe
+from podling.cluster.clients.api_client import HEADERS, NO_RESPONSE, ApiProbe, round_trip
 from podling.cluster.clients.idle_connections import IdleConnections
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -60,19 +60,14 @@ class AdminClient:
         connection = self._idle.take() or self.connect(timeout)
         if connection.sock is not None:
             connection.sock.settimeout(timeout)
-        data = None if body is None else json.dumps(body, separators=(",", ":")).encode()
-        headers = {"Content-Type": content_type, "Accept": accept, "User-Agent": "podling"}
+        data = b"" if body is None else json.dumps(body, separators=(",", ":")).encode()
+        headers = HEADERS | {"Content-Type": content_type, "Accept": accept}
         try:
-            connection.request(method, path, data, headers)
-            response = connection.getresponse()
-            text = response.read().decode(errors="replace")
-        except (OSError, http.client.HTTPException) as error:
-            connection.close()
+            response, content = round_trip(connection, method, path, data, headers)
+        except NO_RESPONSE as error:
             raise Unreachable(f"the cluster at {self.url} does not respond: {error}") from error
-        except BaseException:
-            connection.close()
-            raise
         self._idle.keep(connection)
+        text = content.decode(errors="replace")
         is_json = bool(text) and response.getheader("Content-Type", "").startswith(JSON)
         answer = json.loads(text) if is_json else text
         if response.status >= http.HTTPStatus.BAD_REQUEST:

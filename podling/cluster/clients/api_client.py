@@ -16,6 +16,7 @@ ERROR_TEXT_MAX = 500
 
 HEADERS = {"Content-Type": "application/json", "User-Agent": "podling"}
 """Fault rules spare this user agent."""
+NO_RESPONSE = (OSError, http.client.HTTPException)
 
 
 class ProbeError(Exception):
@@ -94,11 +95,8 @@ class ProbeSession:
             )
             self._connections[address, port] = connection
         try:
-            connection.request(method, path, body or None, HEADERS)
-            response = connection.getresponse()
-            answer = response.read()
-        except (OSError, http.client.HTTPException) as error:
-            connection.close()  # the next request reconnects
+            response, answer = round_trip(connection, method, path, body, HEADERS)
+        except NO_RESPONSE as error:
             raise ProbeError(f"{address}:{port} does not answer: {error}") from error
         if response.status not in (http.HTTPStatus.OK, http.HTTPStatus.CREATED):
             status, message = response.status, _message(answer)
@@ -107,6 +105,23 @@ class ProbeSession:
 
     def get_json(self, address: str, port: int, path: str) -> Any:
         return json.loads(self.get(address, port, path))
+
+
+def round_trip(
+    connection: http.client.HTTPSConnection,
+    method: str,
+    path: str,
+    body: bytes,
+    headers: dict[str, str],
+) -> tuple[http.client.HTTPResponse, bytes]:
+    """Send a request, and return the response with its whole body. Raises `NO_RESPONSE`."""
+    try:
+        connection.request(method, path, body or None, headers)
+        response = connection.getresponse()
+        return response, response.read()
+    except BaseException:
+        connection.close()  # Its state is unknown, so the next request must reconnect.
+        raise
 
 
 def _message(body: bytes) -> str:
