@@ -99,11 +99,23 @@ class _Connection(ResponseHandler):
 
 
 class _Connector(aiohttp.TCPConnector):
-    """A connector that limits concurrent connection attempts with the semaphore `handshakes`."""
+    """A connector that limits concurrent connection attempts with the semaphore `handshakes`.
+
+    It holds all uses of aiohttp's private attributes. aiohttp has no public setting for the class
+    of a connection, for a limit on handshakes alone, or for turning off its retry.
+    """
 
     def __init__(self, handshakes: asyncio.Semaphore, tls: ssl.SSLContext | None, keep: float):
         super().__init__(ssl=tls or False, limit=0, keepalive_timeout=keep)
         self._handshakes = handshakes
+        connection = partial(_Connection, loop=asyncio.get_running_loop())
+        self._factory = connection  # type: ignore[assignment] # a partial is invariant
+
+    def new_session(self, **options: Any) -> aiohttp.ClientSession:
+        """Return a session that never resends a PUT or DELETE, which may have taken effect."""
+        session = aiohttp.ClientSession(connector=self, **options)
+        session._retry_connection = False
+        return session
 
     async def _create_connection(
         self, req: aiohttp.ClientRequest, traces: list[Any], timeout: aiohttp.ClientTimeout
@@ -124,18 +136,12 @@ class _Server:
         self.links = config.links
         self._server_name = config.server_name or None
         self._connector = connector
-        connection = partial(_Connection, loop=asyncio.get_running_loop())
-        self._connector._factory = connection  # type: ignore[assignment] # a partial is invariant
-        self._session = aiohttp.ClientSession(
-            connector=self._connector,
+        self._session = connector.new_session(
             headers={"Accept-Encoding": "identity"} | _authorization(config.token),
             skip_auto_headers=("User-Agent", "Content-Type"),
             cookie_jar=aiohttp.DummyCookieJar(),
             max_field_size=65_536,  # Warnings have up to 4,096 characters of four bytes each.
         )
-        # aiohttp would resend a PUT or DELETE after a broken connection, but it may have taken
-        # effect.
-        self._session._retry_connection = False
         self.streams: set[_Stream] = set()
         self.heard = asyncio.get_running_loop().time()
         """The event loop time at which the last byte was received."""
