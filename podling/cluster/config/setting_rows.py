@@ -70,6 +70,8 @@ class Setting:
     """None if the setting is fixed when the cluster is created."""
     current: Callable[[Any], object] | None = None
     """Returns the value that a `Cluster` has, if that is not its field of the same name."""
+    works_in_memory: bool = True
+    """False if the setting needs a disk, other machines or real pods."""
 
 
 def setting(default: Any, section: Section, text: str = "", **details: Any) -> Any:

@@ -83,6 +83,7 @@ class CreationSettings:
         "one replica and one node.",
         metavar="ADDRESS",
         current=lambda cluster: cluster.machine and cluster.machine.address,
+        works_in_memory=False,
     )
     name: str = setting(
         "",
@@ -102,6 +103,7 @@ class CreationSettings:
         Section.SECURITY,
         "EncryptionConfiguration to copy into the cluster and use instead of a generated key.",
         path="file",
+        works_in_memory=False,
     )
     etcd_cafile: Path | None = setting(
         None,
@@ -132,6 +134,7 @@ class Settings:
         Section.CAPACITY,
         "Autoscale up to N nodes while pods are unschedulable (default: no autoscaling).",
         limits=(0, 64),
+        works_in_memory=False,
     )
     max_pods: int = setting(
         110,
@@ -224,6 +227,7 @@ class Settings:
         metavar="HTTP,HTTPS",
         check=local_ports.parse,
         restarts=Restart.NODES,
+        works_in_memory=False,
     )
     disable: str = setting(
         "",
@@ -243,6 +247,7 @@ class Settings:
         repeatable=True,
         check=lambda text: RegistrySettings.parse(text, ""),
         restarts=Restart.NODES,
+        works_in_memory=False,
     )
     insecure_registry: str = setting(
         "",
@@ -252,6 +257,7 @@ class Settings:
         repeatable=True,
         check=lambda text: RegistrySettings.parse("", text),
         restarts=Restart.NODES,
+        works_in_memory=False,
     )
     image_policy: str = setting(
         "",
@@ -261,6 +267,7 @@ class Settings:
         path="file",
         store=lambda path, _: image_policy_file.read(path),
         restarts=Restart.NODES,
+        works_in_memory=False,
     )
     """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
     pod_encryption: str = setting(
@@ -278,6 +285,7 @@ class Settings:
         "Directory that all machines mount at the same path. It backs the StorageClass "
         "podling-shared (default: none, so that class works only on a single machine).",
         path="directory",
+        works_in_memory=False,
     )
     static_tokens: str = setting(
         "",
@@ -326,6 +334,7 @@ class Settings:
         path="file",
         store=security_files.audit_policy,
         restarts=Restart.REPLICAS,
+        works_in_memory=False,
     )
     """The path of the file in a `ClusterSpec`, and its text in a `Cluster`."""
     audit_webhook_config_file: str = setting(
@@ -336,12 +345,14 @@ class Settings:
         path="file",
         store=security_files.audit_webhook,
         restarts=Restart.REPLICAS,
+        works_in_memory=False,
     )
     etcd_servers: str = setting(
         "",
         Section.ETCD,
         "Comma-separated URLs of an etcd cluster to use instead of the built-in store.",
         metavar="URL,...",
+        works_in_memory=False,
     )
 
 
