@@ -9,9 +9,8 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
-
-SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 
 
 class Port(NamedTuple):

@@ -7,14 +7,12 @@ from collections.abc import Callable, Mapping
 from podling.firewall import address_sets
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
-from podling.kube.objects import meta
-from podling.kube.objects.meta import Object
+from podling.kube.objects import endpoint_slices
 from podling.proxy.http_core.balancing import Address
 from podling.proxy.mesh import callers
 from podling.proxy.mesh.context import MeshContext
 from podling.proxy.mesh.names import ALLOWED_CALLERS, PREFIX
 from podling.proxy.mesh.plans import Meshed
-from podling.proxy.services.routing_table import SERVICE_NAME_LABEL
 
 UNKNOWN = "podling:unknown"
 """The identity of a pod that the node has not heard of. No rule allows it."""
@@ -23,11 +21,6 @@ IDENTITY_SECONDS, RESTRICTED_SECONDS = 1.0, 6.0
 would otherwise be refused.
 """
 _BY_SERVICE = "mesh-endpoints"
-
-
-def _service_of(endpoint_slice: Object) -> list[str]:
-    name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
-    return [meta.join_key(meta.namespace(endpoint_slice), name)] if name else []
 
 
 class Knowledge:
@@ -40,7 +33,7 @@ class Knowledge:
         self._node = context.routes.node.name
         self._objects = context.routes.informers.informer(kinds.SERVICE)
         self._slices = context.routes.informers.informer(kinds.ENDPOINT_SLICE)
-        self._slices.add_index(_BY_SERVICE, _service_of)
+        self._slices.add_index(_BY_SERVICE, endpoint_slices.by_service)
         self._endpoints: dict[str, dict[Address, str]] = {}
         self._news = asyncio.Event()
         self.close = self._slices.subscribe(self._slice_changed, existing=False)
@@ -116,6 +109,6 @@ class Knowledge:
 
     def _slice_changed(self, key: str) -> None:
         for state in self._slices.states(key):
-            for service in _service_of(state):
+            for service in endpoint_slices.by_service(state):
                 self._endpoints.pop(service, None)
         self.changed()

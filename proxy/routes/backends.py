@@ -5,12 +5,12 @@ from ipaddress import ip_address
 
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
-from podling.kube.objects import meta
+from podling.kube.objects import endpoint_slices
 from podling.kube.objects.meta import Object
 from podling.proxy.http_core.balancing import Endpoints
 from podling.proxy.http_core.table import Protocol, ServicePort
 from podling.proxy.services import routing_table
-from podling.proxy.services.routing_table import SERVICE_NAME_LABEL, Endpoint, ProxyNode
+from podling.proxy.services.routing_table import Endpoint, ProxyNode
 from podling.proxy.services.unsafe_addresses import is_machine_local
 
 APP_PROTOCOLS = {
@@ -30,11 +30,6 @@ def find_port(service: Object | None, port: int | str) -> Object | None:
     return next((one for one in tcp if one.get(field) == port), None)
 
 
-def _service_of(endpoint_slice: Object) -> list[str]:
-    name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
-    return [meta.join_key(meta.namespace(endpoint_slice), name)] if name else []
-
-
 class Backends:
     """Resolves Service ports. `changed` gets the key of each Service whose result may differ."""
 
@@ -45,7 +40,7 @@ class Backends:
         self._changed = changed
         self._services = informers.informer(kinds.SERVICE)
         self._slices = informers.informer(kinds.ENDPOINT_SLICE)
-        self._slices.add_index(_BY_SERVICE, _service_of)
+        self._slices.add_index(_BY_SERVICE, endpoint_slices.by_service)
         self._services.subscribe(changed, existing=False)
         self._slices.subscribe(self._slice_changed, existing=False)
 
@@ -77,5 +72,5 @@ class Backends:
 
     def _slice_changed(self, key: str) -> None:
         for state in self._slices.states(key):
-            for service in _service_of(state):
+            for service in endpoint_slices.by_service(state):
                 self._changed(service)

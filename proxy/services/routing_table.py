@@ -18,11 +18,11 @@ from itertools import compress
 from typing import Literal, NamedTuple
 
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 """The label of a Service that another proxy serves."""
-SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
 """The label of an EndpointSlice that is used only for DNS."""
 ZONE_LABEL = "topology.kubernetes.io/zone"

@@ -22,9 +22,9 @@ from podling.controlplane.apiserver.watch_cache.named_objects import NamedObject
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCache
 from podling.kube.kinds import API_SERVICE, ENDPOINT_SLICE, SERVICE
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
-SERVICE_NAME = "kubernetes.io/service-name"
 DISABLED = Condition(
     AVAILABLE, "False", "AggregationDisabled", "aggregation is turned off in this cluster"
 )
@@ -121,7 +121,7 @@ class Aggregator:
 
     def _service_changed(self, obj: Object) -> None:
         is_slice = "addressType" in obj
-        name = meta.labels(obj).get(SERVICE_NAME) if is_slice else meta.name(obj)
+        name = meta.labels(obj).get(SERVICE_NAME_LABEL) if is_slice else meta.name(obj)
         for backend, _ in self._backends.values():
             reference = backend.api_service["spec"]["service"]
             if (reference["namespace"], reference["name"]) == (meta.namespace(obj), name):
@@ -136,7 +136,7 @@ class Aggregator:
             for entry in self._cache.of(self._slices).snapshot(
                 self._slices.storage_range(namespace)
             )
-            if entry.labels.get(SERVICE_NAME) == name
+            if entry.labels.get(SERVICE_NAME_LABEL) == name
         ]
         return availability.addresses(reference, service.decode() if service else None, slices)
 

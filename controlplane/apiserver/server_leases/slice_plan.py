@@ -18,11 +18,11 @@ from typing import NamedTuple
 
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
 SERVICE = "kubernetes"
 NAMESPACE = "default"
-SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 PORT_NAME = "https"
 
 

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from podling.kube.objects import meta, pod_state
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
-SERVICE_NAME = "kubernetes.io/service-name"
 MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 HEADLESS = "service.kubernetes.io/headless"
 MANAGER = "endpointslice-controller.k8s.io"
@@ -118,9 +118,9 @@ def slice_labels(service: Object) -> dict[str, str]:
     labels = {
         name: value
         for name, value in meta.labels(service).items()
-        if name not in (SERVICE_NAME, MANAGED_BY, HEADLESS)
+        if name not in (SERVICE_NAME_LABEL, MANAGED_BY, HEADLESS)
     }
-    labels |= {SERVICE_NAME: meta.name(service), MANAGED_BY: MANAGER}
+    labels |= {SERVICE_NAME_LABEL: meta.name(service), MANAGED_BY: MANAGER}
     if (service.get("spec") or {}).get("clusterIP") == "None":
         labels[HEADLESS] = ""
     return labels

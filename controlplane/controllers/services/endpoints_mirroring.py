@@ -17,6 +17,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import generated_names, meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.errors import AlreadyExists, Forbidden, NotFound
 from podling.kube.objects.meta import Object
 
@@ -38,7 +39,7 @@ def by_mirrored_service(slice_: Object) -> list[str]:
     labels = meta.labels(slice_)
     if labels.get(endpoints.MANAGED_BY) != MANAGER:
         return []
-    return [meta.join_key(meta.namespace(slice_), labels.get(endpoints.SERVICE_NAME, ""))]
+    return [meta.join_key(meta.namespace(slice_), labels.get(SERVICE_NAME_LABEL, ""))]
 
 
 def plan_mirror(found: Object) -> tuple[list[Object], list[tuple[str, str]]]:
@@ -98,7 +99,7 @@ def _slice(found: Object, family: str, ports: Ports, listed: list[Object]) -> Ob
             "namespace": meta.namespace(found),
             "labels": {
                 **meta.labels(found),
-                endpoints.SERVICE_NAME: meta.name(found),
+                SERVICE_NAME_LABEL: meta.name(found),
                 endpoints.MANAGED_BY: MANAGER,
             },
             **({"annotations": copied} if copied else {}),

@@ -16,6 +16,7 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import generated_names, label_selectors, meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.errors import Invalid
 from podling.kube.objects.meta import Object
 
@@ -27,7 +28,7 @@ def by_service(slice_: Object) -> list[str]:
     labels = meta.labels(slice_)
     if labels.get(endpoints.MANAGED_BY) != endpoints.MANAGER:
         return []
-    return [meta.join_key(meta.namespace(slice_), labels.get(endpoints.SERVICE_NAME, ""))]
+    return [meta.join_key(meta.namespace(slice_), labels.get(SERVICE_NAME_LABEL, ""))]
 
 
 @dataclass(slots=True)

@@ -6,6 +6,7 @@ from podling.controlplane.apiserver.admission.attributes import Admission
 from podling.controlplane.apiserver.admission.dynamic.matching import Criteria
 from podling.kube.kinds import ENDPOINT_SLICE, LEASE, POD
 from podling.kube.objects import meta
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
 CONTROLLER_MANAGER = "system:kube-controller-manager"
@@ -30,7 +31,7 @@ def brings_back(admission: Admission, service: Object) -> bool:
     return (
         admission.kind == ENDPOINT_SLICE
         and admission.namespace == service["namespace"]
-        and labels.get("kubernetes.io/service-name") == service["name"]
+        and labels.get(SERVICE_NAME_LABEL) == service["name"]
     )
 
 

@@ -32,9 +32,9 @@ from podling.controlplane.apiserver.storage import encoded
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.kube.kinds import ENDPOINT_SLICE, NODE, POD
 from podling.kube.objects import errors
+from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
 
-SERVICE_NAME = "kubernetes.io/service-name"
 PAGE_MAX = 1 << 20
 """The size in bytes of the largest HTML page whose links are rewritten."""
 BYTES_OF_A_VALUE = 32
@@ -154,7 +154,9 @@ class RestProxy:
         if resource.kind == NODE:
             return proxy_targets.of_node(obj, wanted)
         slices = self._catalogue.of(ENDPOINT_SLICE)
-        options = ListOptions(label_selector=f"{SERVICE_NAME}={wanted.name}", resource_version="0")
+        options = ListOptions(
+            label_selector=f"{SERVICE_NAME_LABEL}={wanted.name}", resource_version="0"
+        )
         page = await self._lists.page(slices, obj["metadata"]["namespace"], options)
         found = [encoded.load(ENDPOINT_SLICE, entry.key_value()) for entry in page.entries]
         targets = proxy_targets.of_service(obj, found, wanted)

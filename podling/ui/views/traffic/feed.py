@@ -13,12 +13,11 @@ from podling.kube import kinds
 from podling.kube.client import discovery
 from podling.kube.client.transport import TransportError
 from podling.kube.control.informer import Informer
-from podling.kube.objects import meta, pod_state
+from podling.kube.objects import endpoint_slices, meta, pod_state
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.proxy.gateway import api as gateway
 from podling.proxy.policy.denials import DENIED
-from podling.proxy.services.routing_table import SERVICE_NAME_LABEL
 from podling.ui import probing
 from podling.ui.endpoints import Parameters
 from podling.ui.session import Session
@@ -46,7 +45,7 @@ class _Objects:
         self._denials = informer(kinds.EVENT, field_selector=f"reason={DENIED}")
         self._routes: list[Informer] = []
         self._pods.add_index(_ADDRESS, _addresses)
-        self.slices.add_index(_SERVICE, _service_of)
+        self.slices.add_index(_SERVICE, endpoint_slices.by_service)
 
     async def follow_routes(self) -> None:
         """Gateway API consists of CRDs, which come and go. Raises ApiError or TransportError."""
@@ -133,8 +132,3 @@ def _addresses(pod: Object) -> list[str]:
     if pod_state.is_finished(pod) or pod["spec"].get("hostNetwork"):
         return []
     return [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]
-
-
-def _service_of(endpoint_slice: Object) -> list[str]:
-    name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
-    return [meta.join_key(meta.namespace(endpoint_slice), name)] if name else []

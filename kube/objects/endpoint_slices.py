@@ -1,0 +1,14 @@
+"""How an EndpointSlice names its Service."""
+
+from typing import Final
+
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+SERVICE_NAME_LABEL: Final = "kubernetes.io/service-name"
+
+
+def by_service(endpoint_slice: Object) -> list[str]:
+    """Index EndpointSlices by the key of their Service, if they name one."""
+    name = meta.labels(endpoint_slice).get(SERVICE_NAME_LABEL)
+    return [meta.join_key(meta.namespace(endpoint_slice), name)] if name else []
