@@ -1,26 +1,12 @@
 """Validates a custom resource against its schema, in upstream's order, excluding CEL rules.
 
-The rules of `x-kubernetes-validations` run afterward, and only if `prevents_rules` finds nothing,
-because rules are written for objects whose fields have the right types.
+The rules of `x-kubernetes-validations` run afterward, in `podling.kube.cel.rules`.
 """
-
-from collections.abc import Iterable
 
 from podling.kube.custom import embedded, list_types, values
 from podling.kube.custom.structural import Structural
-from podling.kube.objects import field_errors
 from podling.kube.objects.field_errors import FieldError
 from podling.kube.objects.meta import Object
-
-_PREVENTING = frozenset(
-    {
-        field_errors.NOT_SUPPORTED,
-        field_errors.REQUIRED,
-        field_errors.TOO_LONG,
-        field_errors.TOO_MANY,
-        field_errors.TYPE_INVALID,
-    }
-)
 
 
 def validate(node: Structural, obj: Object, old: Object | None = None) -> list[FieldError]:
@@ -48,12 +34,3 @@ def validate_status(node: Structural, obj: Object, old: Object) -> list[FieldErr
     if next(list_types.duplicates(node, old), None) is None:
         errors += list_types.duplicates(node, obj)
     return errors
-
-
-def prevents_rules(errors: Iterable[FieldError]) -> FieldError | None:
-    """Return the error to add if `errors` keep the CEL rules from being evaluated, or else None."""
-    if not any(error.reason in _PREVENTING for error in errors):
-        return None
-    text = "some validation rules were not checked because the object was invalid; "
-    text += "correct the existing errors to complete validation"
-    return FieldError.invalid("<nil>", None, text)

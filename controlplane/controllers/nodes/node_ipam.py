@@ -106,13 +106,6 @@ class Allocator:
                 heapq.heappush(self._released, index)
 
 
-def plan_network(range_: Range, node: str, taken: Collection[str]) -> str | None:
-    """Return the subnet that a node gets if these networks are taken; see `Allocator.free_part`."""
-    allocator = Allocator(range_)
-    allocator.hold("", taken)
-    return allocator.free_part(node)
-
-
 class NodeIpamController(KeyController):
     """Allocates a pod CIDR to each node, one node at a time."""
 

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, field
 from typing import Any, NamedTuple, Self
 
 FORMAT = 1
@@ -60,9 +60,6 @@ class Schedule:
     settings: Settings = field(default_factory=Settings)
     events: Sequence[Event] = ()
     """The events, sorted by time."""
-
-    def with_events(self, events: Sequence[Event]) -> Self:
-        return replace(self, events=tuple(events))
 
     def to_json(self) -> str:
         """Serialize the schedule with one event per line, so that people can read and edit it."""

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from podling.kube.cel.rules import blocked_by
 from podling.kube.custom import validation
 from podling.kube.custom.structural import compile_schema
 
@@ -80,7 +81,7 @@ def test_resources_inside_have_a_kind_and_metadata(
 def test_cel_rules_wait_for_objects_of_the_right_form() -> None:
     schema = compile_schema({"type": "object", "required": ["a"], "properties": {}})
     missing = validation.validate(schema, {})
-    blocked = validation.prevents_rules(missing)
+    blocked = blocked_by(missing)
     assert blocked is not None
     assert blocked.field == "<nil>"
-    assert validation.prevents_rules([]) is None
+    assert blocked_by([]) is None

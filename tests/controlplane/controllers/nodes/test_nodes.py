@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from podling.controlplane.controllers.nodes import node_lifecycle, taints
-from podling.controlplane.controllers.nodes.node_ipam import Range, plan_network
+from podling.controlplane.controllers.nodes.node_ipam import Allocator, Range
 from podling.controlplane.controllers.nodes.node_lifecycle import plan_node
 from podling.controlplane.controllers.nodes.taint_eviction import plan_eviction
 from podling.kube.objects import conditions, timestamps
@@ -175,7 +175,9 @@ PARTS = Range("127.5.64.0/22", 24)
 def test_a_node_gets_the_network_of_its_number(
     name: str, taken: list[str], expected: str | None
 ) -> None:
-    assert plan_network(PARTS, name, taken) == expected
+    allocator = Allocator(PARTS)
+    allocator.hold("other", taken)
+    assert allocator.free_part(name) == expected
 
 
 def test_a_range_must_have_parts() -> None:
