@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 
 CHECK_PERIOD = 30.0
 """Seconds between checks of a server that is available, as upstream."""
-RETRY_FIRST, RETRY_CAP = 0.1, 5.0
+RETRY_FIRST, RETRY_CAP = 0.2, 5.0
 """The first and longest delay between checks of one that does not answer."""
 CHECK_GAP = 0.05
 """The fewest seconds between two checks, however often something asks for one."""
@@ -97,7 +97,7 @@ class Backend:
             await self._client.close()
 
     async def _keep_checking(self) -> None:
-        backoff = Backoff(2 * RETRY_FIRST, RETRY_CAP)
+        backoff = Backoff(RETRY_FIRST, RETRY_CAP)
         while True:
             self._woken.clear()
             try:
