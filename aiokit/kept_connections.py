@@ -2,6 +2,9 @@
 
 It is for calls that are part of serving a request, where aiohttp's client would add too much CPU
 time. It follows no redirect, decompresses nothing, and never reads more than its caller allows.
+
+It does not parse with httptools, which rejects a repeated Content-Length that RFC 9110 lets a
+client accept, and does not reveal the size of a chunk before its data arrives.
 """
 
 import asyncio

@@ -45,6 +45,11 @@ async def test_every_framing_is_read_and_connections_are_reused(tmp_path: Path) 
         assert [await ask() for _ in range(5)] == [(200, b"ab")] * 5
 
 
+async def test_a_repeated_content_length_is_accepted(tmp_path: Path) -> None:
+    async with serving(tmp_path, [OK + b"Content-Length: 2\r\n" * 2 + b"\r\nab"]) as ask:
+        assert await ask() == (200, b"ab")
+
+
 @pytest.mark.parametrize(
     ("response", "error"),
     [
