@@ -4,6 +4,7 @@ import time
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit.loop_lag import LoopLag
+from tests.waiting import until
 
 STALL = 0.06
 
@@ -16,9 +17,7 @@ def samples(registry: CollectorRegistry, at_most: float | None = None) -> float:
 
 
 async def sampled(registry: CollectorRegistry, count: int) -> None:
-    async with asyncio.timeout(15):
-        while samples(registry) < count:  # noqa: ASYNC110 - a metric cannot be awaited
-            await asyncio.sleep(0.001)
+    await until(lambda: samples(registry) >= count, f"{count} samples")
 
 
 async def test_a_blocked_loop_is_seen() -> None:

@@ -15,8 +15,8 @@ import pytest
 
 from tests.csi import manifests
 from tests.csi.storage import Storage
-from tests.e2e.waiting import eventually
 from tests.machines.lan import HOME, Lan
+from tests.waiting import eventually
 
 CLUSTER = f"{HOME}/.podling"
 KUBECTL = f"kubectl --kubeconfig {CLUSTER}/kubeconfig"

@@ -9,8 +9,9 @@ import pytest
 from podling.cluster.images import ImageTable
 from podling.testing.cluster import TestCluster
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
 from tests.steady_loop import pytest_asyncio_loop_factories
+from tests.waiting import eventually
 
 __all__ = ["pytest_asyncio_loop_factories"]
 

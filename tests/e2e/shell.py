@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 PODLING = Path(sys.executable).with_name("podling")
 UP_PATIENTLY = ("--timeout", "150")

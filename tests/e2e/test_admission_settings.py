@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
 from tests.podling.cluster.config.test_admission_flags import file_with, inline
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

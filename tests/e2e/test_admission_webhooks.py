@@ -19,8 +19,8 @@ from tests.controlplane.apiserver.admission.dynamic.hooks import rule
 from tests.controlplane.apiserver.server import HOST, Certificates
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
 from tests.ports import free_ports
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

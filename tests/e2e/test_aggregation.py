@@ -12,7 +12,8 @@ import pytest
 from podling.cluster.images import ImageTable
 from podling.testing.cluster import KubectlError, TestCluster
 from tests.e2e.conftest import install_guestbook
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -15,7 +15,7 @@ from podling.testing.cluster import TestCluster
 from podling.testing.handle import ClusterHandle, KubectlError
 from tests.e2e.shell import Shell
 from tests.e2e.test_operators import GREETING, controller_runtime, kopf
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

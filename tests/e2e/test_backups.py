@@ -8,7 +8,7 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 VERSION = ("-o", "jsonpath={.metadata.resourceVersion}")

@@ -17,7 +17,7 @@ from podling.launcher.fault_board import FaultBoard
 from podling.launcher.local_cluster import LocalCluster
 from podling.launcher.status import STATE_PATH, observe
 from tests.e2e.shell import PODLING, Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=3, nodes=0)]
 

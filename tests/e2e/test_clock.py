@@ -18,7 +18,7 @@ from podling.testing.clusters import Clusters
 from podling.testing.handle import ClusterHandle
 from tests.e2e.shell import Shell
 from tests.e2e.test_in_memory import workload
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

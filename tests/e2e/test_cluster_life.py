@@ -18,7 +18,7 @@ from podling.launcher.forking import process_lock
 from podling.node.runtime.shim import process_table
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from podling.testing.cluster import KubectlError, TestCluster
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -19,8 +19,8 @@ from podling.kube.objects import errors
 from podling.testing.objects import ObjectHelpers
 from tests.e2e.shell import PODLING
 from tests.e2e.test_in_memory import config_map, workload
-from tests.e2e.waiting import eventually
 from tests.ports import free_ports
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -12,7 +12,8 @@ import pytest
 from podling.testing.cluster import ClusterNamespace, TestCluster
 from tests.e2e.shell import Shell
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -9,8 +9,8 @@ import pytest
 from podling.aiokit.low_ports import actual_port
 from podling.kube.objects.meta import Object
 from podling.testing.cluster import TestCluster
-from tests.e2e.waiting import eventually
 from tests.proxy.gateway import objects
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -12,7 +12,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,

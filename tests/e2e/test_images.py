@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
 from tests.node.images import made_images
 from tests.node.images.registry import serving
 from tests.node.images.signing import Key
 from tests.node.kubelet import certificates
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,

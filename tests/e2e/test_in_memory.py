@@ -10,7 +10,7 @@ from podling.cluster.waiting import wait_for
 from podling.kube import kinds
 from podling.kube.objects import errors, meta
 from podling.testing.cluster import KubectlError
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -13,10 +13,10 @@ import pytest
 from podling.aiokit.low_ports import listening_port
 from podling.testing.clusters import Clusters
 from tests.e2e.shell import PODLING
-from tests.e2e.waiting import eventually
 from tests.e2e.web_pods import get, web
 from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

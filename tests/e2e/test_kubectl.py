@@ -11,7 +11,8 @@ from podling.cluster.images import ImageTable
 from podling.testing.cluster import ClusterNamespace, KubectlError, TestCluster
 from podling.testing.clusters import Clusters
 from tests.e2e.conftest import install_guestbook, service_url
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
 

@@ -11,7 +11,7 @@ import pytest
 
 from podling.testing.cluster import ClusterNamespace
 from tests.e2e.go_programs import go_program
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -12,9 +12,10 @@ from tests.e2e import mesh_pods
 from tests.e2e.mesh_pods import calls
 from tests.e2e.shell import Shell
 from tests.e2e.test_examples import EXAMPLES
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
 from tests.proxy.gateway.objects import crd
 from tests.proxy.ingress.objects import ingress
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

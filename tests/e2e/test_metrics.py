@@ -7,7 +7,7 @@ import pytest
 
 from podling.controlplane.store.machine import commands
 from podling.testing.cluster import TestCluster
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

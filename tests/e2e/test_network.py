@@ -19,7 +19,8 @@ from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 from tests.e2e.echo_pods import CLIENT, ask, pod, service
 from tests.e2e.shell import PODLING
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

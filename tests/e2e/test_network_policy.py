@@ -11,8 +11,8 @@ import pytest
 from podling.testing.clusters import Clusters
 from tests.e2e.echo_pods import REACH, ask, pod, service
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
 from tests.proxy.policy.objects import named, policy
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -7,7 +7,8 @@ import signal
 import pytest
 
 from podling.testing.cluster import TestCluster
-from tests.e2e.waiting import Load, eventually
+from tests.e2e.waiting import Load
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=1, nodes=1)]
 

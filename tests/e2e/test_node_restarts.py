@@ -11,7 +11,7 @@ import pytest
 from podling.cluster.identity.certificates import Subject
 from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

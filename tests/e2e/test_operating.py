@@ -11,7 +11,7 @@ import podling as package
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
 from tests.e2e.shell import Shell
 from tests.e2e.test_rough_use import SMALL, pid, run_pod
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -10,7 +10,7 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import shim_of
 from podling.testing.cluster import ClusterNamespace
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
 

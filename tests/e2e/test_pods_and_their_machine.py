@@ -8,7 +8,7 @@ import stat
 import pytest
 
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -16,8 +16,8 @@ import pytest
 
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
 from tests.node.images import made_images
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,

@@ -6,7 +6,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.testing.cluster import KubectlError, TestCluster
 from tests.e2e.inner_pytest import inner_pytest
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -15,7 +15,7 @@ from lightkube.resources.apps_v1 import Deployment
 from lightkube.resources.core_v1 import ConfigMap, Pod
 
 from podling.testing.cluster import ClusterNamespace
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,

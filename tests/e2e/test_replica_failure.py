@@ -18,7 +18,7 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher import status
 from podling.launcher.chaos import ChaosError
 from podling.testing.cluster import KubectlError, TestCluster
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(fresh=True, replicas=3, nodes=0)]
 
@@ -42,9 +42,7 @@ class Writer:
                 self.acknowledged.append(name)
 
     async def reaches(self, count: int) -> None:
-        async with asyncio.timeout(60):
-            while len(self.acknowledged) < count:
-                await asyncio.sleep(0.01)
+        await until(lambda: len(self.acknowledged) >= count, f"{count} writes", seconds=60)
 
 
 @contextlib.asynccontextmanager
@@ -132,9 +130,7 @@ async def test_a_watch_that_is_resumed_sees_every_write(podling_cluster: TestClu
             await asyncio.to_thread(strike, podling_cluster, "kill")
             await writer.reaches(len(writer.acknowledged) + 100)
             wanted = list(writer.acknowledged)
-            async with asyncio.timeout(60):
-                while set(wanted) - set(seen):
-                    await asyncio.sleep(0.01)
+            await until(lambda: set(wanted) <= set(seen), "the watch has all writes", seconds=60)
             follower.cancel()
     assert len(seen) == len(set(seen)), "an event was delivered twice"
 

@@ -14,7 +14,7 @@ import pytest
 from podling.cluster.state import cluster_file
 from podling.launcher.forking import process_lock
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

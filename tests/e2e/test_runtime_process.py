@@ -19,10 +19,10 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.cripb.api_pb2_grpc import RuntimeServiceStub
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import PODLING
-from tests.e2e.waiting import eventually
 from tests.node.images.made_images import MadeImage, image, layer, link, programs
 from tests.node.images.registry import serving
 from tests.node.runtime.launched import marked
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -16,8 +16,9 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from tests.e2e.shell import PODLING
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
 from tests.ports import HOST, free_ports
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 PLUGIN = Path(__file__).resolve().parents[2] / "examples" / "vault-kms" / "vault_plugin.py"

@@ -11,7 +11,7 @@ import pytest
 
 from podling.testing.cluster import ClusterNamespace, TestCluster
 from tests.e2e.conftest import service_url
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from tests.e2e.shell import Shell
-from tests.e2e.waiting import eventually
 from tests.node.images.made_images import image, layer, write_layout
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL, PODLING, StoreCluster, StoreMember
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,

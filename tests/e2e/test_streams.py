@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from podling.testing.cluster import ClusterNamespace
-from tests.e2e.waiting import eventually, fetch
+from tests.e2e.waiting import fetch
 from tests.ports import free_ports
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 

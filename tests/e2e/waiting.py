@@ -1,28 +1,13 @@
-"""Waits for conditions, and talks HTTP with a connection a request."""
+"""Fetches pages, each on a new connection, and waits until a steady load is answered."""
 
 import contextlib
 import threading
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from http.client import HTTPException
 
-from podling.cluster.waiting import wait_for
-
-
-def eventually(condition: Callable[[], bool], seconds: float, what: Callable[[], str]) -> None:
-    """Like `wait_for`, for conditions that may fail with an OSError while they are not true yet."""
-    last = "none"
-
-    def holds() -> bool:
-        nonlocal last
-        try:
-            return condition()
-        except (OSError, HTTPException) as error:
-            last = repr(error)
-            return False
-
-    wait_for(holds, seconds, lambda: f"{what()} (last error: {last})")
+from tests.waiting import eventually
 
 
 def fetch(url: str, timeout: float = 30, post: bytes | None = None) -> str:
@@ -59,7 +44,7 @@ class Load:
 
     def reaches(self, answers: int) -> None:
         """Wait until so many requests in all have been answered."""
-        wait_for(
+        eventually(
             lambda: self.answered >= answers, 60, lambda: f"{answers} answers: {self.failures}"
         )
 

@@ -11,6 +11,7 @@ When the block has ended, everything runs again and has been checked.
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
+from functools import partial
 from types import TracebackType
 
 import grpc.aio
@@ -35,20 +36,8 @@ DONE = (
 PROBE = RangeRequest(b"k/probe")
 
 
-async def holds(
-    check: Callable[[], Awaitable[bool]],
-    what: str,
-    describe: Callable[[], str] = str,
-    *,
-    pause: float = 0.05,
-) -> None:
-    """Return once `check` says yes."""
-    try:
-        async with asyncio.timeout(READY_SECONDS):
-            while not await check():
-                await asyncio.sleep(pause)
-    except TimeoutError:
-        raise AssertionError(f"not within {READY_SECONDS} s: {what}\n{describe()}") from None
+holds = partial(until, seconds=READY_SECONDS, pause=0.05)
+"""`until` at the pace of real processes."""
 
 
 class Rig:

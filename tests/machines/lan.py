@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 import podling
 from podling.cluster.layout import Layout
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 T = TypeVar("T")
 

@@ -12,8 +12,8 @@ from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSessio
 from podling.cluster.state import cluster_file
 from podling.simulate.checkers import linearizability
 from podling.simulate.checkers.histories import Recorder
-from tests.e2e.waiting import eventually
 from tests.machines.lan import Machine
+from tests.waiting import eventually
 
 PATH = "/api/v1/namespaces/default/configmaps/register"
 

@@ -3,9 +3,9 @@
 import pytest
 
 from tests.e2e.test_gateway import CRDS, POD, route_to_path
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
 from tests.proxy.gateway import objects
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

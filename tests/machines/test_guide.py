@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
+from tests.waiting import eventually
 
 GUIDE = (Path(__file__).parents[2] / "docs/guide/machines.md").read_text()
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.e2e.waiting import eventually
 from tests.e2e.web_pods import get, web
 from tests.machines.lan import USER
 from tests.proxy.ingress.objects import ingress
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

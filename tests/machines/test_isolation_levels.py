@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

@@ -22,8 +22,8 @@ from podling.cluster.machines.roster import MachineError
 from podling.cluster.network.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
 from podling.cluster.waiting import Deadline
 from podling.controlplane.store.machine import commands
-from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, Machine, join_line
+from tests.waiting import eventually
 
 slow = pytest.mark.slow
 

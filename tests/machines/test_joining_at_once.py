@@ -5,8 +5,8 @@ from functools import partial
 
 import pytest
 
-from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, join_line
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ import pytest
 import yaml
 
 from podling.kube.objects.meta import Object
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine
 from tests.node.images import made_images
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.slow,

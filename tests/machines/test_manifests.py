@@ -19,8 +19,8 @@ import pytest
 
 from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.meta import Object
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine
+from tests.waiting import eventually
 
 FOLDER = os.environ.get("MANIFESTS", "")
 WORKLOADS = "deployments,replicasets,replicationcontrollers,statefulsets,daemonsets,jobs"

@@ -6,9 +6,9 @@ import socket
 import pytest
 
 from tests.e2e.echo_pods import CLIENT, pod, service
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine, join_line
 from tests.machines.test_pod_network import LIKE_A_CLOUD, deploy, in_pod, wait_for_answer
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 without_root = pytest.mark.parametrize("lan", [USER], indirect=True)

@@ -7,12 +7,12 @@ import pytest
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from tests.e2e.echo_pods import REACH, ask, pod, service
 from tests.e2e.test_network_policy import DNS, NO, OBJECTS, SYSTEM, YES, peers
-from tests.e2e.waiting import eventually
 from tests.e2e.web_pods import get, web
 from tests.machines.lan import USER, Lan
 from tests.machines.test_pod_network import LIKE_A_CLOUD, deploy, in_pod
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

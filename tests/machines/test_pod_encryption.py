@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from tests.e2e.echo_pods import CLIENT, pod, service
-from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, Machine
 from tests.machines.test_pod_network import BULK, MIRROR, deploy, in_pod
+from tests.waiting import eventually
 
 EVERY_PROTOCOL, RCVBUF_FORCE = socket.htons(3), 33
 SECRET = b"attack at dawn"

@@ -8,8 +8,8 @@ from functools import partial
 import pytest
 
 from tests.e2e.echo_pods import CLIENT, ask, pod, service
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine
+from tests.waiting import eventually
 
 LIKE_A_CLOUD = "iptables -t mangle -A POSTROUTING -o eth0 -d 10.0.0.0/8 -j DROP"
 BULK = """

@@ -9,9 +9,9 @@ import yaml
 
 from podling.node.runtime.official_images import stand_in
 from podling.node.runtime.official_images.catalogue import IMAGES
-from tests.e2e.waiting import eventually
 from tests.machines.lan import USER, Lan, Machine
 from tests.node.images import made_images
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.waiting import eventually
 from tests.machines.lan import HOME, USER, Lan, Machine
 from tests.vm.service import pod
+from tests.waiting import eventually
 
 SYSTEMD = "/lib/systemd/systemd"
 pytestmark = [

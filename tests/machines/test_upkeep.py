@@ -9,8 +9,8 @@ from podling.cluster.identity import certificates, credentials
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
 from tests.e2e.pki import Pki
-from tests.e2e.waiting import eventually
 from tests.machines.lan import Lan, join_line
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 DAY = 24 * 3600

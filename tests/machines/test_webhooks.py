@@ -6,7 +6,7 @@ import pytest
 
 from podling.cluster.identity.certificates import Subject
 from tests.controlplane.apiserver.server import Certificates
-from tests.e2e.waiting import eventually
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 SERVER = """

@@ -5,8 +5,8 @@ from typing import Any
 
 from podling.cluster.waiting import wait_for
 from tests.e2e.echo_pods import ask, pod, service
-from tests.e2e.waiting import eventually
 from tests.machines.lan import Machine
+from tests.waiting import eventually
 
 PORT = 8080
 WATCHES = 3

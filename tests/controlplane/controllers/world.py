@@ -37,6 +37,7 @@ from podling.kube.objects import meta, timestamps
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import TOKEN_KEY, FakeNodeLogs
+from tests.waiting import until
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 CONTROLLERS = User("system:kube-controller-manager", (AUTHENTICATED,))
@@ -140,13 +141,7 @@ class World:
         return False
 
     async def until(self, what: str, holds: Callable[[], Awaitable[bool]]) -> None:
-        """Wait for a condition, looking again every few milliseconds."""
-        try:
-            async with asyncio.timeout(PATIENCE):
-                while not await holds():  # noqa: ASYNC110 the API has no event for "any change"
-                    await asyncio.sleep(0.005)
-        except TimeoutError:
-            raise AssertionError(f"timed out: {what}") from None
+        await until(holds, what, pause=0.005)
 
     async def until_counts(self, name: str, **wanted: int) -> Object:
         """Wait for numbers in the status of a Deployment; returns it."""

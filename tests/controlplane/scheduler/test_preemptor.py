@@ -8,7 +8,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from tests import waiting
 from tests.controlplane.scheduler.objects import node, pod
-from tests.controlplane.scheduler.test_scheduler import Server, make, scheduling_with, until
+from tests.controlplane.scheduler.test_scheduler import Server, make, scheduling_with, until_pods
 
 CORE, DB = {"cpu": "1"}, {"app": "db"}
 BUDGET = {
@@ -39,14 +39,14 @@ async def test_a_victim_is_taken_from_its_budget_once(news: Object, second: str)
             await make(client, node(name, cpu="1"), running)
         async with scheduling_with(client) as informers:
             await make(client, pod("one", requests=CORE, priority=9))
-            await until(client, lambda pods: terminating(pods) == {"db1"}, "a first victim")
+            await until_pods(client, lambda pods: terminating(pods) == {"db1"}, "a first victim")
             if news:
                 await client.patch(kind, "db", {"status": news}, "default", subresource="status")
             now = await client.get(kind, "db", "default")
             budgets = informers.informer(kind)
             await waiting.until(lambda: budgets.get("default/db") == now, "the budget is known")
             await make(client, pod("two", requests=CORE, priority=9))
-            await until(client, lambda pods: len(terminating(pods)) == 2, "a second victim")
+            await until_pods(client, lambda pods: len(terminating(pods)) == 2, "a second victim")
             assert meta.is_deleting(await client.get(kinds.POD, second, "default"))
 
 
@@ -59,5 +59,5 @@ async def test_a_pod_that_is_being_evicted_is_the_cheapest_victim() -> None:
         await make(client, node(cpu="2"), pod("db", requests=CORE, labels=DB, node_name="n1"), web)
         async with scheduling_with(client):
             await make(client, pod("high", requests=CORE, priority=9))
-            await until(client, lambda pods: bool(terminating(pods)), "a victim")
+            await until_pods(client, lambda pods: bool(terminating(pods)), "a victim")
             assert meta.is_deleting(await client.get(kinds.POD, "db", "default"))

@@ -1,6 +1,5 @@
 """The scheduler against the simulated API server."""
 
-import asyncio
 import itertools
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -34,7 +33,7 @@ from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 from podling.simulate.api_server import MemoryApiServer
 from tests.controlplane.scheduler.objects import expression, node, node_affinity, pod
-from tests.waiting import POLL_SECONDS
+from tests.waiting import until
 
 PATIENCE = 30.0
 CONFIG = SchedulerConfig(pending=PendingConfig(backoff_first=0.02, backoff_cap=0.05))
@@ -98,19 +97,17 @@ async def make(client: Client, *objects: Object) -> None:
         await client.create(kind, obj)
 
 
-async def until(client: Client, holds: Callable[[dict[str, Object]], bool], what: str) -> None:
+async def until_pods(client: Client, holds: Callable[[dict[str, Object]], bool], what: str) -> None:
     """Wait until `holds` is true of the pods by name."""
     pods: dict[str, Object] = {}
-    try:
-        async with asyncio.timeout(PATIENCE):
-            while True:
-                found = await client.list(kinds.POD, "default")
-                pods = {each["metadata"]["name"]: each for each in found.items}
-                if holds(pods):
-                    return
-                await asyncio.sleep(POLL_SECONDS)
-    except TimeoutError:
-        raise AssertionError(f"never happened: {what}; pods: {pods}") from None
+
+    async def look() -> bool:
+        nonlocal pods
+        found = await client.list(kinds.POD, "default")
+        pods = {each["metadata"]["name"]: each for each in found.items}
+        return holds(pods)
+
+    await until(look, what, lambda: f"pods: {pods}")
 
 
 async def bound(client: Client, **wanted: str) -> None:
@@ -122,7 +119,7 @@ async def bound(client: Client, **wanted: str) -> None:
             for name, where in wanted.items()
         )
 
-    await until(client, holds, f"pods on nodes as in {wanted}")
+    await until_pods(client, holds, f"pods on nodes as in {wanted}")
 
 
 async def refused(client: Client, name: str, message: str) -> None:
@@ -131,17 +128,17 @@ async def refused(client: Client, name: str, message: str) -> None:
         said = str(found.get("message")).partition(" preemption: ")[0]
         return (found.get("status"), said) == ("False", message)
 
-    await until(client, holds, f"{name}: {message}")
+    await until_pods(client, holds, f"{name}: {message}")
 
 
 async def reported(client: Client, reason: str) -> list[str]:
     """The messages of the Events with that reason, once there are any."""
-    async with asyncio.timeout(PATIENCE):
-        while True:
-            found = await client.list(kinds.EVENT, field_selector=f"reason={reason}")
-            if found.items:
-                return [event["message"] for event in found.items]
-            await asyncio.sleep(POLL_SECONDS)
+
+    async def messages() -> list[str]:
+        found = await client.list(kinds.EVENT, field_selector=f"reason={reason}")
+        return [event["message"] for event in found.items]
+
+    return await until(messages, f"an Event {reason}")
 
 
 async def test_waiting_pods_are_spread_over_the_nodes(client: Client) -> None:
@@ -333,7 +330,7 @@ async def test_decisions_do_not_wait_for_bindings_and_never_fill_a_node_twice(
         def four_bound(pods: dict[str, Object]) -> bool:
             return sum("nodeName" in each["spec"] for each in pods.values()) == 4
 
-        await until(client, four_bound, "four pods bound")
+        await until_pods(client, four_bound, "four pods bound")
         waiting = [
             each
             for each in (await client.list(kinds.POD, "default")).items

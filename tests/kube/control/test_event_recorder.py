@@ -9,6 +9,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import BATCH, MAX_WAITING, NORMAL, WARNING, EventRecorder
 from podling.kube.objects.meta import Object
 from podling.simulate.api_server import ADMIN, MemoryApiServer
+from tests.waiting import becomes
 
 POD: Object = {
     "apiVersion": "v1",
@@ -27,12 +28,7 @@ async def events(client: Client) -> dict[str, int]:
 
 
 async def written(client: Client, wanted: dict[str, int]) -> None:
-    try:
-        async with asyncio.timeout(15):
-            while await events(client) != wanted:  # noqa: ASYNC110 - the API has no event for it
-                await asyncio.sleep(0.001)
-    except TimeoutError:
-        raise AssertionError(f"{await events(client)} is not {wanted}") from None
+    await becomes(lambda: events(client), wanted, pause=0.001)
 
 
 async def test_what_happens_again_is_counted_in_one_event(client: Client) -> None:

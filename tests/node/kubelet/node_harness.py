@@ -24,6 +24,7 @@ from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.simulate.api_server import MemoryApiServer
 from tests.node.kubelet.certificates import Certificates
+from tests.waiting import until
 
 DEADLINE = 30.0
 NODE = "node-1"
@@ -145,20 +146,12 @@ class Node:
         await self.until(seen, f"an Event {reason} about {name}")
 
     async def until(self, check: Callable[[], Any], what: str) -> Any:
-        """Poll an asynchronous or plain `check` until it gives something true."""
-        last: object = None
+        """Wait for `check`. A failure also shows the pod."""
         try:
-            async with asyncio.timeout(DEADLINE):
-                while True:
-                    last = check()
-                    if asyncio.iscoroutine(last):
-                        last = await last
-                    if last:
-                        return last
-                    await asyncio.sleep(0.005)
-        except TimeoutError:
-            state = await self.pod()
-            raise AssertionError(f"timed out waiting for {what}; last {last!r}; {state}") from None
+            return await until(check, what, seconds=DEADLINE, pause=0.005)
+        except AssertionError as error:
+            error.add_note(f"the pod: {await self.pod()}")
+            raise
 
     async def _exists(self, kind: kinds.Kind, name: str) -> bool:
         return await self._get(kind, name) is not None

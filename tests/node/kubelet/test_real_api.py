@@ -91,11 +91,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
         client = Client(admin, user_agent="test")
         kubectl = Kubectl(PROGRAM, server.kubeconfig(tmp_path / "config"), tmp_path)
         made = Cluster(server, runtime, client, kubectl, clock, "")
-        async with asyncio.timeout(DEADLINE):
-            while True:
-                if await _registered(made):
-                    break
-                await asyncio.sleep(0.01)
+        await until(lambda: _registered(made), "the node is registered")
         patch: Object = {"spec": {"podCIDR": "127.9.64.0/24", "podCIDRs": ["127.9.64.0/24"]}}
         await client.patch(kinds.NODE, NODE, patch)
         async with asyncio.timeout(DEADLINE):

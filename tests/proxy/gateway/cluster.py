@@ -1,9 +1,8 @@
 """What a user does with Gateway API, and what they wait for."""
 
 import asyncio
-import contextlib
 import ssl
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -14,16 +13,7 @@ from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from podling.proxy.gateway import api
 from tests.proxy.gateway import objects
-from tests.waiting import POLL_SECONDS
-
-
-async def becomes(ask: Callable[[], Awaitable[object]], expected: object) -> None:
-    found = None
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(20):
-            while (found := await ask()) != expected:  # noqa: ASYNC110 - any condition
-                await asyncio.sleep(5 * POLL_SECONDS)
-    assert found == expected
+from tests.waiting import becomes
 
 
 class Cluster:

@@ -1,8 +1,9 @@
 from functools import partial
 
 from tests.ports import free_ports
-from tests.proxy.gateway.cluster import Cluster, becomes, status_of
+from tests.proxy.gateway.cluster import Cluster, status_of
 from tests.proxy.gateway.objects import crd, gateway, https, listener, route, secret
+from tests.waiting import becomes
 
 
 def redirecting(status: int):

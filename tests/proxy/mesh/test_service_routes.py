@@ -9,9 +9,9 @@ from podling.kube.objects import meta
 from podling.proxy.gateway import api
 from podling.proxy.mesh import plans
 from podling.proxy.mesh.names import CONTROLLER
-from tests.proxy.gateway.cluster import becomes
 from tests.proxy.gateway.objects import namespace, reasons, ref, route, rule, service, stored
 from tests.proxy.mesh.world import annotations
+from tests.waiting import becomes
 
 
 def parent(name="web", **fields):

@@ -15,9 +15,8 @@ from podling.proxy.http_core.table import Certificate
 from podling.proxy.mesh import authority, callers
 from podling.proxy.mesh.identities import Identities
 from podling.proxy.mesh.tunnel import Claim
-from tests.proxy.gateway.cluster import becomes
 from tests.proxy.mesh.world import SECRET
-from tests.waiting import until
+from tests.waiting import becomes, until
 
 
 def identities_of(world, node, clock=system_wall_clock, group="system:nodes"):

@@ -35,10 +35,10 @@ from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 from tests.ports import free_ports
-from tests.proxy.gateway.cluster import Cluster, becomes
+from tests.proxy.gateway.cluster import Cluster
 from tests.proxy.objects import endpoint_slice, service
 from tests.proxy.services.own_sockets import OwnSockets
-from tests.waiting import until
+from tests.waiting import becomes, until
 
 NETWORK = f"127.{200 + os.getpid() % 50}"
 SECRET = b"secret"

@@ -1,6 +1,5 @@
 """An aggregated API server on a real TLS socket, which answers what a test tells it to."""
 
-import asyncio
 import base64
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -15,8 +14,8 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PATIENCE
 from tests.controlplane.apiserver.server import HOST, Certificates
+from tests.waiting import until
 
 GROUP = "wardle.example.com"
 ROOT = f"/apis/{GROUP}/v1"
@@ -100,13 +99,6 @@ class Extension:
 
 def service(port: int = 443) -> Object:
     return {"metadata": {"name": "api"}, "spec": {"ports": [{"port": port}]}}
-
-
-async def until(holds: Callable[[], Awaitable[Any]]) -> Any:
-    async with asyncio.timeout(PATIENCE):
-        while not (found := await holds()):  # noqa: ASYNC110 the API has no event for this
-            await asyncio.sleep(0.005)
-    return found
 
 
 async def until_reason(client: Client, reason: str, name: str = f"v1.{GROUP}") -> str:

@@ -27,11 +27,11 @@ from tests.controlplane.apiserver.aggregation.extension import (
     ROOT,
     Extension,
     service,
-    until,
     until_reason,
 )
 from tests.controlplane.apiserver.api import ADMIN, CONFIG, Api, running_api
 from tests.controlplane.apiserver.server import HOST
+from tests.waiting import until
 
 API_SERVICES = kinds.API_SERVICE.path()
 

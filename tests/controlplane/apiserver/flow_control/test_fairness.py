@@ -18,8 +18,8 @@ from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 from podling.simulate.event_loop import VirtualTime
-from tests.controlplane.apiserver.aggregation.extension import until
 from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, Api, MemorySink, running_api
+from tests.waiting import until
 
 SCHEMAS, LEVELS = kinds.FLOW_SCHEMA.path(), kinds.PRIORITY_LEVEL_CONFIGURATION.path()
 ANN, BOB = (User(name, ("team", AUTHENTICATED)) for name in ("ann", "bob"))

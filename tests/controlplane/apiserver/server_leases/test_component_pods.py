@@ -1,7 +1,6 @@
 """The control plane's components are pods, made and kept by the servers themselves."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
@@ -12,12 +11,9 @@ from podling.controlplane.apiserver.server_leases.component_pods import (
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, Api, running_api
-from tests.controlplane.apiserver.server_leases.test_endpoint_reconciler import (
-    LEASE,
-    RENEWAL,
-    Line,
-    on_virtual_time,
-)
+from tests.controlplane.apiserver.server_leases.test_endpoint_reconciler import LEASE, RENEWAL, Line
+from tests.virtual_time import in_virtual_time
+from tests.waiting import becomes, until
 
 PODS = "/api/v1/namespaces/kube-system/pods"
 
@@ -43,20 +39,11 @@ def named(number: int, *, is_ready: bool = True) -> dict[str, bool]:
     return {f"{component}-replica-{number}": is_ready for component in COMPONENTS}
 
 
-async def until(holds: Callable[[], Awaitable[bool]], seconds: float) -> None:
-    async with asyncio.timeout(seconds):
-        while not await holds():  # noqa: ASYNC110
-            await asyncio.sleep(0.1)
-
-
 async def until_ready_are(api: Api, expected: dict[str, bool], seconds: float) -> None:
-    async def holds() -> bool:
-        return await ready(api) == expected
-
-    await until(holds, seconds)
+    await becomes(lambda: ready(api), expected, seconds, pause=0.1)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_each_replica_shows_its_components_and_writes_nothing_at_rest() -> None:
     store = MemoryStorage()
     async with running_api(store, replica(1)) as first, running_api(store, replica(2)):
@@ -68,7 +55,7 @@ async def test_each_replica_shows_its_components_and_writes_nothing_at_rest() ->
         assert store.revision - before <= 2 * 100, "only the two keys were written"
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_those_of_a_dead_replica_are_not_ready_until_it_is_back() -> None:
     store = MemoryStorage()
     line = Line(store)
@@ -80,7 +67,7 @@ async def test_those_of_a_dead_replica_are_not_ready_until_it_is_back() -> None:
         await until_ready_are(first, named(1) | named(2), 2 * RENEWAL)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_who_deletes_one_finds_it_again_while_its_process_lives() -> None:
     store = MemoryStorage()
     async with running_api(store, replica(1)) as api:
@@ -93,11 +80,11 @@ async def test_who_deletes_one_finds_it_again_while_its_process_lives() -> None:
             found = (await api.get(path)).json
             return bool(found["metadata"].get("uid", uid) != uid)
 
-        await until(made_again, 3 * RENEWAL)
+        await until(made_again, seconds=3 * RENEWAL, pause=0.1)
         await until_ready_are(api, named(1), 1)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_process_that_starts_again_says_since_when() -> None:
     store = MemoryStorage()
     for started, expected in ((0.0, "1970-01-01T00:00:00Z"), (60.0, "1970-01-01T00:01:00Z")):
@@ -107,10 +94,10 @@ async def test_a_process_that_starts_again_says_since_when() -> None:
                 pods = (await api.get(PODS)).json["items"]
                 return {pod["status"].get("startTime") for pod in pods} == {expected}
 
-            await until(says, RENEWAL)
+            await until(says, seconds=RENEWAL, pause=0.1)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_replica_at_a_new_address_replaces_its_pods() -> None:
     store, endpoint = MemoryStorage(), Endpoint("10.0.0.9", 6443)
     async with running_api(store, replica(1)) as before:
@@ -122,7 +109,7 @@ async def test_a_replica_at_a_new_address_replaces_its_pods() -> None:
         assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["podling:2"] * 4
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_those_of_a_replica_that_the_cluster_no_longer_has_are_deleted() -> None:
     store, members = MemoryStorage(), {"replica-1", "replica-2"}
     first, line = replica(1), Line(store)

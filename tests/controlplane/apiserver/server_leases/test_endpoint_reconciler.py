@@ -1,9 +1,8 @@
 """API servers on one store: the Service `kubernetes` has those that live. On virtual time."""
 
 import asyncio
-import functools
 import random
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -25,7 +24,6 @@ from podling.controlplane.apiserver.storage.interface import (
     WriteResult,
 )
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
-from podling.simulate.event_loop import VirtualTime
 from tests.controlplane.apiserver.api import (
     CONFIG,
     NOW,
@@ -35,30 +33,14 @@ from tests.controlplane.apiserver.api import (
     never,
     running_api,
 )
+from tests.virtual_time import in_virtual_time
+from tests.waiting import becomes
 
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 LEASE, RENEWAL = 15, 10
 SLOW = 0.5
 A, B, C = (Endpoint(f"10.0.0.{n}", 6443) for n in (1, 2, 3))
 B_ELSEWHERE = Endpoint("10.0.0.2", 6444)
-
-Test = Callable[[], Coroutine[Any, Any, None]]
-
-
-def on_virtual_time(test: Test) -> Callable[[], None]:
-    """Run a test in as long as its work takes, whatever it waits for."""
-
-    @functools.wraps(test)
-    def run() -> None:
-        failures: list[str] = []
-        time = VirtualTime(lambda *reported: failures.append(str(reported)))
-        task = time.new_loop("servers").create_task(test())
-        time.run_until(task.done, lambda loop: None)
-        task.result()
-        assert not failures
-
-    del run.__wrapped__  # pytest must see that what it calls is no coroutine
-    return run
 
 
 class Line:
@@ -125,12 +107,7 @@ async def addresses(api: Api) -> list[str]:
 
 
 async def until_they_are(wanted: list[Endpoint], api: Api, seconds: float) -> None:
-    try:
-        async with asyncio.timeout(seconds):
-            while await addresses(api) != [str(endpoint) for endpoint in wanted]:  # noqa: ASYNC110
-                await asyncio.sleep(0.1)
-    except TimeoutError:
-        raise AssertionError(f"{wanted} were not published in {seconds} s") from None
+    await becomes(lambda: addresses(api), [str(each) for each in wanted], seconds, pause=0.1)
 
 
 async def keys(store: MemoryStorage) -> list[str]:
@@ -138,7 +115,7 @@ async def keys(store: MemoryStorage) -> list[str]:
     return [kv.key.removeprefix(lease_keys.PREFIX).decode() for kv in found.kvs]
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_both_are_published_as_soon_as_they_are_ready_and_gone_as_soon_as_they_stop() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first:
@@ -149,7 +126,7 @@ async def test_both_are_published_as_soon_as_they_are_ready_and_gone_as_soon_as_
         assert await keys(store) == [str(A)]
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_the_dead_is_gone_when_its_lease_has_ended_and_may_come_back() -> None:
     store = MemoryStorage()
     line = Line(store)
@@ -162,7 +139,7 @@ async def test_the_dead_is_gone_when_its_lease_has_ended_and_may_come_back() -> 
         await until_they_are([A, B], first, 3)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_those_that_live_stay_and_cost_two_writes_a_renewal() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first, running_api(store, at(B)):
@@ -173,7 +150,7 @@ async def test_those_that_live_stay_and_cost_two_writes_a_renewal() -> None:
         assert store.revision - before <= 2 * 100, "only the two keys were written"
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_server_that_was_killed_and_comes_back_on_another_port() -> None:
     store = MemoryStorage()
     line = Line(store)
@@ -184,7 +161,7 @@ async def test_a_server_that_was_killed_and_comes_back_on_another_port() -> None
             await until_they_are([A, B_ELSEWHERE], first, LEASE + RENEWAL)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_process_that_stops_late_leaves_its_successor_alone() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first:
@@ -195,7 +172,7 @@ async def test_a_process_that_stops_late_leaves_its_successor_alone() -> None:
             assert await addresses(first) == [str(A), str(B)]
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_server_with_a_stale_view_does_not_publish_a_removed_key() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as first, TaskSet("test") as tasks:
@@ -221,7 +198,7 @@ class SlowLine(Line):
         return answer
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_no_server_drops_itself() -> None:
     store = MemoryStorage()
     async with running_api(LostLeases(store), at(A)) as api:
@@ -240,7 +217,7 @@ class LostLeases(Line):
         return written
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_the_last_one_that_stops_is_published_no_more() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)):
@@ -250,7 +227,7 @@ async def test_the_last_one_that_stops_is_published_no_more() -> None:
         assert await addresses(reader) == []
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_what_people_do_to_the_slices_is_set_right() -> None:
     async with running_api(config=at(A)) as api:
         await api.delete(f"{SLICES}/kubernetes")
@@ -262,7 +239,7 @@ async def test_what_people_do_to_the_slices_is_set_right() -> None:
         assert reported["metadata"]["labels"] == {"kubernetes.io/service-name": "kubernetes"}
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_kube_apiserver_on_the_same_store_is_published_with_the_own_port() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)) as api:
@@ -277,7 +254,7 @@ async def test_a_kube_apiserver_on_the_same_store_is_published_with_the_own_port
         assert await addresses(api) == [str(A), "10.0.0.7:6443"]
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_key_that_came_from_a_backup_is_removed() -> None:
     """Its lease is unknown to the store, so nothing else would ever end it."""
     store = MemoryStorage()
@@ -290,7 +267,7 @@ async def test_a_key_that_came_from_a_backup_is_removed() -> None:
         assert await keys(store) == [str(A), "note"], "what is no server's is left alone"
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_after_the_store_was_away_for_long_no_server_is_dropped() -> None:
     store = MemoryStorage()
     lines = Line(store), Line(store)
@@ -303,7 +280,7 @@ async def test_after_the_store_was_away_for_long_no_server_is_dropped() -> None:
         await until_they_are([A, B], first, 3)
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_many_that_start_at_once_are_all_published() -> None:
     store = MemoryStorage()
     many = [Endpoint(f"10.0.0.{n}", 6443 + n % 3) for n in range(1, 10)]
@@ -315,7 +292,7 @@ async def test_many_that_start_at_once_are_all_published() -> None:
         assert await addresses(api) == [str(A)]
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_store_that_takes_no_writes_can_still_be_read() -> None:
     store = MemoryStorage()
     async with running_api(store, at(A)):
@@ -326,7 +303,7 @@ async def test_a_store_that_takes_no_writes_can_still_be_read() -> None:
         assert await addresses(api) == []
 
 
-@on_virtual_time
+@in_virtual_time
 async def test_a_server_that_stops_before_the_cluster_is_there_is_never_published() -> None:
     store = MemoryStorage()
     full = FullStore(store)

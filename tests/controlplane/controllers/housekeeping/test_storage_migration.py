@@ -8,9 +8,9 @@ from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.simulate.cluster.scenarios.housekeeping import WIDGET, WIDGETS
 from podling.simulate.cluster.user import User
-from tests.controlplane.apiserver.aggregation.extension import until
 from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import running
+from tests.waiting import until
 
 DEFINITIONS, MIGRATIONS = kinds.CUSTOM_RESOURCE_DEFINITION, kinds.STORAGE_VERSION_MIGRATION
 NAME = "widgets.example.com"

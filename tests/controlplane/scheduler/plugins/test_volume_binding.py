@@ -1,6 +1,5 @@
 """Which nodes a pod with claims may have, and that its volumes are bound before it is."""
 
-import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -14,14 +13,13 @@ from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.objects import a_node, a_pod, node, pod
 from tests.controlplane.scheduler.test_scheduler import (
-    PATIENCE,
     Server,
     bound,
     make,
     refused,
     scheduling_with,
 )
-from tests.waiting import POLL_SECONDS, until
+from tests.waiting import until
 
 DELAYED = {
     "apiVersion": "storage.k8s.io/v1",
@@ -147,12 +145,12 @@ async def provide(client: Client, *free: Object) -> None:
 
 async def holders(client: Client) -> list[str]:
     """The volumes that are reserved, once there is one."""
-    async with asyncio.timeout(PATIENCE):
-        while True:
-            found = (await client.list(kinds.PERSISTENT_VOLUME)).items
-            if names := [meta.name(each) for each in found if each["spec"].get("claimRef")]:
-                return names
-            await asyncio.sleep(POLL_SECONDS)
+
+    async def reserved() -> list[str]:
+        found = (await client.list(kinds.PERSISTENT_VOLUME)).items
+        return [meta.name(each) for each in found if each["spec"].get("claimRef")]
+
+    return await until(reserved, "a volume is reserved")
 
 
 async def complete(client: Client, volume: str) -> None:

@@ -16,7 +16,7 @@ from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.shim.process_files import StateError
 from tests.node.runtime.launched import ShimProcess, alive
 from tests.node.runtime.served import Node
-from tests.waiting import until
+from tests.waiting import becomes, until
 
 
 async def refused(call: Awaitable[Any], code: grpc.StatusCode, text: str) -> None:
@@ -340,9 +340,7 @@ async def test_a_lost_shim_is_said_and_its_containers_are_seen_to_have_ended(
         status = await node.cri.Status(cri.StatusRequest())
         return all(entry.status for entry in status.status.conditions)
 
-    async with asyncio.timeout(15):
-        while await ready():  # noqa: ASYNC110 - only asking tells
-            await asyncio.sleep(0.01)
+    await becomes(ready, False)
     await refused(node.run("true", name="late"), grpc.StatusCode.UNAVAILABLE, "shim")
     assert node.shim.start()
     ended = await node.ended(container)
