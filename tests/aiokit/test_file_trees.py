@@ -7,13 +7,7 @@ from pathlib import Path
 import pytest
 
 from podling.aiokit import file_trees
-
-
-def make_deep_tree(top: Path) -> int:
-    """Deeper than Python's stack and PATH_MAX; returns the number of directories."""
-    depth = sys.getrecursionlimit() + 100
-    subprocess.run(["mkdir", "-p", f"{top}{'/deep' * depth}"], check=True)
-    return depth
+from tests.aiokit.deep_tree import make_deep_tree
 
 
 def test_a_tree_of_any_depth_is_removed_and_no_link_followed(tmp_path: Path) -> None:

@@ -5,14 +5,17 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
+from podling.testing.cluster import ClusterNamespace
 from tests.waiting import eventually
 
 PODLING = Path(sys.executable).with_name("podling")
 UP_PATIENTLY = ("--timeout", "150")
+EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
+SMALL = ("--replicas", "1", "--nodes", "1")
 
 
 class Shell:
@@ -64,3 +67,42 @@ class Shell:
         except OSError:
             return False
         return str(self.root).encode() in text
+
+
+def pid(podling: Shell, name: str) -> int:
+    """Of a running process of the cluster."""
+    return int(json.loads((podling.root / "run" / f"{name}.lock").read_text())["pid"])
+
+
+def run_pod(podling: Shell, *command: str) -> None:
+    podling("kubectl", "run", "p", "--image=busybox", "--command", "--", *command)
+    podling("kubectl", "wait", "--for=condition=Ready", "pod/p", "--timeout=60s")
+
+
+class Kubectl:
+    """The real one, in one namespace, with its exit code and both outputs."""
+
+    def __init__(self, namespace: ClusterNamespace) -> None:
+        self._command = namespace.cluster.kubectl_command("--namespace", namespace.name)
+        self._environment = namespace.cluster.kubectl_environment()
+
+    def __call__(
+        self, *words: str, typed: str = "", **environment: str
+    ) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(
+            [*self._command, *words],
+            input=typed,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+            env=self._environment | environment,
+        )
+
+    def start(
+        self, *words: str, environment: Mapping[str, str] = {}, **values: object
+    ) -> "subprocess.Popen[str]":
+        values.setdefault("stdout", subprocess.PIPE)
+        return subprocess.Popen(  # type: ignore[call-overload,no-any-return]
+            [*self._command, *words], text=True, env={**self._environment, **environment}, **values
+        )

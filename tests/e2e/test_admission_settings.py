@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.shell import Shell
-from tests.podling.cluster.config.test_admission_flags import file_with, inline
+from tests.podling.cluster.config.admission_files import file_with, inline
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e

@@ -13,8 +13,8 @@ from podling.cluster.layout import Layout
 from podling.kube.objects.errors import ApiError
 from podling.testing.cluster import TestCluster
 from podling.testing.handle import ClusterHandle, KubectlError
+from tests.e2e.operators import GREETING, controller_runtime, kopf
 from tests.e2e.shell import Shell
-from tests.e2e.test_operators import GREETING, controller_runtime, kopf
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]

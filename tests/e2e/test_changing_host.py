@@ -9,8 +9,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.identity import credentials
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
-from tests.e2e.shell import Shell
-from tests.e2e.test_rough_use import SMALL, run_pod
+from tests.e2e.shell import SMALL, Shell, run_pod
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 

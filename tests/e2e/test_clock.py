@@ -17,7 +17,7 @@ from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 from podling.testing.handle import ClusterHandle
 from tests.e2e.shell import Shell
-from tests.e2e.test_in_memory import workload
+from tests.e2e.simulated_objects import workload
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e

@@ -18,7 +18,7 @@ from podling.cluster.identity.certificates import Authority, Subject
 from podling.kube.objects import errors
 from podling.testing.objects import ObjectHelpers
 from tests.e2e.shell import PODLING
-from tests.e2e.test_in_memory import config_map, workload
+from tests.e2e.simulated_objects import config_map, workload
 from tests.ports import free_ports
 from tests.waiting import eventually
 

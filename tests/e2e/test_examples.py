@@ -4,20 +4,17 @@ import json
 import shutil
 import subprocess
 from collections import Counter
-from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 
 from podling.testing.cluster import ClusterNamespace, TestCluster
-from tests.e2e.shell import Shell
+from tests.e2e.shell import EXAMPLES, Shell
 from tests.e2e.store_members import ENVIRONMENT, ETCDCTL
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
-
-EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 
 
 def etcdctl(endpoint: str, *words: str) -> str:

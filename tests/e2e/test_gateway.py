@@ -9,28 +9,11 @@ import pytest
 from podling.aiokit.low_ports import actual_port
 from podling.kube.objects.meta import Object
 from podling.testing.cluster import TestCluster
+from tests.e2e.gateway_objects import CRDS, POD, route_to_path
 from tests.proxy.gateway import objects
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
-
-SERVER = """
-import http.server, signal, sys
-signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(self.path.encode())
-http.server.HTTPServer(("", 8080), Handler).serve_forever()
-"""
-POD = {
-    "apiVersion": "v1",
-    "kind": "Pod",
-    "metadata": {"namespace": "default", "name": "web", "labels": {"app": "web"}},
-    "spec": {"containers": [{"name": "c", "image": "host", "command": ["python3", "-Sc", SERVER]}]},
-}
-CRDS = [objects.crd(kind) for kind in ("GatewayClass", "Gateway", "HTTPRoute")]
 
 
 def kubectl(cluster: TestCluster, verb: str, *given: Object) -> None:
@@ -62,12 +45,6 @@ def is_closed(address: str) -> bool:
     with socket.socket() as client:
         client.settimeout(5)
         return client.connect_ex((address, actual_port(address, 80))) != 0
-
-
-def route_to_path(gateway: str) -> Object:
-    path = {"type": "ReplaceFullPath", "replaceFullPath": f"/{gateway}"}
-    rule = objects.rule(filters=[{"type": "URLRewrite", "urlRewrite": {"path": path}}])
-    return objects.route(rule, key=gateway, parentRefs=[objects.ref(gateway)])
 
 
 def serve_two_gateways(cluster: TestCluster) -> list[str]:

@@ -8,7 +8,7 @@ import pytest
 from podling.cluster.clients.api_client import ProbeError
 from podling.kube.objects import errors, meta
 from podling.testing.cluster import ManifestError, UnknownKind, WaitError
-from tests.e2e.test_in_memory import CRD, GREETING, config_map, pod, workload
+from tests.e2e.simulated_objects import CRD, GREETING, config_map, pod, workload
 
 pytestmark = pytest.mark.e2e
 

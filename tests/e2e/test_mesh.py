@@ -10,8 +10,7 @@ import pytest
 from podling.testing.clusters import Clusters
 from tests.e2e import mesh_pods
 from tests.e2e.mesh_pods import calls
-from tests.e2e.shell import Shell
-from tests.e2e.test_examples import EXAMPLES
+from tests.e2e.shell import EXAMPLES, Shell
 from tests.e2e.waiting import fetch
 from tests.proxy.gateway.objects import crd
 from tests.proxy.ingress.objects import ingress

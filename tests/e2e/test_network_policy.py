@@ -9,38 +9,19 @@ from functools import partial
 import pytest
 
 from podling.testing.clusters import Clusters
-from tests.e2e.echo_pods import REACH, ask, pod, service
+from tests.e2e.echo_pods import REACH, ask, pod
+from tests.e2e.policy_objects import DNS, HOST_PORT, NO, OBJECTS, PORT, YES, peers
 from tests.e2e.shell import Shell
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
 
-PORT, HOST_PORT = 18090, 18091
-YES, NO = "yes yes", "no no"
-SYSTEM = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}
-DNS = {
-    "to": [SYSTEM | {"podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}],
-    "ports": [{"port": 53, "protocol": "UDP"}],
-}
 TWELVE_CALLS = """
 import socket, sys
 for _ in range(12):
     print(socket.create_connection(("all", sys.argv[1])).recv(99).decode())
 """
-PLAIN = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "plain"}}
-OBJECTS = [
-    PLAIN | {"handler": "sandboxed"},
-    pod("a", "node-1", PORT),
-    pod("b", "node-2", PORT, HOST_PORT),
-    pod("shared", "node-1", PORT, runtimeClassName="plain"),
-    service("b", PORT, type="NodePort"),
-    service("all", PORT, selector={"app": "echo"}),
-]
-
-
-def peers(*names):
-    return [{"podSelector": named(name)} for name in names]
 
 
 class Network:

@@ -9,8 +9,7 @@ import pytest
 
 import podling as package
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
-from tests.e2e.shell import Shell
-from tests.e2e.test_rough_use import SMALL, pid, run_pod
+from tests.e2e.shell import SMALL, Shell, pid, run_pod
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e

@@ -1,37 +1,16 @@
 """Operators of both great frameworks, each looking after a custom resource."""
 
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from functools import partial
-from pathlib import Path
 
 import pytest
 
 from podling.testing.cluster import ClusterNamespace
-from tests.e2e.go_programs import go_program
+from tests.e2e.operators import GREETING, HERE, controller_runtime, kopf
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
-
-HERE = Path(__file__).parent
-GREETING = """
-apiVersion: test.podling.dev/v1
-kind: Greeting
-metadata: {name: a}
-spec: {name: NAME}
-"""
-
-
-def kopf(namespace: str) -> list[str]:
-    """In Python; with a timer that counts in the status."""
-    program = str(Path(sys.executable).with_name("kopf"))
-    return [program, "run", "--standalone", f"--namespace={namespace}", str(HERE / "greeter.py")]
-
-
-def controller_runtime(namespace: str) -> list[str]:
-    """In Go; with leader election, events and server-side apply."""
-    return [str(go_program("greeter")), namespace]
 
 
 @pytest.fixture(

@@ -1,6 +1,5 @@
 """Bad input and rough use of the command line: each is answered with what to do, and no more."""
 
-import json
 import os
 import shutil
 import signal
@@ -13,22 +12,10 @@ import pytest
 
 from podling.cluster.state import cluster_file
 from podling.launcher.forking import process_lock
-from tests.e2e.shell import Shell
+from tests.e2e.shell import SMALL, Shell, pid, run_pod
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
-
-SMALL = ("--replicas", "1", "--nodes", "1")
-
-
-def pid(podling: Shell, name: str) -> int:
-    """Of a running process of the cluster."""
-    return int(json.loads((podling.root / "run" / f"{name}.lock").read_text())["pid"])
-
-
-def run_pod(podling: Shell, *command: str) -> None:
-    podling("kubectl", "run", "p", "--image=busybox", "--command", "--", *command)
-    podling("kubectl", "wait", "--for=condition=Ready", "pod/p", "--timeout=60s")
 
 
 def wal(root: Path) -> Path:

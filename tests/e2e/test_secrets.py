@@ -1,6 +1,5 @@
 """Encryption at rest, the audit log and anonymous access in a whole cluster."""
 
-import base64
 import json
 import shutil
 import ssl
@@ -8,13 +7,13 @@ import subprocess
 import sys
 import urllib.error
 import urllib.request
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
+from tests.e2e.encryption import STORED, VALUE, running
 from tests.e2e.shell import PODLING
 from tests.e2e.waiting import fetch
 from tests.ports import HOST, free_ports
@@ -23,8 +22,6 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.e2e
 PLUGIN = Path(__file__).resolve().parents[2] / "examples" / "vault-kms" / "vault_plugin.py"
 SMALL = ("--replicas=1", "--nodes=0")
-VALUE = "correct-horse-battery"
-STORED = base64.b64encode(VALUE.encode())
 
 
 def create(podling, name):
@@ -39,15 +36,6 @@ def values(podling):
 def files_with(podling, text):
     files = (path for path in podling.root.rglob("*") if path.is_file())
     return [path.name for path in files if text in path.read_bytes()]
-
-
-@contextmanager
-def running(*command, **options):
-    with subprocess.Popen(command, **options) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def test_a_new_cluster_keeps_secrets_off_its_disk_and_logs_who_read_them(podling):

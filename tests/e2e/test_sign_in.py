@@ -9,7 +9,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.apiserver.authentication.oidc_claims import OidcConfig
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from tests.controlplane.apiserver.api import TOKEN_KEY
-from tests.controlplane.apiserver.authentication.test_oidc import provider, published
+from tests.controlplane.apiserver.authentication.oidc_provider import provider, published
 from tests.e2e.shell import Shell
 
 __all__ = ["provider", "published"]

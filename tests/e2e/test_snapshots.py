@@ -7,7 +7,7 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import errors, meta
 from tests.e2e.shell import Shell
-from tests.e2e.test_in_memory import CRD, GREETING, config_map
+from tests.e2e.simulated_objects import CRD, GREETING, config_map
 
 pytestmark = pytest.mark.e2e
 

@@ -4,12 +4,13 @@ import os
 import pty
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from podling.testing.cluster import ClusterNamespace
+from tests.e2e.shell import Kubectl
 from tests.e2e.waiting import fetch
 from tests.ports import free_ports
 from tests.waiting import eventually
@@ -71,35 +72,6 @@ print(done.stdout.decode(), done.returncode)
 with web.portforward(remote_port=8080, local_port=int(sys.argv[2])) as port:
     print(urllib.request.urlopen(f"http://127.0.0.1:{port}").read().decode(), end="")
 """
-
-
-class Kubectl:
-    """The real one, in one namespace, with its exit code and both outputs."""
-
-    def __init__(self, namespace: ClusterNamespace) -> None:
-        self._command = namespace.cluster.kubectl_command("--namespace", namespace.name)
-        self._environment = namespace.cluster.kubectl_environment()
-
-    def __call__(
-        self, *words: str, typed: str = "", **environment: str
-    ) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [*self._command, *words],
-            input=typed,
-            capture_output=True,
-            text=True,
-            timeout=120,
-            check=False,
-            env=self._environment | environment,
-        )
-
-    def start(
-        self, *words: str, environment: Mapping[str, str] = {}, **values: object
-    ) -> "subprocess.Popen[str]":
-        values.setdefault("stdout", subprocess.PIPE)
-        return subprocess.Popen(  # type: ignore[call-overload,no-any-return]
-            [*self._command, *words], text=True, env={**self._environment, **environment}, **values
-        )
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import pytest
 
 from podling.kube.client import kubeconfig
 from podling.node.runtime.streaming import spdy_frames as frames
-from tests.e2e.test_streams import Kubectl
+from tests.e2e.shell import Kubectl
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]

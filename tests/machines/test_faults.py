@@ -9,7 +9,7 @@ from podling.cluster.waiting import wait_for
 from podling.controlplane.store.machine import commands
 from tests.machines.lan import USER, Lan, Machine, join_line
 from tests.machines.register import Register
-from tests.machines.test_joining import wait_until_locked_out
+from tests.machines.removal import wait_until_locked_out
 from tests.machines.workload import Workload
 from tests.waiting import eventually
 

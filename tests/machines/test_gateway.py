@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.test_gateway import CRDS, POD, route_to_path
+from tests.e2e.gateway_objects import CRDS, POD, route_to_path
 from tests.machines.lan import USER, Lan
 from tests.proxy.gateway import objects
 from tests.waiting import eventually

@@ -19,10 +19,11 @@ from podling.cluster.identity import certificates, credentials, tls
 from podling.cluster.machines import roster
 from podling.cluster.machines.machine_messages import JoinRequest
 from podling.cluster.machines.roster import MachineError
-from podling.cluster.network.addresses import AGENT_PORT, API_PORT, KUBELET_PORT
+from podling.cluster.network.addresses import AGENT_PORT, API_PORT
 from podling.cluster.waiting import Deadline
 from podling.controlplane.store.machine import commands
 from tests.machines.lan import Lan, Machine, join_line
+from tests.machines.removal import wait_until_locked_out
 from tests.waiting import eventually
 
 slow = pytest.mark.slow
@@ -193,24 +194,6 @@ def test_a_token_does_not_give_the_identity_of_another_machine(
             body,
             30,
         )
-
-
-def wait_until_locked_out(removed: Machine, member: Machine) -> None:
-    """With every certificate that it has."""
-
-    def statuses() -> Iterator[int]:
-        names = {file.stem for file in removed.layout.pki.glob("*.crt")}
-        # The front proxy has a CA of its own, which none of these servers trusts.
-        for identity in names - {"ca", "front-proxy-ca", "front-proxy-client"}:
-            probe = ApiProbe(tls.client_context(removed.layout, identity))
-            for door in (API_PORT, "/api"), (KUBELET_PORT, "/healthz"), (AGENT_PORT, "/v1/report"):
-                try:
-                    removed.call(probe.get, member.address, *door, 30)
-                    yield 200
-                except ProbeError as error:
-                    yield error.status
-
-    eventually(lambda: set(statuses()) == {401, 403}, 60, lambda: str(list(statuses())))
 
 
 @pytest.mark.slow

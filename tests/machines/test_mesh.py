@@ -17,8 +17,7 @@ from podling.proxy.http_core.table import Certificate
 from podling.proxy.mesh import authority, names
 from tests.e2e import echo_pods, mesh_pods
 from tests.machines.lan import USER, Lan, Machine
-from tests.machines.test_pod_encryption import SECRET, SENDER, capture
-from tests.machines.test_pod_network import BULK, MIRROR, deploy, in_pod
+from tests.machines.pod_traffic import BULK, MIRROR, SECRET, SENDER, capture, deploy, in_pod
 from tests.waiting import eventually
 
 SHOP = "spiffe://cluster.local/ns/default/sa/shop"

@@ -7,7 +7,7 @@ import pytest
 
 from tests.e2e.echo_pods import CLIENT, pod, service
 from tests.machines.lan import USER, Lan, Machine, join_line
-from tests.machines.test_pod_network import LIKE_A_CLOUD, deploy, in_pod, wait_for_answer
+from tests.machines.pod_traffic import LIKE_A_CLOUD, deploy, in_pod, wait_for_answer
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow

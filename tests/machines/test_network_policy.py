@@ -6,10 +6,10 @@ import pytest
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from tests.e2e.echo_pods import REACH, ask, pod, service
-from tests.e2e.test_network_policy import DNS, NO, OBJECTS, SYSTEM, YES, peers
+from tests.e2e.policy_objects import DNS, NO, OBJECTS, SYSTEM, YES, peers
 from tests.e2e.web_pods import get, web
 from tests.machines.lan import USER, Lan
-from tests.machines.test_pod_network import LIKE_A_CLOUD, deploy, in_pod
+from tests.machines.pod_traffic import LIKE_A_CLOUD, deploy, in_pod
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually

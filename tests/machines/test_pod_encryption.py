@@ -1,41 +1,19 @@
 """As root, pod traffic between machines can be encrypted."""
 
-import contextlib
-import socket
-from collections.abc import Iterator
-
 import pytest
 
 from tests.e2e.echo_pods import CLIENT, pod, service
-from tests.machines.lan import Lan, Machine
-from tests.machines.test_pod_network import BULK, MIRROR, deploy, in_pod
+from tests.machines.lan import Lan
+from tests.machines.pod_traffic import (
+    BULK,
+    MIRROR,
+    SECRET,
+    SENDER,
+    capture,
+    deploy,
+    in_pod,
+)
 from tests.waiting import eventually
-
-EVERY_PROTOCOL, RCVBUF_FORCE = socket.htons(3), 33
-SECRET = b"attack at dawn"
-SENDER = """
-import socket, sys
-message = b"attack " + b"at dawn"
-socket.socket(type=socket.SOCK_DGRAM).sendto(message, (sys.argv[1], 80))
-with socket.create_connection((sys.argv[1], 81), 5) as peer:
-    peer.sendall(message)
-    peer.shutdown(socket.SHUT_WR)
-    print(peer.recv(100) == message)
-"""
-
-
-@contextlib.contextmanager
-def capture(machine: Machine) -> Iterator[list[bytes]]:
-    """Yield a list that afterwards holds the frames which crossed the machine's cable."""
-    frames: list[bytes] = []
-    with machine.call(socket.socket, socket.AF_PACKET, socket.SOCK_RAW, EVERY_PROTOCOL) as tap:
-        tap.setsockopt(socket.SOL_SOCKET, RCVBUF_FORCE, 64 << 20)
-        yield frames
-        tap.setblocking(False)
-        with contextlib.suppress(BlockingIOError):
-            while True:
-                frame, (interface, *_) = tap.recvfrom(1 << 17)
-                frames += [frame] * (interface == "eth0")
 
 
 @pytest.mark.slow

@@ -1,66 +1,13 @@
 """Pods reach pods of other machines, and the outside reaches Services."""
 
-import json
-import shlex
-import socket
 from functools import partial
 
 import pytest
 
 from tests.e2e.echo_pods import CLIENT, ask, pod, service
 from tests.machines.lan import USER, Lan, Machine
+from tests.machines.pod_traffic import BULK, LIKE_A_CLOUD, MIRROR, deploy, in_pod, wait_for_answer
 from tests.waiting import eventually
-
-LIKE_A_CLOUD = "iptables -t mangle -A POSTROUTING -o eth0 -d 10.0.0.0/8 -j DROP"
-BULK = """
-import socket, sys, threading
-with socket.create_connection((sys.argv[1], 81), 60) as peer:
-    sent = bytes(range(256)) * 40_000
-    threading.Thread(target=lambda: (peer.sendall(sent), peer.shutdown(socket.SHUT_WR))).start()
-    print(peer.makefile("rb").read() == sent)
-"""
-MIRROR = """
-import socket
-server = socket.create_server(("", 81))
-while True:
-    with server.accept()[0] as peer:
-        peer.sendall(peer.makefile("rb").read())
-"""
-
-
-def deploy(machine: Machine, *objects: object) -> dict[str, str]:
-    """The addresses of all pods, once they are Ready."""
-    machine.apply(*objects)
-    machine("podling kubectl wait --for=condition=Ready pods --all --timeout=90s")
-    pods = json.loads(machine("podling kubectl get pods -o json"))["items"]
-    return {one["metadata"]["name"]: one["status"]["podIP"] for one in pods}
-
-
-def in_pod(machine: Machine, name: str, script: str, *arguments: str) -> list[str]:
-    """The lines of the script's first run that succeeds."""
-    line = (
-        f"podling kubectl exec {name} -c c -- {shlex.join(['python3', '-Sc', script, *arguments])}"
-    )
-    runs = []
-    eventually(
-        lambda: not (runs.append(machine.run(line)) or runs[-1].returncode),
-        60,
-        lambda: runs[-1].stdout,
-    )
-    return runs[-1].stdout.splitlines()
-
-
-def wait_for_answer(client: Machine, host: str, port: int, start: str) -> None:
-    def answers() -> list[str]:
-        return [
-            client.call(ask, host, port, kind) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM)
-        ]
-
-    eventually(
-        lambda: all(one.startswith(start) for one in answers()),
-        90,
-        lambda: f"{host}:{port}: {answers()}",
-    )
 
 
 @pytest.mark.slow

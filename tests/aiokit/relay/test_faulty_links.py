@@ -12,7 +12,7 @@ from podling.aiokit.links import Effect, Links
 from podling.aiokit.relay import tcp
 from podling.aiokit.relay.destinations import Outbound
 from podling.aiokit.relay.relays import Relays
-from tests.aiokit.relay.test_relays import InOrder, read_all
+from tests.aiokit.relay.streams import InOrder, read_all
 
 CLIENT, RELAY, SERVER, OTHER = (f"127.1.0.{number}" for number in (60, 61, 62, 63))
 CUT = Effect(0.0, 1.0)

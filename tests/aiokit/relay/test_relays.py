@@ -7,38 +7,18 @@ import select
 import socket
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, closing
-from dataclasses import dataclass, field
 from random import Random
 
 import pytest
 
 from podling.aiokit.addresses import listen
-from podling.aiokit.relay.destinations import Address, OneDestination, Outbound
+from podling.aiokit.relay.destinations import OneDestination, Outbound
 from podling.aiokit.relay.pipe import PIPE_BYTES
 from podling.aiokit.relay.relays import Relays
 from podling.aiokit.relay.tcp import DIAL_SECONDS, reset_on_close
+from tests.aiokit.relay.streams import InOrder, read_all
 
 HOST = "127.1.0.6"
-
-
-@dataclass
-class InOrder:
-    """`Destinations` that are tried in a fixed order."""
-
-    endpoints: list[Address]
-    slow: list[Address] = field(default_factory=list)
-
-    def order(self, client: str, now: float) -> list[Address]:
-        return self.endpoints
-
-    def connected(self, client: str, endpoint: Address, now: float) -> None:
-        """There is no affinity."""
-
-    def timed_out(self, endpoint: Address, now: float) -> None:
-        self.slow.append(endpoint)
-
-    def __contains__(self, endpoint: Address) -> bool:
-        return endpoint in self.endpoints
 
 
 class Relayed:
@@ -72,14 +52,6 @@ async def relayed() -> AsyncIterator[Relayed]:
             closing(await made.relays.serve(made.listener, made.destinations, outbound))
         )
         yield made
-
-
-async def read_all(source: socket.socket) -> bytes:
-    received = bytearray()
-    async with asyncio.timeout(60):
-        while data := await asyncio.get_running_loop().sock_recv(source, 1 << 20):
-            received += data
-    return bytes(received)
 
 
 async def fill(sender: socket.socket) -> bytes:

@@ -1,11 +1,6 @@
-from typing import Any
-
 from podling.controlplane.apiserver import users
 from podling.controlplane.apiserver.users import User
-
-
-def certificate(**subject: str) -> dict[str, Any]:
-    return {"subject": tuple(((attribute, value),) for attribute, value in subject.items())}
+from tests.controlplane.apiserver.authentication.peer_certificate import certificate
 
 
 def test_a_certificate_names_the_user_and_the_groups() -> None:

@@ -15,7 +15,7 @@ from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.aggregation.extension import GROUP, ROOT, Extension, until_reason
 from tests.controlplane.apiserver.api import running_api
-from tests.controlplane.controllers.autoscaling.test_autoscaler import FAST, autoscaler, deployment
+from tests.controlplane.controllers.autoscaling.objects import FAST, autoscaler, deployment
 from tests.controlplane.controllers.world import API, World, controlling
 from tests.waiting import until
 

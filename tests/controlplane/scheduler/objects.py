@@ -1,4 +1,4 @@
-"""Builders of nodes and pods, every option defaulted."""
+"""Builders of nodes, pods and claims, every option defaulted."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -9,7 +9,17 @@ from podling.controlplane.scheduler.plugins.volume_binding import NO_VOLUMES, Po
 from podling.controlplane.scheduler.pod_info import PodInfo, pod_info
 from podling.controlplane.scheduler.profiles import Listers, Profile, default_profile
 from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.kube.objects import volumes
 from podling.kube.objects.meta import Object
+
+DELAYED = {
+    "apiVersion": "storage.k8s.io/v1",
+    "kind": "StorageClass",
+    "metadata": {"name": "delayed"},
+    "provisioner": "example.com/disk",
+    "volumeBindingMode": "WaitForFirstConsumer",
+}
+DATA = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
 
 
 def node(
@@ -129,3 +139,20 @@ def points(plugin: Plugin[Any], pod: PodInfo, *nodes: NodeInfo) -> list[float] |
     """The plug-in's score of each node; None if they are alike to it."""
     state = plugin.prepare(pod, Snapshot.of(nodes))
     return None if state is None else plugin.score(state, nodes)
+
+
+def a_claim(class_name: str = "delayed", volume: str = "", **annotations: str) -> Object:
+    if volume:
+        annotations[volumes.BIND_COMPLETED] = "yes"
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "data", "namespace": "default", "annotations": annotations},
+        "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "resources": {"requests": {"storage": "1Gi"}},
+            "storageClassName": class_name,
+            "volumeName": volume,
+        },
+        "status": {"phase": "Bound" if volume else "Pending"},
+    }

@@ -9,9 +9,8 @@ from podling.controlplane.scheduler.plugins.volume_binding import NO_SPACE
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta, volumes
-from tests.controlplane.scheduler.objects import node, pod
-from tests.controlplane.scheduler.plugins.test_volume_binding import DATA, DELAYED, a_claim
-from tests.controlplane.scheduler.test_scheduler import Server, make, refused, scheduling_with
+from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, node, pod
+from tests.controlplane.scheduler.rig import Server, make, refused, scheduling_with
 from tests.waiting import until
 
 DRIVER = "disk.example.com"

@@ -13,13 +13,7 @@ from podling.kube.objects.meta import Object
 from tests.controlplane.controllers.world import CONFIG, World, running
 from tests.controlplane.scheduler.devices.objects import GPUS, a_claim, a_slice, gpu, typed
 from tests.controlplane.scheduler.objects import node, pod
-from tests.controlplane.scheduler.test_scheduler import (
-    bound,
-    make,
-    refused,
-    reported,
-    scheduling_with,
-)
+from tests.controlplane.scheduler.rig import bound, make, refused, reported, scheduling_with
 
 TEMPLATE = typed("ResourceClaimTemplate", "gpu", {"spec": a_claim()["spec"]}, namespace="default")
 NO_DEVICE = "0/2 nodes are available: 2 cannot allocate all claims."

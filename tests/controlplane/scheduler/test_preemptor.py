@@ -8,7 +8,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from tests import waiting
 from tests.controlplane.scheduler.objects import node, pod
-from tests.controlplane.scheduler.test_scheduler import Server, make, scheduling_with, until_pods
+from tests.controlplane.scheduler.rig import Server, make, scheduling_with, until_pods
 
 CORE, DB = {"cpu": "1"}, {"app": "db"}
 BUDGET = {

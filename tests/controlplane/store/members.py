@@ -248,3 +248,7 @@ class Members:
             catch_up_entries=50,
             join=join,
         )
+
+
+def files(folder: Path) -> list[Path]:
+    return [path for path in folder.rglob("*") if path.is_file()]

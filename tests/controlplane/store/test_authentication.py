@@ -15,7 +15,7 @@ from podling.controlplane.store.auth_requests import Identity, PermissionType
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.machine import commands
 from podling.controlplane.store.store import Store
-from tests.controlplane.store.members import PATIENCE, Members
+from tests.controlplane.store.members import PATIENCE, Members, files
 from tests.waiting import until
 
 CONFIG = StoreConfig(min_lease_ttl=1, housekeeping_interval=0.02, bcrypt_cost=4)
@@ -39,10 +39,6 @@ async def start(members: Members, count: int, config: StoreConfig = CONFIG) -> l
     for change in changes:
         await first.auth.change(change)
     return stores
-
-
-def files(folder: Path) -> list[Path]:
-    return [path for path in folder.rglob("*") if path.is_file()]
 
 
 async def login(store: Store, name: str, password: str) -> str:

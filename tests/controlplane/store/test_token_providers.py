@@ -11,8 +11,7 @@ from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.jwt_signer import JwtSigner
 from podling.controlplane.store.store import Store
-from tests.controlplane.store.members import Members
-from tests.controlplane.store.test_authentication import files
+from tests.controlplane.store.members import Members, files
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 

@@ -15,6 +15,7 @@ from podling.node.kubelet.planning.runtime_status import (
 
 UID = "11111111-2222-3333-4444-555555555555"
 NOW = 1_000_000.0
+CIDR = "127.1.66.0/24"
 
 
 def container_spec(name: str = "app", **more: Any) -> Object:
@@ -75,3 +76,7 @@ def view(of: Object, *parts: Sandbox | Container, **more: Any) -> PodView:
     more["health"] = health | more.get("health", {})
     more.setdefault("history", RestartHistory(DelayRange(initial=10.0, cap=300.0)))
     return PodView(of, runtime(*parts), **more)
+
+
+def shell(script: str, **more: object) -> Object:
+    return container_spec(image="example.com/app:1", command=["sh", "-c", script], **more)

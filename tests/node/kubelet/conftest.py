@@ -1,10 +1,21 @@
+import tempfile
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 
+from podling.aiokit.clock import system_wall_clock
+from podling.aiokit.ids import random_uuid, system_rng
+from podling.kube.client.client import Client
+from podling.node.hollow.memory_runtime import MemoryRuntime
+from podling.node.network.pod_network import LoopbackNetwork
+from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
+from podling.simulate.api_server import MemoryApiServer
 from tests.node.kubelet import certificates as certificate_maker
+from tests.node.kubelet.builders import CIDR
 from tests.node.kubelet.certificates import Certificates
 from tests.node.kubelet.node_harness import Node, node
+from tests.node.runtime.launched import PATH, ShimProcess
 
 
 @pytest.fixture(scope="session")
@@ -33,3 +44,38 @@ async def ready_node(
     async with node(certificates, **kubelet_changes) as made:
         await made.ready()
         yield made
+
+
+@pytest.fixture
+async def real(certificates: Certificates) -> AsyncIterator[Node]:
+    """A ready node whose runtime is the real one."""
+    with tempfile.TemporaryDirectory(prefix="kr-") as path:
+        folder = Path(path)
+        shim = ShimProcess(folder)
+        assert shim.start(), shim.errors()
+        server = RuntimeServer(
+            RuntimeConfig(
+                socket_path=folder / "cri.sock",
+                state_dir=folder / "runtime",
+                image_store=folder / "images",
+                shim_socket=shim.socket,
+                environment={"PATH": PATH},
+            ),
+            LoopbackNetwork(),
+            system_wall_clock,
+            random_uuid,
+            system_rng(),
+        )
+        await server.start()
+        api = MemoryApiServer(system_wall_clock, random_uuid)
+        await api.start()
+        client = Client(api, user_agent="test")
+        made = Node(folder, api, MemoryRuntime(system_wall_clock), client, certificates)
+        try:
+            await made.ready_with(CIDR)
+            yield made
+        finally:
+            await made.stop_kubelet()
+            await server.stop()
+            await api.stop()
+            shim.close()

@@ -12,11 +12,8 @@ from podling.node.kubelet.housekeeping.image_gc import ImagePolicy, removals
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from tests.node.images import made_images
 from tests.node.images.registry import serving
-from tests.node.kubelet.builders import container_spec, pod
+from tests.node.kubelet.builders import CIDR, container_spec, pod
 from tests.node.kubelet.node_harness import Node
-from tests.node.kubelet.test_real_runtime import CIDR, real
-
-__all__ = ["real"]
 
 
 async def restart(node: Node, **changes: object) -> None:

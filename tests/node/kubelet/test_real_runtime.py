@@ -4,29 +4,17 @@ import base64
 import hashlib
 import os
 import signal
-import tempfile
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import aiohttp
 import pytest
 
-from podling.aiokit.clock import system_wall_clock
-from podling.aiokit.ids import random_uuid, system_rng
 from podling.kube import kinds
-from podling.kube.client.client import Client
 from podling.kube.objects.meta import Object
-from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.kubelet.logs.container_logs import LogRequestError
-from podling.node.network.pod_network import LoopbackNetwork
-from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
-from podling.simulate.api_server import MemoryApiServer
-from tests.node.kubelet.builders import container_spec, pod
-from tests.node.kubelet.certificates import Certificates
+from tests.node.kubelet.builders import CIDR, container_spec, pod, shell
 from tests.node.kubelet.node_harness import Node, condition, phase_is, state_of
-from tests.node.runtime.launched import PATH, ShimProcess
 
-CIDR = "127.1.66.0/24"
 SERVER = """
 import http.server, os
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -41,50 +29,11 @@ http.server.ThreadingHTTPServer((os.environ["POD_IP"], 8080), Handler).serve_for
 """
 
 
-def shell(script: str, **more: object) -> Object:
-    return container_spec(image="example.com/app:1", command=["sh", "-c", script], **more)
-
-
 def pod_with(directory: Path, spec: Object, **more: object) -> Object:
     """A pod that shares a directory with the test."""
     mounts = [{"name": "shared", "mountPath": str(directory)}]
     volumes = [{"name": "shared", "hostPath": {"path": str(directory)}}]
     return pod({**spec, "volumeMounts": mounts}, volumes=volumes, **more)
-
-
-@pytest.fixture
-async def real(certificates: Certificates) -> AsyncIterator[Node]:
-    """A ready node whose runtime is the real one."""
-    with tempfile.TemporaryDirectory(prefix="kr-") as path:
-        folder = Path(path)
-        shim = ShimProcess(folder)
-        assert shim.start(), shim.errors()
-        server = RuntimeServer(
-            RuntimeConfig(
-                socket_path=folder / "cri.sock",
-                state_dir=folder / "runtime",
-                image_store=folder / "images",
-                shim_socket=shim.socket,
-                environment={"PATH": PATH},
-            ),
-            LoopbackNetwork(),
-            system_wall_clock,
-            random_uuid,
-            system_rng(),
-        )
-        await server.start()
-        api = MemoryApiServer(system_wall_clock, random_uuid)
-        await api.start()
-        client = Client(api, user_agent="test")
-        made = Node(folder, api, MemoryRuntime(system_wall_clock), client, certificates)
-        try:
-            await made.ready_with(CIDR)
-            yield made
-        finally:
-            await made.stop_kubelet()
-            await server.stop()
-            await api.stop()
-            shim.close()
 
 
 async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ from podling.cluster.layout import Layout
 from podling.kube import kinds
 from podling.kube.objects import own_volumes, timestamps
 from podling.launcher import missing_volumes, stuck_objects
-from tests.podling.cluster.state.test_cluster_file import CLUSTER
+from tests.podling.cluster.state.sample import CLUSTER
 
 NOW = 1_800_000_000.0
 

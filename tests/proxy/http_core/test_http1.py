@@ -15,18 +15,11 @@ from aiohttp.http_parser import HttpRequestParserPy
 from podling.proxy.http_core import limits
 from podling.proxy.http_core.table import Match
 from tests.properties import examples
+from tests.proxy.http_core.raw_clients import CHUNKED, CLOSE, GET, POST, statuses
 from tests.proxy.http_core.rig import never, rule, until_blocked
 from tests.waiting import until
 
-GET = b"GET / HTTP/1.1\r\nHost: a\r\n"
-POST = b"POST / HTTP/1.1\r\nHost: a\r\n"
-CHUNKED = POST + b"Transfer-Encoding: chunked\r\n\r\n"
-CLOSE = b"Connection: close\r\n\r\n"
 HUGE = 256 << 20
-
-
-def statuses(received):
-    return [int(code) for code in re.findall(rb"HTTP/1\.1 (\d{3}) ", received)]
 
 
 @pytest.fixture

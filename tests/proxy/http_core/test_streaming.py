@@ -9,9 +9,8 @@ import pytest
 from podling.proxy.http_core import limits
 from podling.proxy.http_core.table import Match, PathChange, PathType, Protocol, Rewrite, Timeouts
 from tests.proxy.certificates import self_signed, trusting
+from tests.proxy.http_core.raw_clients import CHUNKED, CLOSE, GET, POST, Client, statuses
 from tests.proxy.http_core.rig import never, rule, to
-from tests.proxy.http_core.test_http1 import CHUNKED, CLOSE, GET, POST, statuses
-from tests.proxy.http_core.test_http2 import Client
 from tests.waiting import until
 
 DONE = b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ndone"

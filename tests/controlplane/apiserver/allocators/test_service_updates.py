@@ -6,7 +6,7 @@ import pytest
 
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.allocators.test_services import SERVICES, claimed, service
+from tests.controlplane.apiserver.allocators.services import SERVICES, claimed, service
 from tests.controlplane.apiserver.api import Api
 
 PATH = f"{SERVICES}/s"

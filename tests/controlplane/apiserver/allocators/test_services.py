@@ -9,7 +9,6 @@ import pytest
 from podling.controlplane.apiserver.allocators.claim_repair import ClaimRepair
 from podling.controlplane.apiserver.allocators.node_ports import NodePorts
 from podling.controlplane.apiserver.allocators.service_addresses import (
-    CLAIMS,
     AddressClaims,
     ServiceRange,
 )
@@ -18,21 +17,12 @@ from podling.controlplane.apiserver.storage.compactor import KEY, Compactor
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.kinds import SERVICE
 from podling.kube.objects.meta import Object
+from tests.controlplane.apiserver.allocators.services import SERVICES, claimed, service
 from tests.controlplane.apiserver.api import CONFIG, NOW, Api, Ids, running_api
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 
-SERVICES = "/api/v1/namespaces/default/services"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 RANGE = ServiceRange(ipaddress.ip_network("127.9.0.0/18"))
-
-
-def service(name: str, **spec: object) -> Object:
-    return {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}], **spec}}
-
-
-async def claimed(api: Api) -> set[str]:
-    kvs = (await api.storage.list(CLAIMS, CLAIMS[:-1] + b"0")).kvs
-    return {kv.key.decode().rpartition("/")[2] for kv in kvs} - {"127.9.0.1"}
 
 
 async def test_services_get_addresses_of_their_own(api: Api) -> None:

@@ -1,45 +1,24 @@
 """The events that requests to an API server leave in its audit log."""
 
 import asyncio
-import dataclasses
-import json
 from pathlib import Path
 
 import pytest
 from aiohttp import web
 from msgspec.structs import replace
 
-from podling.controlplane.apiserver.audit.audit_log import AuditConfig
-from podling.controlplane.apiserver.audit.log_file import LogFileConfig
 from podling.controlplane.apiserver.audit.webhook import WebhookConfig
 from podling.controlplane.apiserver.request import audit_annotations
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.objects import errors
-from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, config_map, running_api
-from tests.controlplane.apiserver.audit.test_policy import parse
+from tests.controlplane.apiserver.api import CONFIG_MAPS, config_map
+from tests.controlplane.apiserver.audit.audit_log import Log
 from tests.ports import HOST, free_ports
 from tests.waiting import until
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 ANN = User("ann", (AUTHENTICATED,))
-
-
-class Log:
-    def __init__(self, path):
-        self.path = path
-
-    def server(self, *rules, strict=False, webhook=None, **more):
-        chosen = {"policy": parse(*rules, **more)} if rules else {}
-        audit = AuditConfig(file=LogFileConfig(self.path), webhook=webhook, strict=strict, **chosen)
-        return running_api(config=dataclasses.replace(CONFIG, audit=audit))
-
-    def events(self):
-        text = self.path.read_text() if self.path.exists() else ""
-        return [json.loads(line) for line in text.splitlines()]
-
-    def stages(self):
-        return [event["stage"] for event in self.events()]
 
 
 @pytest.fixture

@@ -5,16 +5,12 @@ import pytest
 from podling.controlplane.apiserver.audit import policy
 from podling.controlplane.apiserver.request import routes
 from podling.controlplane.apiserver.users import User
+from tests.controlplane.apiserver.audit.audit_log import parse
 
 ANN = User("ann", ("team",))
 NODE = User("system:node:a", ("system:nodes",))
 POD = "/api/v1/namespaces/web/pods/a"
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/a"
-
-
-def parse(*rules, **more):
-    head = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy"}
-    return policy.parse(json.dumps({**head, "rules": rules, **more}))
 
 
 def verdict(rules, line, user=ANN):

@@ -9,7 +9,7 @@ from podling.controlplane.apiserver.authentication.authenticators import (
 )
 from podling.controlplane.apiserver.users import InvalidToken, User
 from podling.kube.objects import errors
-from tests.controlplane.apiserver.test_users import certificate
+from tests.controlplane.apiserver.authentication.peer_certificate import certificate
 
 
 class Known:

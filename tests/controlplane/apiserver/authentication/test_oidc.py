@@ -1,14 +1,11 @@
 """Users of an OpenID provider: a real one over TLS, and the rules for its claims."""
 
 import asyncio
-from collections.abc import AsyncIterator
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import jwt
 import pytest
-from aiohttp import web
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from podling.controlplane.apiserver.authentication import oidc_claims
@@ -18,7 +15,10 @@ from podling.controlplane.apiserver.authentication.oidc_provider import Provider
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.controlplane.apiserver.users import AUTHENTICATED, InvalidToken, User
 from tests.controlplane.apiserver.api import NOW, TOKEN_KEY
-from tests.controlplane.apiserver.server import HOST, Certificates
+from tests.controlplane.apiserver.authentication.oidc_provider import provider, published
+from tests.controlplane.apiserver.server import HOST
+
+__all__ = ["provider", "published"]
 
 ISSUER = "https://login.example"
 CONFIG = OidcConfig(ISSUER, "podling")
@@ -58,36 +58,6 @@ def test_claims_become_a_user(config: Any, claims: Any, user: User) -> None:
 def test_claims_that_do_not_authenticate(config: Any, claims: Any, reason: str) -> None:
     with pytest.raises(InvalidToken, match=reason):
         oidc_claims.user_of({**CLAIMS, **claims}, OidcConfig(ISSUER, "podling", **config), NOW)
-
-
-@pytest.fixture
-def published() -> dict[str, Any]:
-    """The provider's documents by path, apart from its configuration."""
-    return {"/keys": TokenKeys(TOKEN_KEY).key_set()}
-
-
-@pytest.fixture
-async def provider(tmp_path: Path, published: dict[str, Any]) -> AsyncIterator[OidcConfig]:
-    """Publishes the keys of `TOKEN_KEY`."""
-    certificates, issuer = Certificates(tmp_path), ""
-
-    async def answer(request: web.Request) -> web.Response:
-        if request.path == "/keys":
-            return web.json_response(published["/keys"])
-        if request.headers.get("Authorization") == "Bearer for-groups":
-            return web.Response(text=published[request.path])
-        return web.json_response({"issuer": issuer, "jwks_uri": f"{issuer}/keys"})
-
-    context = certificates.server_context("server")
-    context.verify_mode = 0  # type: ignore[assignment]
-    runner = web.ServerRunner(web.Server(answer))  # type: ignore[arg-type]
-    await runner.setup()
-    site = web.TCPSite(runner, HOST, 0, ssl_context=context)
-    await site.start()
-    issuer = f"https://{HOST}:{runner.addresses[0][1]}"
-    authority = certificates.path("ca.crt").read_text()
-    yield OidcConfig(issuer, "podling", signing_algs=("ES256",), authority=authority)
-    await runner.cleanup()
 
 
 async def test_a_provider_s_keys_verify_its_tokens(provider: OidcConfig) -> None:

@@ -11,7 +11,7 @@ from podling.controlplane.apiserver.server_leases.component_pods import (
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from tests.controlplane.apiserver.api import CONFIG, Api, running_api
-from tests.controlplane.apiserver.server_leases.test_endpoint_reconciler import LEASE, RENEWAL, Line
+from tests.controlplane.apiserver.server_leases.store_line import LEASE, RENEWAL, Line
 from tests.virtual_time import in_virtual_time
 from tests.waiting import becomes, until
 

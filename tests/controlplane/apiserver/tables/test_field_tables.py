@@ -6,7 +6,7 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from tests.controlplane.apiserver.tables.test_tables import show
+from tests.controlplane.apiserver.tables.rows import show
 
 GI = {"storage": "1Gi"}
 RULES = [{"host": host} for host in ("a", "b", "c", "d", "e")]

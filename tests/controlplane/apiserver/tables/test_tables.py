@@ -7,18 +7,7 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.catalogue import CATALOGUE
-
-BORN = "1970-01-01T00:00:00Z"
-NOW = 90.0
-
-
-def show(kind: Kind, **fields: Any) -> dict[str, Any]:
-    """The row of one object: column name -> cell."""
-    obj = {"metadata": {"name": "x", "creationTimestamp": BORN}, **fields}
-    made = tables.table(CATALOGUE.of(kind).printer, [obj], now=NOW)
-    names = [column["name"] for column in made["columnDefinitions"]]
-    [row] = made["rows"]
-    return dict(zip(names, row["cells"], strict=True))
+from tests.controlplane.apiserver.tables.rows import BORN, NOW, SELECTOR, TEMPLATE, show
 
 
 def waiting(reason: str, **more: Any) -> Object:
@@ -135,10 +124,6 @@ def test_a_finished_pod_is_marked_in_its_row() -> None:
         [{"metadata": {"name": "x"}, "status": {"phase": "Failed"}}],
     )
     assert made["rows"][0]["conditions"][0]["reason"] == "Failed"
-
-
-TEMPLATE = {"spec": {"containers": [{"name": "a", "image": "i"}, {"name": "b", "image": "j"}]}}
-SELECTOR = {"matchLabels": {"app": "web"}}
 
 
 def test_a_deployment_counts_its_pods() -> None:

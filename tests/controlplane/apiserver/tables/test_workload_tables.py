@@ -7,7 +7,7 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.catalogue import CATALOGUE
-from tests.controlplane.apiserver.tables.test_tables import BORN, SELECTOR, TEMPLATE, show
+from tests.controlplane.apiserver.tables.rows import BORN, SELECTOR, TEMPLATE, show
 
 WIDE = {"Containers": "a,b", "Images": "i,j"}
 NODES = {"spec": {**TEMPLATE["spec"], "nodeSelector": {"disk": "ssd"}}}

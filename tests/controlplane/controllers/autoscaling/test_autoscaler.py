@@ -2,7 +2,6 @@
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from typing import Any
 
 import orjson
@@ -25,7 +24,8 @@ from podling.kube import kinds
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import FakeLog, FakeNodeLogs
-from tests.controlplane.controllers.world import CONFIG, World, running
+from tests.controlplane.controllers.autoscaling.objects import FAST, autoscaler, deployment
+from tests.controlplane.controllers.world import World, running
 
 NOW = 10_000.0
 TOLERANCES = Tolerances(0.1, 0.1)
@@ -194,35 +194,12 @@ class Load(FakeNodeLogs):
         yield FakeLog(200, [orjson.dumps(body)])
 
 
-def deployment() -> Object:
-    labels = {"app": "web"}
-    resources = {"requests": {"memory": "100Mi"}}
-    container = {"name": "main", "image": "a", "resources": resources}
-    template = {
-        "metadata": {"labels": labels},
-        "spec": {"nodeName": "n", "containers": [container]},
-    }
-    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
-    return {"metadata": {"name": "web"}, "spec": spec}
-
-
-def autoscaler(name: str, *metrics: Object) -> Object:
-    target = {"type": "Utilization", "averageUtilization": 50}
-    memory = {"type": "Resource", "resource": {"name": "memory", "target": target}}
-    reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
-    spec = {"scaleTargetRef": reference, "maxReplicas": 3, "metrics": [*metrics, memory]}
-    return {"metadata": {"name": name}, "spec": spec}
-
-
 def node() -> Object:
     status = {
         "addresses": [{"type": "InternalIP", "address": "127.0.0.9"}],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": 10250}},
     }
     return {"metadata": {"name": "n"}, "status": status}
-
-
-FAST = replace(CONFIG, autoscaler=AutoscalerConfig(0.05, 0.2), node_monitor_grace_period=600.0)
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from podling.controlplane.controllers.storage import attachment_plan
 from podling.kube import kinds
 from podling.kube.objects import csi_volumes, meta, volumes
 from podling.kube.objects.meta import Object
-from tests.controlplane.controllers.storage.test_volume_binding import a_claim, said
+from tests.controlplane.controllers.storage.claims import a_claim, said
 from tests.controlplane.controllers.world import CONFIG, World, running
 
 ATTACHMENT = kinds.VOLUME_ATTACHMENT

@@ -13,6 +13,7 @@ from podling.kube.objects.meta import Object
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import simulated
+from tests.controlplane.controllers.storage.claims import a_claim, said
 from tests.controlplane.controllers.world import CONFIG, World, running
 
 CLAIM, VOLUME = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
@@ -23,12 +24,6 @@ async def world(tmp_path: Path) -> AsyncIterator[World]:
     async with running(replace(CONFIG, volume_directory=tmp_path)) as made:
         await made.client.create(kinds.NODE, {"metadata": {"name": "node-1"}})
         yield made
-
-
-def a_claim(name: str = "data", size: str = "1Gi", **spec: Any) -> Object:
-    resources = {"requests": {"storage": size}}
-    wanted = {"accessModes": ["ReadWriteOnce"], "resources": resources, **spec}
-    return {"metadata": {"name": name, "namespace": "default"}, "spec": wanted}
 
 
 def a_volume(name: str, size: str = "1Gi", **spec: Any) -> Object:
@@ -52,22 +47,6 @@ async def in_phase(world: World, kind: kinds.Kind, name: str, phase: str) -> Obj
 
     await world.until(f"{kind.kind} {name} is {phase}", holds)
     return found[0]
-
-
-async def said(world: World, name: str, reason: str) -> str:
-    """The message of the Event about an object."""
-    messages: list[str] = []
-
-    async def holds() -> bool:
-        messages[:] = [
-            event["message"]
-            for event in await world.list(kinds.EVENT)
-            if event["involvedObject"]["name"] == name and event["reason"] == reason
-        ]
-        return bool(messages)
-
-    await world.until(f"an Event {reason} about {name}", holds)
-    return messages[0]
 
 
 async def test_a_claim_names_the_pod_that_waits_for_a_node(world: World) -> None:

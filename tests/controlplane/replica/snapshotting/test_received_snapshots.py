@@ -18,6 +18,7 @@ from podling.controlplane.wal.data_dir import DataDir
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.segments import Identity
 from tests.controlplane.replica.ledger import Ledger
+from tests.controlplane.replica.snapshotting.streams import Broken, stream
 
 SNAPSHOT = SnapshotMeta(90, 4, Configuration(frozenset({1, 2, 3})))
 COMMANDS = [bytes([ord("a") + number]) * 996 for number in range(20)]
@@ -36,17 +37,6 @@ async def received(data_dir: DataDir) -> AsyncIterator[ReceivedSnapshots]:
     yield ReceivedSnapshots(data_dir, worker, Ledger())
     worker.close()
     data_dir.close()
-
-
-class Broken(Exception):
-    """The stream broke."""
-
-
-async def stream(data: bytes, *, breaks: bool = False) -> AsyncIterator[bytes]:
-    for start in range(0, len(data), 700):
-        yield data[start : start + 700]
-    if breaks:
-        raise Broken
 
 
 def files(data_dir: DataDir) -> Sequence[str]:

@@ -11,7 +11,7 @@ from podling.controlplane.wal.data_dir import DataDir
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.segments import Identity
 from tests.controlplane.replica.ledger import Ledger
-from tests.controlplane.replica.snapshotting.test_received_snapshots import stream
+from tests.controlplane.replica.snapshotting.streams import stream
 
 ME = Identity(0xC1, 1)
 

@@ -11,44 +11,13 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
-from tests.controlplane.scheduler.objects import a_node, a_pod, node, pod
-from tests.controlplane.scheduler.test_scheduler import (
-    Server,
-    bound,
-    make,
-    refused,
-    scheduling_with,
-)
+from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, a_node, a_pod, node, pod
+from tests.controlplane.scheduler.rig import Server, bound, make, refused, scheduling_with
 from tests.waiting import until
 
-DELAYED = {
-    "apiVersion": "storage.k8s.io/v1",
-    "kind": "StorageClass",
-    "metadata": {"name": "delayed"},
-    "provisioner": "example.com/disk",
-    "volumeBindingMode": "WaitForFirstConsumer",
-}
 STATIC = {**DELAYED, "metadata": {"name": "static"}, "provisioner": volumes.NO_PROVISIONER}
 CLASSES = {"delayed": DELAYED, "static": STATIC}
-DATA = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
 RESERVED = {"name": "data", "namespace": "default"}
-
-
-def a_claim(class_name: str = "delayed", volume: str = "", **annotations: str) -> Object:
-    if volume:
-        annotations[volumes.BIND_COMPLETED] = "yes"
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolumeClaim",
-        "metadata": {"name": "data", "namespace": "default", "annotations": annotations},
-        "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": {"requests": {"storage": "1Gi"}},
-            "storageClassName": class_name,
-            "volumeName": volume,
-        },
-        "status": {"phase": "Bound" if volume else "Pending"},
-    }
 
 
 def a_volume(name: str, on: str, class_name: str = "static", **spec: Any) -> Object:

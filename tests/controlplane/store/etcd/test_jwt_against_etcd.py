@@ -14,7 +14,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store.jwt_signer import JwtSigner
 from tests.controlplane.store.etcd.clients import OPTIONS, Client, Watch, real_etcd
-from tests.controlplane.store.etcd.test_auth_against_etcd import READWRITE, Users
+from tests.controlplane.store.etcd.users import READWRITE, Users
 from tests.controlplane.store.members import Members
 from tests.etcd_process import needs_etcd
 

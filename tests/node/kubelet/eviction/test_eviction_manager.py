@@ -4,11 +4,8 @@ import pytest
 
 from podling.kube import kinds
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
-from tests.node.kubelet.builders import pod
+from tests.node.kubelet.builders import pod, shell
 from tests.node.kubelet.node_harness import NODE, Node, condition, phase_is
-from tests.node.kubelet.test_real_runtime import real, shell
-
-__all__ = ["real"]
 
 WRITE = "head -c 5M /dev/zero >{}; exec sleep 600"
 

@@ -10,9 +10,6 @@ from tests.node.images.made_images import image, programs
 from tests.node.images.registry import serving
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.node_harness import Node, phase_is
-from tests.node.kubelet.test_real_runtime import real
-
-__all__ = ["real"]
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")

@@ -10,11 +10,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from podling.kube import kinds
 from podling.kube.objects.volumes import BIND_COMPLETED
-from tests.node.kubelet.builders import pod
+from tests.node.kubelet.builders import pod, shell
 from tests.node.kubelet.node_harness import Node
-from tests.node.kubelet.test_real_runtime import real, shell
-
-__all__ = ["real"]
 
 MIB = 1024 * 1024
 WORKING_SET = "container_memory_working_set_bytes"

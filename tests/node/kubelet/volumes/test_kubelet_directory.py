@@ -14,8 +14,8 @@ from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
 from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes
 from tests.node.kubelet.builders import UID
+from tests.node.kubelet.volumes.builders import FACTS, SOURCES, with_volume
 from tests.node.kubelet.volumes.mounting import bind, hung, points
-from tests.node.kubelet.volumes.test_volumes import FACTS, SOURCES, with_volume
 
 BOTH_WAYS = {"mountPropagation": "Bidirectional"}
 

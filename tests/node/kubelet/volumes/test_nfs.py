@@ -10,8 +10,8 @@ from podling.node.kubelet.containers import unsupported_fields
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.volumes import nfs, node_mounts
 from tests.node.kubelet.builders import UID
+from tests.node.kubelet.volumes.builders import FACTS, volumes, with_volume
 from tests.node.kubelet.volumes.mounting import points
-from tests.node.kubelet.volumes.test_volumes import FACTS, volumes, with_volume
 
 EXPORT = {"server": "files.invalid", "path": "/my files"}
 REAL_MOUNT = shutil.which("mount")

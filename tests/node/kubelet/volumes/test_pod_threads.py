@@ -9,8 +9,8 @@ from podling.node.disk_usage import DiskMeter, DiskUsage
 from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.volumes.pod_threads import PodThreads
 from tests.node.kubelet.builders import UID
+from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
 from tests.node.kubelet.volumes.mounting import hung, points
-from tests.node.kubelet.volumes.test_volumes import FACTS, SOURCES, volumes, with_volume
 
 
 async def test_a_call_that_timed_out_is_not_repeated_while_it_runs():

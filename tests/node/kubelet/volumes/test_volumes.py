@@ -1,4 +1,3 @@
-import base64
 import os
 import shutil
 from pathlib import Path
@@ -12,7 +11,6 @@ from podling.cluster.identity.certificates import Authority
 from podling.kube.objects.meta import Object
 from podling.node import disk_usage
 from podling.node.kubelet.containers import references
-from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import (
     Credentials,
     MissingReferenceError,
@@ -25,26 +23,11 @@ from podling.node.kubelet.volumes import atomic_writer, node_mounts
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes
-from tests.aiokit.test_file_trees import make_deep_tree
-from tests.node.kubelet.builders import UID, container_spec, pod
+from tests.aiokit.deep_tree import make_deep_tree
+from tests.node.kubelet.builders import UID, pod
+from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
 
-FACTS = PodFacts((), ("127.9.64.1",), {})
-SOURCES = Sources(
-    {
-        ("ConfigMap", "settings"): {"data": {"a": "1", "b": "2"}},
-        ("Secret", "login"): {"data": {"password": base64.b64encode(b"hunter2").decode()}},
-    }
-)
 CERTIFICATE: Object = {"signerName": "a.io/s", "keyType": "ED25519"}
-
-
-def volumes(root: Path) -> Volumes:
-    return Volumes(root, NodeDirectories(root / "own", root / "log", root / "cluster"))
-
-
-def with_volume(mount: Object | None = None, **volume: Any) -> Object:
-    spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v", **(mount or {})}])
-    return pod(spec, volumes=[{"name": "v", **volume}])
 
 
 def set_up(root: Path, of: Object, sources: Sources = SOURCES) -> Path:

@@ -12,6 +12,7 @@ from podling.node.images.descriptors import digest_of
 from podling.node.runtime.cri.image_calls import SUBSTITUTION
 from tests.node.images.made_images import MadeImage, image, index, layer, programs
 from tests.node.images.registry import TestRegistry, serving
+from tests.node.runtime.cri.image_calls import found, pull
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
@@ -36,17 +37,6 @@ def shop() -> MadeImage:
         WorkingDir="/srv",
         StopSignal="int",
     )
-
-
-async def pull(node: Node, name: str, auth: cri.AuthConfig | None = None) -> str:
-    request = cri.PullImageRequest(image=cri.ImageSpec(image=name), auth=auth)
-    return (await node.images.PullImage(request)).image_ref
-
-
-async def found(node: Node, name: str) -> cri.Image | None:
-    request = cri.ImageStatusRequest(image=cri.ImageSpec(image=name))
-    answer = await node.images.ImageStatus(request)
-    return answer.image if answer.HasField("image") else None
 
 
 async def test_a_container_runs_what_its_image_says(

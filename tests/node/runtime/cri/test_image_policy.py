@@ -10,7 +10,7 @@ from podling.node.runtime.cri.image_calls import LOGINS
 from tests.node.images.made_images import image, layer
 from tests.node.images.registry import serving
 from tests.node.images.signing import Key, settings
-from tests.node.runtime.cri.test_container_images import found, pull
+from tests.node.runtime.cri.image_calls import found, pull
 from tests.node.runtime.served import Node
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")

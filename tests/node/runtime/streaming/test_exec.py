@@ -13,7 +13,7 @@ from podling.node.runtime.streaming import remote_command
 from tests.node.runtime.launched import marked
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import V5, connected
-from tests.node.runtime.streaming.test_port_forward import SPDY, Client
+from tests.node.runtime.streaming.spdy_client import SPDY, Client
 from tests.waiting import until
 
 

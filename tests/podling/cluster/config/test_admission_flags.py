@@ -12,23 +12,7 @@ from podling.cluster.config import admission_flags
 from podling.cluster.config.flag_values import SettingsError
 from podling.controlplane.apiserver.admission import built_in, configuration
 from podling.controlplane.apiserver.admission.pod_security.policy import Config, Policy, Standard
-
-POD_SECURITY = {
-    "apiVersion": "pod-security.admission.config.k8s.io/v1",
-    "kind": "PodSecurityConfiguration",
-    "defaults": {"enforce": "baseline", "warn": "restricted", "warn-version": "v1.30"},
-    "exemptions": {"namespaces": ["kube-system"], "usernames": []},
-}
-
-
-def file_with(folder: Path, *plugins: Any) -> Path:
-    content = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"}
-    (folder / "admission.yaml").write_text(json.dumps(content | {"plugins": plugins}))
-    return folder / "admission.yaml"
-
-
-def inline(**changes: Any) -> Any:
-    return {"name": "PodSecurity", "configuration": POD_SECURITY | changes}
+from tests.podling.cluster.config.admission_files import POD_SECURITY, file_with, inline
 
 
 def test_the_flags_know_exactly_the_plugins_that_exist() -> None:

@@ -17,7 +17,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.identity import credentials
 from podling.cluster.identity.certificates import CredentialsError
 from podling.cluster.layout import Layout
-from tests.podling.cluster.state.test_cluster_file import CLUSTER
+from tests.podling.cluster.state.sample import CLUSTER
 
 
 @pytest.fixture

@@ -1,13 +1,8 @@
 """The fork server, as a real process: forks, reaps, lends listeners, shares the API's."""
 
-import contextlib
 import os
 import signal
 import socket
-import subprocess
-import sys
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -16,117 +11,7 @@ from podling.cluster.waiting import wait_for
 from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.launcher.forking.fork_server import PROTOCOL
-
-OWN = "127.1.0.3"
-"""An address whose ports no outgoing connection takes, as it might those of 127.0.0.1."""
-LENT = "127.1.0.4"
-"""Where nodes listen, at the port of the API."""
-
-PROGRAM = """
-import os, signal, socket, sys, pathlib
-from podling.cluster.errors import LauncherError
-from podling.launcher.forking import process_lock
-from podling.launcher.forking.fork_client import ForkClient
-from podling.launcher.forking.fork_server import ForkServer
-from podling.cluster.layout import Layout
-
-layout = Layout.at(pathlib.Path(sys.argv[1]))
-listener = socket.socket(fileno=int(sys.argv[2]))
-
-class Processes:
-    def load(self, name):
-        self.loaded_in = os.getpid()
-
-    def run(self, name):
-        if name == "crashing":
-            raise RuntimeError("on purpose")
-        if name.startswith("node-"):
-            lent = ForkClient(layout).listen(*listening_of_nodes)
-            (layout.root / f"{name}.listens").touch()
-            signal.pause()
-        assert self.loaded_in != os.getpid()
-        listener.setblocking(True)
-        while True:
-            connection, _ = listener.accept()
-            connection.sendall(f"{name} {os.getpid()}".encode())
-            connection.close()
-
-    def ended(self, name):
-        pass
-
-    def prerequisites(self, name):
-        return ["node-1"] if name == "node-2" else []
-
-    def load_first(self):
-        self.loaded_in = os.getpid()
-
-    def ensure_credentials(self):
-        if layout.certificate("ca").exists():
-            raise LauncherError("the authority is damaged")
-        return [f"written by {os.getpid()}"]
-
-os.chdir(layout.root)
-listening_of_nodes = (sys.argv[3], listener.getsockname()[1])
-process_lock.hold(layout.lock("forkserver"))
-api_servers = {"replica-1", "replica-2"}
-tether = int(sys.argv[4]) if sys.argv[4:] else None
-ForkServer(layout, listener, Processes(), api_servers, tether).serve()
-"""
-
-
-@pytest.fixture
-def layout(tmp_path: Path) -> Layout:
-    layout = Layout.at(tmp_path)
-    layout.create()
-    return layout
-
-
-@contextlib.contextmanager
-def fork_server(layout: Layout, listener: socket.socket, *tether: int) -> Iterator[None]:
-    with subprocess.Popen(
-        [
-            sys.executable,
-            "-c",
-            PROGRAM,
-            layout.root,
-            str(listener.fileno()),
-            LENT,
-            *map(str, tether),
-        ],
-        pass_fds=[listener.fileno(), *tether],
-    ):
-        wait_for(ForkClient(layout).answers, 40, lambda: "the fork server")
-        try:
-            yield
-        finally:
-            kill(layout, "forkserver")
-
-
-@pytest.fixture
-def listener() -> Iterator[socket.socket]:
-    """What the fork server and those whom it forks inherit."""
-    with socket.create_server((OWN, 0)) as free:
-        address = free.getsockname()
-    with socket.create_server(address) as listener:
-        yield listener
-
-
-@pytest.fixture
-def address(layout: Layout, listener: socket.socket) -> Iterator[tuple[str, int]]:
-    """The shared listener's address, with a fork server that serves it."""
-    with fork_server(layout, listener):
-        yield listener.getsockname()
-    for path in (layout.root / "run").glob("*.lock"):
-        kill(layout, path.stem)
-
-
-def kill(layout: Layout, name: str) -> None:
-    """Kill that process, if it lives, and wait for its end."""
-    holder = process_lock.holder(layout.lock(name))
-    if holder is not None:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(holder.pid, signal.SIGKILL)
-    wait_for(lambda: process_lock.holder(layout.lock(name)) is None, 30, lambda: f"{name} to end")
+from tests.podling.launcher.forking.rig import LENT, OWN, fork_server, kill
 
 
 def is_refused(address: tuple[str, int]) -> bool:

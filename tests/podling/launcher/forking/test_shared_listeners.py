@@ -9,9 +9,7 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.proxy.services.routing_table import Frontend
-from tests.podling.launcher.forking.test_fork_server import OWN, address, layout, listener
-
-__all__ = ["address", "layout", "listener"]
+from tests.podling.launcher.forking.rig import OWN
 
 
 async def test_two_proxies_accept_from_the_same_socket(

@@ -8,8 +8,8 @@ import grpc
 from podling.controlplane.apiserver.frontends.grpc.server import GrpcServer, GrpcServerConfig
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.clusterpb import cluster_pb2
-from tests.controlplane.apiserver.audit.test_auditor import Log
-from tests.controlplane.apiserver.frontends.grpc.test_server import Client, connect, refused, report
+from tests.controlplane.apiserver.audit.audit_log import Log
+from tests.controlplane.apiserver.frontends.grpc.clients import Client, connect, refused, report
 from tests.controlplane.apiserver.server import HOST, Certificates
 
 SECRETS = cluster_pb2.ListRequest(kind=cluster_pb2.Kind(api_version="v1", kind="Secret"))

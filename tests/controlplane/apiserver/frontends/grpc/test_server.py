@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -16,55 +16,27 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.apiserver.frontends.grpc.server import (
-    ClusterReport,
     GrpcServer,
     GrpcServerConfig,
-    ReplicaReport,
 )
-from podling.controlplane.apiserver.frontends.grpc.status_codes import STATUS_METADATA
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.storage.interface import Unavailable
-from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
+from podling.controlplane.clusterpb import cluster_pb2
 from podling.controls.client_controls import ClientControls
 from podling.controls.surroundings import Surroundings
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api
+from tests.controlplane.apiserver.frontends.grpc.clients import (
+    CONFIG_MAP,
+    Client,
+    connect,
+    refused,
+    report,
+)
 from tests.controlplane.apiserver.server import HOST, Certificates
 
-CONFIG_MAP = cluster_pb2.Kind(api_version="v1", kind="ConfigMap")
 REVIEW = cluster_pb2.Kind(api_version="authorization.k8s.io/v1", kind="SelfSubjectAccessReview")
 MEGABYTE = 1 << 20
 WatchEvent = cluster_pb2.WatchEvent
-
-
-async def report() -> ClusterReport:
-    return ClusterReport(
-        "replica-2",
-        "replica-1",
-        (
-            ReplicaReport("replica-1", "127.9.255.1:2380", "leader"),
-            ReplicaReport("replica-2", "127.9.255.2:2380", "follower", 3, 41, 40),
-            ReplicaReport("replica-3", "127.9.255.3:2380"),
-        ),
-    )
-
-
-@dataclass
-class Client:
-    channel: grpc.aio.Channel
-
-    @property
-    def objects(self) -> Any:
-        return cluster_pb2_grpc.ObjectsStub(self.channel)
-
-    @property
-    def cluster(self) -> Any:
-        return cluster_pb2_grpc.ClusterStub(self.channel)
-
-    async def create(self, body: Any, **more: Any) -> Any:
-        request = cluster_pb2.CreateRequest(
-            kind=CONFIG_MAP, namespace="default", object=orjson.dumps(body), **more
-        )
-        return orjson.loads((await self.objects.Create(request)).object)
 
 
 @pytest.fixture
@@ -82,27 +54,10 @@ async def server(api: Api, certificates: Certificates) -> AsyncIterator[GrpcServ
     await server.stop()
 
 
-def connect(server: GrpcServer, certificates: Certificates, user: str) -> grpc.aio.Channel:
-    read = {name: certificates.path(name).read_bytes() for name in
-            ("ca.crt", f"{user}.key", f"{user}.crt")}  # fmt: skip
-    credentials = grpc.ssl_channel_credentials(  # type: ignore[no-untyped-call]
-        read["ca.crt"], read[f"{user}.key"], read[f"{user}.crt"]
-    )
-    return grpc.aio.secure_channel(f"{HOST}:{server.port}", credentials)
-
-
 @pytest.fixture
 async def admin(server: GrpcServer, certificates: Certificates) -> AsyncIterator[Client]:
     async with connect(server, certificates, "admin") as channel:
         yield Client(channel)
-
-
-async def refused(call: Any) -> tuple[grpc.StatusCode, Any]:
-    """The code of a call that must fail, and the Status in its trailing metadata."""
-    with pytest.raises(grpc.aio.AioRpcError) as caught:
-        await call
-    trailing = dict(caught.value.trailing_metadata() or ())
-    return caught.value.code(), orjson.loads(trailing[STATUS_METADATA])
 
 
 async def test_objects_are_created_read_changed_and_deleted(admin: Client) -> None:

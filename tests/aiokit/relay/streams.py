@@ -1,0 +1,35 @@
+"""Destinations and a reader for the tests of relays."""
+
+import asyncio
+import socket
+from dataclasses import dataclass, field
+
+from podling.aiokit.relay.destinations import Address
+
+
+@dataclass
+class InOrder:
+    """`Destinations` that are tried in a fixed order."""
+
+    endpoints: list[Address]
+    slow: list[Address] = field(default_factory=list)
+
+    def order(self, client: str, now: float) -> list[Address]:
+        return self.endpoints
+
+    def connected(self, client: str, endpoint: Address, now: float) -> None:
+        """There is no affinity."""
+
+    def timed_out(self, endpoint: Address, now: float) -> None:
+        self.slow.append(endpoint)
+
+    def __contains__(self, endpoint: Address) -> bool:
+        return endpoint in self.endpoints
+
+
+async def read_all(source: socket.socket) -> bytes:
+    received = bytearray()
+    async with asyncio.timeout(60):
+        while data := await asyncio.get_running_loop().sock_recv(source, 1 << 20):
+            received += data
+    return bytes(received)

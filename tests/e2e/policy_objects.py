@@ -1,0 +1,25 @@
+"""The pods, Services and rules that the tests of NetworkPolicy share."""
+
+from tests.e2e.echo_pods import pod, service
+from tests.proxy.policy.objects import named
+
+PORT, HOST_PORT = 18090, 18091
+YES, NO = "yes yes", "no no"
+SYSTEM = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}}
+DNS = {
+    "to": [SYSTEM | {"podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}],
+    "ports": [{"port": 53, "protocol": "UDP"}],
+}
+PLAIN = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "plain"}}
+OBJECTS = [
+    PLAIN | {"handler": "sandboxed"},
+    pod("a", "node-1", PORT),
+    pod("b", "node-2", PORT, HOST_PORT),
+    pod("shared", "node-1", PORT, runtimeClassName="plain"),
+    service("b", PORT, type="NodePort"),
+    service("all", PORT, selector={"app": "echo"}),
+]
+
+
+def peers(*names):
+    return [{"podSelector": named(name)} for name in names]

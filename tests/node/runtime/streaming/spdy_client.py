@@ -1,0 +1,40 @@
+"""A SPDY client for the runtime's streaming URLs."""
+
+import asyncio
+import struct
+
+from podling.aiokit import http_upgrade
+from podling.node.runtime.streaming import spdy_frames as frames
+
+SPDY = {
+    "Connection": "Upgrade",
+    "Upgrade": "SPDY/3.1",
+    "X-Stream-Protocol-Version": "portforward.k8s.io",
+}
+
+
+class Client:
+    """A SPDY client: streams by number, and what came on them."""
+
+    def __init__(self, connection: http_upgrade.Connection) -> None:
+        self._connection = connection
+        self._headers = frames.HeaderEncoder()
+        self.heard: dict[int, bytes] = {}
+        self.ended: set[int] = set()
+
+    def open(self, number: int, kind: str, port: int, request: str) -> None:
+        block = self._headers.encode({"streamType": kind, "port": str(port), "requestID": request})
+        payload = struct.pack(">IIH", number, 0, 0) + block
+        self._connection.writer.write(frames.control(frames.SYN_STREAM, payload))
+
+    def say(self, number: int, data: bytes, flags: int = 0) -> None:
+        self._connection.writer.write(frames.data(number, data, flags))
+
+    async def until_ended(self, *numbers: int) -> None:
+        async with asyncio.timeout(30):
+            while not self.ended.issuperset(numbers):
+                head = frames.parse_head(await self._connection.reader.readexactly(8))
+                payload = await self._connection.reader.readexactly(head.size)
+                if not head.kind:
+                    self.heard[head.stream] = self.heard.get(head.stream, b"") + payload
+                    self.ended |= {head.stream} if head.flags & frames.FIN else set()
