@@ -24,6 +24,7 @@ from podling.kube.objects.errors import (
     UnsupportedMediaType,
 )
 from podling.kube.objects.meta import Object
+from tests import manifests
 
 PATIENCE = 30.0
 """Seconds until something that never comes is a failure."""
@@ -41,12 +42,8 @@ def config_map(name: str = "", **more: Any) -> Object:
 
 
 def pod(name: str = "", **spec: Any) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name or fresh_name("p"), "namespace": "default"},
-        "spec": {"containers": [{"name": "main", "image": "example", "command": ["true"]}], **spec},
-    }
+    main = {"name": "main", "image": "example", "command": ["true"]}
+    return manifests.pod(name or fresh_name("p"), main, metadata={"namespace": "default"}, **spec)
 
 
 def node(name: str = "") -> Object:

@@ -3,6 +3,8 @@
 import socket
 from typing import Any
 
+from tests import manifests
+
 SERVER = """
 import contextlib, os, select, signal, socket, sys
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
@@ -58,12 +60,8 @@ def pod(name: str, node: str, port: int, host_port: int = 0, **spec: Any) -> dic
         "ports": ports,
         "readinessProbe": {"tcpSocket": {"port": port}, "periodSeconds": 1, "timeoutSeconds": 10},
     }
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name, "labels": {"name": name, "app": "echo", "port": str(port)}},
-        "spec": {"nodeName": node, "containers": [container], **spec},
-    }
+    labels = {"name": name, "app": "echo", "port": str(port)}
+    return manifests.pod(name, container, metadata={"labels": labels}, nodeName=node, **spec)
 
 
 def service(name: str, port: int, **spec: Any) -> dict[str, Any]:

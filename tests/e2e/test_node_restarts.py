@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from podling.cluster.identity.certificates import Subject
+from tests import manifests
 from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.shell import Shell
 from tests.waiting import eventually
@@ -50,10 +51,9 @@ spec: {policyName: no-nodes, validationActions: [Deny]}
 
 def pod(name, command, **container):
     image = "python" if command[0] == sys.executable else "busybox"
-    containers = [{"name": "a", "image": image, "command": command, **container}]
-    spec = {"containers": containers, "terminationGracePeriodSeconds": 1}
-    metadata = {"name": name, "labels": {"app": name}}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+    main = {"name": "a", "image": image, "command": command, **container}
+    metadata = {"labels": {"app": name}}
+    return manifests.pod(name, main, metadata=metadata, terminationGracePeriodSeconds=1)
 
 
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1, timings="upstream")

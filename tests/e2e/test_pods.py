@@ -10,6 +10,7 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import shim_of
 from podling.testing.cluster import ClusterNamespace
+from tests import manifests
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
@@ -24,8 +25,7 @@ def pod(name: str, command: Sequence[str], **more: object) -> dict[str, object]:
     container = {"name": "main", "image": "busybox", "command": command}
     if "volumeMounts" in more:
         container["volumeMounts"] = more.pop("volumeMounts")
-    spec = {"containers": [container], "terminationGracePeriodSeconds": 1, **more}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+    return manifests.pod(name, container, terminationGracePeriodSeconds=1, **more)
 
 
 def apply(namespace: ClusterNamespace, *objects: object) -> None:

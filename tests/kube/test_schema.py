@@ -6,16 +6,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from podling.kube import kinds, schema, schema_table
+from tests import manifests
 from tests.kube.json_values import VALUES
 
 
 def pod(**spec: Any) -> dict[str, Any]:
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": "a", "labels": {"app": "web"}},
-        "spec": {"containers": [{"name": "c", "image": "i"}], **spec},
-    }
+    container = {"name": "c", "image": "i"}
+    return manifests.pod("a", container, metadata={"labels": {"app": "web"}}, **spec)
 
 
 def errors(kind: kinds.Kind, obj: Any) -> list[str]:

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from tests import manifests
 from tests.machines.lan import USER, Lan, Machine
 from tests.waiting import eventually
 
@@ -35,15 +36,15 @@ for number in itertools.count():
 
 def pod(name: str, node: str, *program: str) -> object:
     container = {"name": "c", "image": "python", "command": ["python", "-c", *program]}
-    spec = {
-        "nodeName": node,
-        "containers": [container],
-        "tolerations": [{"operator": "Exists"}],
-        "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": 0,
-    }
-    metadata = {"name": name, "labels": {"app": name}}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+    return manifests.pod(
+        name,
+        container,
+        metadata={"labels": {"app": name}},
+        nodeName=node,
+        tolerations=[{"operator": "Exists"}],
+        restartPolicy="Never",
+        terminationGracePeriodSeconds=0,
+    )
 
 
 def wait_for_line(machine: Machine, name: str, word: str) -> None:

@@ -11,17 +11,14 @@ from podling.kube.control.informer import InformerFactory
 from podling.proxy.pod_grant import PodGrant
 from podling.proxy.pods import PodDirectory, read_pod
 from podling.proxy.routes.context import RoutesContext
+from tests import manifests
 from tests.waiting import until
 
 
 def pod(name, address, phase="Running", **spec):
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"namespace": "default", "name": name, "labels": {"app": name}},
-        "spec": {"containers": [{"name": "main", "image": "any"}], "nodeName": "node-1", **spec},
-        "status": {"podIP": address, "phase": phase},
-    }
+    metadata = {"namespace": "default", "labels": {"app": name}}
+    made = manifests.pod(name, metadata=metadata, **{"nodeName": "node-1", **spec})
+    return made | {"status": {"podIP": address, "phase": phase}}
 
 
 @pytest.fixture

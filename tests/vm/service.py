@@ -2,6 +2,7 @@
 
 import contextlib
 
+from tests import manifests
 from tests.vm.machine import PATIENCE, Machine
 
 DIARY = (
@@ -19,8 +20,7 @@ def pod(name, volume, *, mount=None, **container):
         "volumeMounts": [{"name": "data", "mountPath": "/mnt", **(mount or {})}],
         **container,
     }
-    spec = {"containers": [container], "volumes": [{"name": "data", **volume}]}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+    return manifests.pod(name, container, volumes=[{"name": "data", **volume}])
 
 
 class Service:

@@ -282,12 +282,3 @@ def config_map(name: str, data: dict[str, str] | None = None, **metadata: Any) -
         "metadata": {"name": name, **metadata},
         "data": data or {},
     }
-
-
-def pod(name: str, **spec: Any) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name},
-        "spec": {"containers": [{"name": "main", "image": "busybox"}], **spec},
-    }

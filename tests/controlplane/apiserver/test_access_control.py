@@ -15,9 +15,9 @@ from tests.controlplane.apiserver.api import (
     Api,
     Ids,
     config_map,
-    pod,
     running_api,
 )
+from tests.manifests import pod
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ROLES, BINDINGS = f"{RBAC}/namespaces/default/roles", f"{RBAC}/namespaces/default/rolebindings"

@@ -14,9 +14,10 @@ from hypothesis import strategies as st
 from podling.controlplane.apiserver.request.negotiation import PROTOBUF, YAML
 from podling.kube import kinds
 from podling.kube.encoding import protobuf_encoder
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, Reply, pod, running_api
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, Reply, running_api
 from tests.controlplane.apiserver.largest import largest
 from tests.kube.json_values import VALUES
+from tests.manifests import pod
 from tests.properties import examples
 
 TOKEN_REVIEWS = "/apis/authentication.k8s.io/v1/tokenreviews"

@@ -12,15 +12,8 @@ import pytest
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import LIGHT, HeavyWork
 from podling.kube.encoding import strict_json
-from tests.controlplane.apiserver.api import (
-    CONFIG,
-    CONFIG_MAPS,
-    PODS,
-    Api,
-    config_map,
-    pod,
-    running_api,
-)
+from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, PODS, Api, config_map, running_api
+from tests.manifests import pod
 from tests.waiting import until
 
 MANY = strict_json.MAX_VALUES

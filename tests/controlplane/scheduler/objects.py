@@ -11,6 +11,7 @@ from podling.controlplane.scheduler.profiles import Listers, Profile, default_pr
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects import volumes
 from podling.kube.objects.meta import Object
+from tests import manifests
 
 DELAYED = {
     "apiVersion": "storage.k8s.io/v1",
@@ -68,12 +69,7 @@ def pod(
         container["image"] = image
     if host_port:
         container["ports"] = [{"containerPort": 80, "hostPort": host_port}]
-    metadata: Object = {
-        "name": name,
-        "namespace": "default",
-        "uid": f"uid-{name}",
-        "labels": dict(labels or {}),
-    }
+    metadata: Object = {"namespace": "default", "uid": f"uid-{name}", "labels": dict(labels or {})}
     if owner:
         metadata["ownerReferences"] = [
             {
@@ -86,13 +82,7 @@ def pod(
         ]
     if node_name:
         spec["nodeName"] = node_name
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": metadata,
-        "spec": {"containers": [container], **spec},
-        "status": {"phase": phase},
-    }
+    return manifests.pod(name, container, metadata=metadata, **spec) | {"status": {"phase": phase}}
 
 
 def a_pod(name: str = "p", **more: Any) -> PodInfo:

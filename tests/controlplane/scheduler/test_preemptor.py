@@ -6,9 +6,9 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from tests import waiting
 from tests.controlplane.scheduler.objects import node, pod
 from tests.controlplane.scheduler.rig import Server, make, scheduling_with, until_pods
+from tests.waiting import until
 
 CORE, DB = {"cpu": "1"}, {"app": "db"}
 BUDGET = {
@@ -44,7 +44,7 @@ async def test_a_victim_is_taken_from_its_budget_once(news: Object, second: str)
                 await client.patch(kind, "db", {"status": news}, "default", subresource="status")
             now = await client.get(kind, "db", "default")
             budgets = informers.informer(kind)
-            await waiting.until(lambda: budgets.get("default/db") == now, "the budget is known")
+            await until(lambda: budgets.get("default/db") == now, "the budget is known")
             await make(client, pod("two", requests=CORE, priority=9))
             await until_pods(client, lambda pods: len(terminating(pods)) == 2, "a second victim")
             assert meta.is_deleting(await client.get(kinds.POD, second, "default"))

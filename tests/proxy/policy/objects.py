@@ -7,6 +7,7 @@ from podling.proxy.pods import read_pod
 from podling.proxy.policy.compiler import World
 from podling.proxy.policy.policies import read_policy
 from podling.proxy.policy.topology import Topology
+from tests import manifests
 
 NODES = AddressSet.of_networks(IPv4Network("10.44.254.0/24"))
 TOPOLOGY = Topology(
@@ -24,13 +25,9 @@ def pod(name, address, namespace="default", labels=None, ports=(), **spec):
     """`ports` has names, numbers and protocols."""
     declared = [dict(zip(("name", "containerPort", "protocol"), one, strict=True)) for one in ports]
     labels = {"name": name} if labels is None else labels
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"namespace": namespace, "name": name, "labels": labels},
-        "spec": {"containers": [{"name": "main", "image": "any", "ports": declared}], **spec},
-        "status": {"podIP": address, "phase": "Running"},
-    }
+    main = {"name": "main", "image": "any", "ports": declared}
+    made = manifests.pod(name, main, metadata={"namespace": namespace, "labels": labels}, **spec)
+    return made | {"status": {"podIP": address, "phase": "Running"}}
 
 
 def named(name):

@@ -7,7 +7,8 @@ import pytest
 
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import NOW, PODS, TOKEN_KEY, Api, pod
+from tests.controlplane.apiserver.api import NOW, PODS, TOKEN_KEY, Api
+from tests.manifests import pod
 
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 REVIEWS = "/apis/authentication.k8s.io/v1/tokenreviews"

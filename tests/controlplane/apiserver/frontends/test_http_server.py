@@ -15,8 +15,9 @@ from aiohttp import web
 
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.identity.certificates import Authority, Subject
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE, PODS, config_map, pod
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PATIENCE, PODS, config_map
 from tests.controlplane.apiserver.server import HOST, Certificates, Server, running_server
+from tests.manifests import pod
 from tests.waiting import until
 
 

@@ -10,8 +10,9 @@ from podling.controlplane.apiserver.storage.interface import Unavailable, WriteR
 from podling.kube import kinds
 from podling.kube.kinds import EVENT, JOB, POD
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
 from tests.controlplane.apiserver.smallest import smallest
+from tests.manifests import pod
 
 FINALIZED: dict[str, Any] = {"finalizers": ["example.com/hold"]}
 

@@ -17,10 +17,10 @@ from tests.controlplane.apiserver.api import (
     Api,
     Watching,
     config_map,
-    pod,
     running_api,
 )
 from tests.controlplane.apiserver.custom_resources.definitions import CRDS, definition
+from tests.manifests import pod
 
 NAMESPACES = "/api/v1/namespaces"
 HELD = {"finalizers": ["example.com/hold"]}

@@ -6,9 +6,10 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.kube.patches import field_sets, manager_entries
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
 from tests.controlplane.apiserver.custom_resources import definitions
 from tests.controlplane.apiserver.smallest import smallest
+from tests.manifests import pod
 
 
 def owned(obj: Object) -> dict[str, set[str]]:

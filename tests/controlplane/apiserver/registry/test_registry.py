@@ -6,7 +6,8 @@ import orjson
 import pytest
 
 from podling.controlplane.apiserver.storage import interface as storage
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
+from tests.manifests import pod
 
 
 async def test_a_created_object_has_what_the_server_owns(api: Api) -> None:

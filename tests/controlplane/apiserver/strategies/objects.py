@@ -1,6 +1,7 @@
 """One valid object per kind, as a client would send it."""
 
 from podling.kube.objects.meta import Object
+from tests import manifests
 
 
 def container(**fields: object) -> Object:
@@ -8,12 +9,7 @@ def container(**fields: object) -> Object:
 
 
 def pod(**spec: object) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": "p", "namespace": "default"},
-        "spec": {"containers": [container()], **spec},
-    }
+    return manifests.pod("p", container(), metadata={"namespace": "default"}, **spec)
 
 
 def deployment(**spec: object) -> Object:

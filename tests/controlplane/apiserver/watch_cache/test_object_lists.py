@@ -11,15 +11,8 @@ from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import (
-    CONFIG,
-    CONFIG_MAPS,
-    PODS,
-    Api,
-    config_map,
-    pod,
-    running_api,
-)
+from tests.controlplane.apiserver.api import CONFIG, CONFIG_MAPS, PODS, Api, config_map, running_api
+from tests.manifests import pod
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 PARTIAL = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"

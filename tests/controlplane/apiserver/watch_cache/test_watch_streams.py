@@ -15,9 +15,9 @@ from tests.controlplane.apiserver.api import (
     Api,
     MemorySink,
     config_map,
-    pod,
     running_api,
 )
+from tests.manifests import pod
 
 WATCH_LIST = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"

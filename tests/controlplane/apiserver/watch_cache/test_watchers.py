@@ -7,8 +7,9 @@ from podling.controlplane.apiserver.watch_cache.watchers import Watcher, Watcher
 from podling.kube.encoding import watch_frames
 from podling.kube.kinds import CONFIG_MAP
 from podling.kube.objects.errors import ApiError
-from tests.controlplane.apiserver.api import PODS, Api, MemorySink, pod
+from tests.controlplane.apiserver.api import PODS, Api, MemorySink
 from tests.controlplane.apiserver.catalogue import CATALOGUE
+from tests.manifests import pod
 
 BIG = 1 << 30
 RESOURCE = CATALOGUE.of(CONFIG_MAP)

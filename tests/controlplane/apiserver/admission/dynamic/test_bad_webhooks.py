@@ -19,7 +19,8 @@ from tests.controlplane.apiserver.admission.dynamic.hooks import (
     register,
     rule,
 )
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
+from tests.manifests import pod
 
 FAILED = 'Internal error occurred: failed calling webhook "hook0.example.com": '
 

@@ -32,7 +32,8 @@ from tests.controlplane.apiserver.admission.dynamic.hooks import (
     policy,
     rule,
 )
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
+from tests.manifests import pod
 from tests.ports import free_ports
 
 pytestmark = [

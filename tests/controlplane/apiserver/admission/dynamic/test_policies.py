@@ -30,9 +30,9 @@ from tests.controlplane.apiserver.api import (
     Api,
     Ids,
     config_map,
-    pod,
     running_api,
 )
+from tests.manifests import pod
 
 DENIED = "ValidatingAdmissionPolicy 'p' with binding 'p' denied request: "
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap"}

@@ -20,16 +20,9 @@ from tests.controlplane.apiserver.admission.dynamic.hooks import (
     register,
     rule,
 )
-from tests.controlplane.apiserver.api import (
-    ADMIN,
-    CONFIG_MAPS,
-    PATIENCE,
-    PODS,
-    Api,
-    config_map,
-    pod,
-)
+from tests.controlplane.apiserver.api import ADMIN, CONFIG_MAPS, PATIENCE, PODS, Api, config_map
 from tests.controlplane.apiserver.custom_resources.webhook import running_webhook
+from tests.manifests import pod
 
 DENIED = {"allowed": False, "status": {"message": "no"}}
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

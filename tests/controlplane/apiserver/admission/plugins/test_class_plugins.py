@@ -3,7 +3,8 @@
 import pytest
 
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
+from tests.manifests import pod
 
 PRIORITIES = "/apis/scheduling.k8s.io/v1/priorityclasses"
 RUNTIMES = "/apis/node.k8s.io/v1/runtimeclasses"

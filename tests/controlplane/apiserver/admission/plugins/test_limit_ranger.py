@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
+from tests.manifests import pod
 
 RANGES = "/api/v1/namespaces/default/limitranges"
 CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"

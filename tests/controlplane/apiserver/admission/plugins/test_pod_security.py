@@ -13,7 +13,8 @@ from podling.controlplane.apiserver.admission.pod_security.policy import (
 )
 from podling.controlplane.apiserver.request import audit_annotations, warning_headers
 from podling.controlplane.apiserver.users import User
-from tests.controlplane.apiserver.api import ADMIN, CONFIG, PODS, Api, Reply, pod, running_api
+from tests.controlplane.apiserver.api import ADMIN, CONFIG, PODS, Api, Reply, running_api
+from tests.manifests import pod
 
 NAMESPACES = "/api/v1/namespaces"
 HOST_PID = 'violate PodSecurity "baseline:latest": host namespaces (hostPID=true)'

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
+from tests.manifests import pod
 
 ZONE, REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 OWN = {"app": "web", ZONE: "made-up"}

@@ -9,7 +9,8 @@ from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.storage.interface import OutcomeUnknown
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, pod, running_api
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map, running_api
+from tests.manifests import pod
 
 QUOTAS = "/api/v1/namespaces/default/resourcequotas"
 SERVICES = "/api/v1/namespaces/default/services"

@@ -9,7 +9,8 @@ import pytest
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.admission.plugins.service_account import TOKEN_FOLDER
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import CONFIG, PODS, Api, pod, running_api
+from tests.controlplane.apiserver.api import CONFIG, PODS, Api, running_api
+from tests.manifests import pod
 
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 

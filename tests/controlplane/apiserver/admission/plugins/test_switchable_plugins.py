@@ -15,9 +15,9 @@ from tests.controlplane.apiserver.api import (
     PODS,
     Api,
     config_map,
-    pod,
     running_api,
 )
+from tests.manifests import pod
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
 NEVER = [{"name": "main", "image": "a:1", "imagePullPolicy": "Never"}]

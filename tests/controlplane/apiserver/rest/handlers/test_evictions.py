@@ -7,7 +7,8 @@ import pytest
 from podling.controlplane.apiserver.storage.interface import GetResult
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PODS, Api, pod, running_api
+from tests.controlplane.apiserver.api import PODS, Api, running_api
+from tests.manifests import pod
 
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}

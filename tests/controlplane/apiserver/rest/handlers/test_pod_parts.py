@@ -3,7 +3,8 @@
 import pytest
 
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
+from tests.manifests import pod
 
 DEBUGGER: Object = {"name": "debugger", "image": "busybox", "targetContainerName": "main"}
 BURSTABLE: Object = {"requests": {"cpu": "100m"}, "limits": {"cpu": "200m"}}

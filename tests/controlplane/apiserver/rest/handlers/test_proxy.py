@@ -15,8 +15,9 @@ from podling.controlplane.apiserver.request import bodies, routes
 from podling.controlplane.apiserver.rest.handlers import proxy_targets
 from podling.controlplane.apiserver.rest.handlers.proxy_targets import ProxyName, Target
 from podling.kube.objects.errors import ApiError
-from tests.controlplane.apiserver.api import PODS, pod
+from tests.controlplane.apiserver.api import PODS
 from tests.controlplane.apiserver.server import Certificates, running_server
+from tests.manifests import pod
 
 POD = {"spec": {"containers": [{}, {"ports": [{"containerPort": 81}]}]}, "status": {"podIP": "::1"}}
 PORTS = [{"port": 80, "name": "web", "targetPort": 8080}, {"port": 82}]

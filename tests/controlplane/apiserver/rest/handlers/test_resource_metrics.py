@@ -10,7 +10,8 @@ import pytest
 from podling.controlplane.apiserver.rest.handlers.own_usage import OwnUsage, Sample
 from podling.controlplane.apiserver.server_leases.component_pods import ReplicaComponents
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, PODS, Api, pod, running_api
+from tests.controlplane.apiserver.api import CONFIG, NOW, PATIENCE, PODS, Api, running_api
+from tests.manifests import pod
 
 METRICS = "/apis/metrics.k8s.io/v1beta1"
 TIME = "2026-01-02T03:04:05Z"

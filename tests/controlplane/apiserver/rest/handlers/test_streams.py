@@ -5,7 +5,8 @@ import pytest
 from podling.controlplane.apiserver.rest.handlers.streams import node_target
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.objects.errors import BadRequest
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
+from tests.manifests import pod
 
 GROUP = "rbac.authorization.k8s.io"
 RBAC = f"/apis/{GROUP}/v1"

@@ -5,10 +5,11 @@ import pytest
 from podling.kube import kinds
 from podling.kube.kinds import REPLICATION_CONTROLLER, STATEFUL_SET, Kind
 from podling.kube.objects.meta import Object
-from tests.controlplane.apiserver.api import PODS, Api, pod
+from tests.controlplane.apiserver.api import PODS, Api
 from tests.controlplane.apiserver.catalogue import CATALOGUE
 from tests.controlplane.apiserver.custom_resources.definitions import definition
 from tests.controlplane.apiserver.smallest import smallest
+from tests.manifests import pod
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 WEB: Object = {
