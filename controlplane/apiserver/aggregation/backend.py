@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any
 
+from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet, restarting
 from podling.controlplane.apiserver.aggregation.availability import (
     AVAILABLE,
@@ -33,7 +34,7 @@ log = logging.getLogger(__name__)
 
 CHECK_PERIOD = 30.0
 """Seconds between checks of a server that is available, as upstream."""
-RETRY_FIRST, RETRY_CAP = 0.1, 5.0
+RETRY_FIRST, RETRY_CAP = 0.2, 5.0
 """The first and longest delay between checks of one that does not answer."""
 CHECK_GAP = 0.05
 """The fewest seconds between two checks, however often something asks for one."""
@@ -96,7 +97,7 @@ class Backend:
             await self._client.close()
 
     async def _keep_checking(self) -> None:
-        delay = RETRY_FIRST
+        backoff = Backoff(RETRY_FIRST, RETRY_CAP)
         while True:
             self._woken.clear()
             try:
@@ -106,10 +107,11 @@ class Backend:
                 verdict, self.forwarder.addresses = error.condition, ()
                 self._publish(stale=True)
             settled = await self._report(verdict) and verdict.reason != "FailedDiscoveryCheck"
-            delay = RETRY_FIRST if settled else min(2 * delay, RETRY_CAP)
+            if settled:
+                backoff.reset()
             await asyncio.sleep(CHECK_GAP)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_PERIOD if settled else delay):
+                async with asyncio.timeout(CHECK_PERIOD if settled else backoff.next()):
                     await self._woken.wait()
 
     async def _check(self) -> None:

@@ -1,6 +1,5 @@
 """Which nodes a pod with claims may have, and that its volumes are bound before it is."""
 
-import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -12,45 +11,13 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
-from tests.controlplane.scheduler.objects import a_node, a_pod, node, pod
-from tests.controlplane.scheduler.test_scheduler import (
-    PATIENCE,
-    Server,
-    bound,
-    make,
-    refused,
-    scheduling_with,
-)
-from tests.waiting import POLL_SECONDS, until
+from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, a_node, a_pod, node, pod
+from tests.controlplane.scheduler.rig import Server, bound, make, refused, scheduling_with
+from tests.waiting import until
 
-DELAYED = {
-    "apiVersion": "storage.k8s.io/v1",
-    "kind": "StorageClass",
-    "metadata": {"name": "delayed"},
-    "provisioner": "example.com/disk",
-    "volumeBindingMode": "WaitForFirstConsumer",
-}
 STATIC = {**DELAYED, "metadata": {"name": "static"}, "provisioner": volumes.NO_PROVISIONER}
 CLASSES = {"delayed": DELAYED, "static": STATIC}
-DATA = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
 RESERVED = {"name": "data", "namespace": "default"}
-
-
-def a_claim(class_name: str = "delayed", volume: str = "", **annotations: str) -> Object:
-    if volume:
-        annotations[volumes.BIND_COMPLETED] = "yes"
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolumeClaim",
-        "metadata": {"name": "data", "namespace": "default", "annotations": annotations},
-        "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "resources": {"requests": {"storage": "1Gi"}},
-            "storageClassName": class_name,
-            "volumeName": volume,
-        },
-        "status": {"phase": "Bound" if volume else "Pending"},
-    }
 
 
 def a_volume(name: str, on: str, class_name: str = "static", **spec: Any) -> Object:
@@ -147,12 +114,12 @@ async def provide(client: Client, *free: Object) -> None:
 
 async def holders(client: Client) -> list[str]:
     """The volumes that are reserved, once there is one."""
-    async with asyncio.timeout(PATIENCE):
-        while True:
-            found = (await client.list(kinds.PERSISTENT_VOLUME)).items
-            if names := [meta.name(each) for each in found if each["spec"].get("claimRef")]:
-                return names
-            await asyncio.sleep(POLL_SECONDS)
+
+    async def reserved() -> list[str]:
+        found = (await client.list(kinds.PERSISTENT_VOLUME)).items
+        return [meta.name(each) for each in found if each["spec"].get("claimRef")]
+
+    return await until(reserved, "a volume is reserved")
 
 
 async def complete(client: Client, volume: str) -> None:
