@@ -4,6 +4,7 @@
 
 VENV has that release installed, with pytest and the extra `kubectl`. Run this as an ordinary user,
 so that every user can open the cluster. Its keys are made for this fixture and protect nothing.
+The list of public Python names is read from this checkout, so it must be that of the release.
 Add by hand the `machines.json` of `podling up --advertise 192.168.77.1 --name vm1`.
 """
 

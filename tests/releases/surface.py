@@ -4,7 +4,6 @@ Run as a program by the Python of a release, so it imports nothing of the tests.
 `docs/reference/compatibility.md` says what is public.
 """
 
-import ast
 import importlib
 import inspect
 import pkgutil
@@ -16,39 +15,10 @@ from pathlib import Path
 import click
 from click.testing import CliRunner
 
-import podling.kube
 from podling.cli.main import main
 from podling.controlplane.clusterpb import cluster_pb2
 
-INTERNAL = (
-    "cel", "custom", "data", "protobuf", "protobuf_table", "quota", "schema", "schema_table",
-    "typed",
-)  # fmt: skip
-"""Parts of `podling.kube` that only the API server has a use for."""
-PARTLY_PUBLIC = {
-    "encoding": ("strict_json", "watch_frames"),
-    "patches": ("json_patch", "merge_patch", "strategic_merge"),
-}
-NAMED = {
-    "podling.aiokit.clock": ("system_wall_clock",),
-    "podling.aiokit.ids": ("system_rng",),
-    "podling.launcher.chaos": ("Chaos", "ChaosError", "Fault"),
-    "podling.cluster.api_faults": ("FaultRule", "Faults"),
-    "podling.cluster.client_activity": ("NotQuiet", "Rbac", "Suggestion"),
-    "podling.cluster.cluster_spec": ("ClusterSpec",),
-    "podling.cluster.errors": ("LauncherError",),
-    "podling.cluster.images": ("ImageTable",),
-    "podling.cluster.layout": ("Layout",),
-    "podling.launcher.local_cluster": ("ClusterError", "LocalCluster"),
-    "podling.launcher.status": ("ClusterStatus", "NodeState", "ReplicaState", "observe"),
-    "podling.testing.clock": ("Clock",),
-    "podling.testing.cluster": (
-        "ClusterFork", "ClusterNamespace", "KubectlError", "ManifestError", "UnknownKind",
-        "WaitError",
-    ),
-    "podling.testing.pods": ("PodRule", "Pods"),
-}  # fmt: skip
-"""What the fixtures hand out, and what it takes to make the same without them."""
+PUBLIC_NAMES = Path(__file__).resolve().parents[2] / "docs/reference/public-names.txt"
 
 
 def lines() -> Iterator[str]:
@@ -57,10 +27,12 @@ def lines() -> Iterator[str]:
     yield from envtest()
     plugin = importlib.import_module("podling.pytest_plugin")
     yield from (f"fixture {name}" for name in vars(plugin) if name.startswith("podling_"))
-    for name in (*_kube_modules(), "podling.testing.cluster", "podling.testing.clusters"):
-        yield from python(name, _defined(name))
-    for name, wanted in NAMED.items():
-        yield from python(name, list(wanted))
+    for name in public_names():
+        yield f"python {name}{signature(pkgutil.resolve_name(name))}"
+
+
+def public_names() -> list[str]:
+    return PUBLIC_NAMES.read_text().splitlines()
 
 
 def commands(command: click.Command, path: str) -> Iterator[str]:
@@ -105,18 +77,6 @@ def json_keys(value: object, path: str) -> Iterator[str]:
         yield from json_keys(value[0], f"{path}[]")
 
 
-def python(module_name: str, names: list[str]) -> Iterator[str]:
-    module = importlib.import_module(module_name)
-    for name in names:
-        value = getattr(module, name)
-        yield f"python {module_name}:{name}{signature(value)}"
-        if inspect.isclass(value):
-            own = [each for each in value.__mro__ if each.__module__.startswith("podling.")]
-            for member in dict.fromkeys(member for each in own for member in vars(each)):
-                if not member.startswith("_"):
-                    yield f"python {module_name}:{name}.{member}{signature(getattr(value, member))}"
-
-
 def signature(value: object) -> str:
     """Such as `(kind, name, *, limit=)`; empty for what is not called."""
     if not getattr(value, "__module__", "").startswith("podling") or not (
@@ -132,25 +92,6 @@ def signature(value: object) -> str:
         for each in parameters
     ]
     return str(inspect.Signature(bare)).replace("=0", "=")
-
-
-def _kube_modules() -> Iterator[str]:
-    for found in pkgutil.walk_packages(podling.kube.__path__, "podling.kube."):
-        part, _, rest = found.name.removeprefix("podling.kube.").partition(".")
-        if part not in INTERNAL and rest in PARTLY_PUBLIC.get(part, (rest,)):
-            yield found.name
-
-
-def _defined(module_name: str) -> list[str]:
-    """The public names that a module defines, without those that it imports."""
-    names = []
-    for node in ast.parse(Path(importlib.import_module(module_name).__file__).read_text()).body:
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-            names.append(node.name)
-        elif isinstance(node, ast.Assign | ast.AnnAssign):
-            targets = node.targets if isinstance(node, ast.Assign) else [node.target]
-            names += [n.id for each in targets for n in ast.walk(each) if isinstance(n, ast.Name)]
-    return [name for name in names if not name.startswith("_") and name != "log"]
 
 
 if __name__ == "__main__":

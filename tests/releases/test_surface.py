@@ -27,6 +27,8 @@ ADAPTED = {
     "podling.testing.cluster:TestCluster.up",
 }
 """Their signatures do not show the old arguments; the tests below call them the old way."""
+WITH_OLD_NAMES = {"3fcbfcc7", "57fb068f"}
+"""Releases with names that `podling.compat` keeps working, but that the manual does not list."""
 Parameter = inspect.Parameter
 
 
@@ -47,6 +49,20 @@ def test_python_names_remain_and_take_their_old_arguments(release):
     wanted = [line.removeprefix("python ") for line in offered(release, "python")]
     assert len(wanted) > 500
     assert not [f"{line}: {why}" for line in wanted if (why := broken(line))]
+
+
+def python_names(lines):
+    return {line.split()[1].partition("(")[0] for line in lines if line.startswith("python ")}
+
+
+def test_a_python_name_is_public_only_if_it_is_listed():
+    """A release promises what `surface.lines` yields, which fails if a listed name is missing."""
+    assert sorted(python_names(surface.lines())) == surface.public_names()
+
+
+@pytest.mark.parametrize("release", sorted(RELEASES.keys() - WITH_OLD_NAMES))
+def test_a_released_name_stays_listed(release):
+    assert python_names(offered(release, "python")) <= set(surface.public_names())
 
 
 def broken(line):
