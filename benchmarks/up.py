@@ -30,7 +30,7 @@ class Stopwatch:
         self._command = [str(Path(sys.executable).with_name("podling")), "--dir", str(folder)]
         self._environment = os.environ | {"LC_BENCHMARK": surroundings}
         # Some images set this, which would make every command recompile its modules.
-        self._environment.pop("PYTHONDONTWRITEBYTECODE")
+        self._environment.pop("PYTHONDONTWRITEBYTECODE", None)
 
     def __call__(self, *arguments: str) -> float:
         began = time.perf_counter()
