@@ -2,6 +2,7 @@
 
 import pkgutil
 import re
+import runpy
 import subprocess
 from pathlib import Path, PurePosixPath
 
@@ -10,6 +11,7 @@ import pytest
 
 from podling.cli.main import main
 from tests.docs.guide_runner import BLOCK
+from tests.releases import surface
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines()
@@ -100,9 +102,29 @@ def test_python_names_can_be_imported(page):
         pkgutil.resolve_name(name)
 
 
+def test_the_python_api_teaches_only_public_names():
+    page = "docs/reference/python-api.md"
+    taught = {text for text in code(page) if PYTHON_NAME.fullmatch(text)}
+    imports = re.findall(r"from (podling\S*) import (\w+)", (ROOT / page).read_text())
+    taught |= {f"{module}.{name}" for module, name in imports}
+    public = [f"{name.replace(':', '.')}." for name in surface.public_names()]
+    assert not [name for name in taught if not any(each.startswith(f"{name}.") for each in public)]
+
+
+def test_the_chart_shows_the_figures_of_its_page():
+    script = runpy.run_path(str(ROOT / "scripts/make_chart.py"))
+    assert script["CHART"].read_text() == script["chart"](), "run scripts/make_chart.py"
+
+
+def test_the_figures_of_the_readme_are_those_of_the_performance_page():
+    rows = re.findall(r"^\|[^|]+\| \d[^|]+\| \d[^|]+\|$", prose(ROOT / "README.md"), re.M)
+    assert len(rows) == 3
+    assert all(row in prose(ROOT / "docs/reference/performance.md") for row in rows)
+
+
 def test_every_page_is_linked_from_another():
     linked = {target for page in PAGES for target, _ in links(page) if target != ROOT / page}
-    assert [page for page in PAGES if ROOT / page not in linked] == ["README.md"]
+    assert [page for page in PAGES if ROOT / page not in linked] == ["CONTRIBUTING.md", "README.md"]
 
 
 def test_the_example_of_the_readme_is_one_that_the_testing_guide_runs():
