@@ -1,0 +1,33 @@
+name: Tests
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
+concurrency:
+  group: tests-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+jobs:
+  tests:
+    name: Python ${{ matrix.python }} as ${{ matrix.user }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14"]
+        user: [root, runner]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The version is the number of commits.
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+        with:
+          python: ${{ matrix.python }}
+      - if: matrix.user == 'root'
+        run: sudo env "PATH=$PATH" .ci/run
+      - if: matrix.user != 'root'
+        run: .ci/run

@@ -1,0 +1,58 @@
+name: Weekly
+on:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  long:
+    name: ${{ matrix.command }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - command: scripts/test --all
+            packages: busybox redis-server
+          - command: scripts/long_simulation --hours 2
+          - command: scripts/thousand_kills
+          - command: scripts/test-vm
+            packages: debootstrap debian-archive-keyring qemu-system-x86
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The version is the number of commits.
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+        with:
+          packages: ${{ matrix.packages }}
+      - run: sudo env "PATH=$PATH" ${{ matrix.command }}
+      - name: Keep the schedules of failed simulations
+        if: failure()
+        uses: actions/upload-artifact@v5
+        with:
+          name: schedules-${{ strategy.job-index }}
+          path: simulation-*.json
+          if-no-files-found: ignore
+  foreign:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, porcupine, schemathesis]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The version is the number of commits.
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+        with:
+          packages: busybox prometheus
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false # Root builds the programs, in a cache of its own.
+      - run: sudo env "PATH=$PATH" scripts/test-foreign ${{ matrix.suite }}

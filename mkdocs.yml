@@ -1,0 +1,80 @@
+# scripts/build_site builds this. The hook makes all paths start at the root of the repository.
+site_name: Podling
+hooks: [scripts/site_hook.py]
+theme:
+  name: readthedocs
+  highlightjs: false # It would be loaded from another site.
+extra_css: [docs/site.css]
+markdown_extensions:
+  - pymdownx.superfences
+  - pymdownx.tasklist
+  - toc: {permalink: true}
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+not_in_nav: |
+  /CONTRIBUTING.md
+  /docs/internals/decisions/[0-9]*
+nav:
+  - Home: README.md
+  - First steps:
+      - docs/guide/getting-started.md
+      - examples/README.md
+      - docs/guide/troubleshooting.md
+  - Learning:
+      - docs/guide/learning.md
+      - docs/reference/ui.md
+  - Testing:
+      - docs/guide/testing.md
+      - docs/guide/helm-and-operators.md
+      - docs/guide/chaos.md
+      - docs/reference/in-memory.md
+      - docs/reference/clock.md
+      - docs/reference/api-faults.md
+      - docs/reference/envtest.md
+  - Running services:
+      - docs/guide/own-or-managed.md
+      - docs/guide/operating.md
+      - docs/guide/machines.md
+      - docs/guide/access.md
+      - docs/guide/security-checklist.md
+  - Interfaces:
+      - docs/reference/cli.md
+      - docs/reference/python-api.md
+      - docs/reference/grpc.md
+      - docs/reference/compatibility.md
+      - CHANGELOG.md
+  - Behavior:
+      - docs/reference/differences.md
+      - docs/reference/kinds.md
+      - docs/reference/pods.md
+      - docs/reference/images.md
+      - docs/reference/storage.md
+      - docs/reference/network.md
+      - docs/reference/scheduler.md
+      - docs/reference/store.md
+      - docs/reference/aggregation.md
+      - docs/reference/fairness.md
+  - Traffic:
+      - docs/reference/ingress.md
+      - docs/reference/gateway.md
+      - docs/reference/network-policy.md
+      - docs/reference/mesh.md
+  - Security:
+      - docs/reference/security.md
+      - docs/reference/admission.md
+      - docs/reference/pod-security.md
+      - docs/reference/encryption.md
+      - docs/reference/audit.md
+      - SECURITY.md
+  - Results:
+      - docs/reference/conformance.md
+      - docs/reference/performance.md
+      - benchmarks/README.md
+  - Internals:
+      - docs/internals/architecture.md
+      - docs/internals/contributing.md
+      - docs/internals/dependencies.md
+      - docs/internals/decisions/README.md
