@@ -13,7 +13,7 @@ ROW = re.compile(r"^\| ([^|]+) \| (\d[^|]+) \| (\d[^|]+) \| ([^|]+) \|", re.MULT
 WIDTH = 760
 ROW_HEIGHT = 46
 BAR_LEFT = 330
-BAR_LENGTH = 240
+BAR_LENGTH = 220
 
 
 def chart() -> str:
