@@ -234,6 +234,6 @@ def _exec(spec: ProcessSpec) -> tuple[int, str]:
             if error.errno not in (errno.ENOENT, errno.ENOTDIR):
                 refused = refused or error
     if refused is not None:
-        return EXIT_NOT_EXECUTABLE, f'exec: "{name}": {refused.strerror}'.lower()
+        return EXIT_NOT_EXECUTABLE, f'exec: "{name}": {str(refused.strerror).lower()}'
     where = "no such file or directory" if "/" in name else "executable file not found in $PATH"
     return EXIT_NOT_FOUND, f'exec: "{name}": {where}'

@@ -258,10 +258,7 @@ class ForkServer:
         if (pid := os.fork()) == 0:
             try:
                 _forget_parent()
-                answer: dict[str, Any] = {"messages": self._processes.ensure_credentials()}
-            except (LauncherError, OSError) as error:
-                answer = {"error": str(error)}
-            try:
+                answer = self._write_credentials()
                 connection.sendall(json.dumps(answer).encode() + b"\n")
             finally:
                 os._exit(0)
@@ -269,6 +266,12 @@ class ForkServer:
         self._children[pid] = "credentials"
         connection.close()
         self._processes.load_first()
+
+    def _write_credentials(self) -> dict[str, Any]:
+        try:
+            return {"messages": self._processes.ensure_credentials()}
+        except Exception as error:  # noqa: BLE001 - the client shows it
+            return {"error": str(error)}
 
     def _keep_warm(self, address: str) -> None:
         """Fork a warm server, which does not belong to this cluster and outlives it."""

@@ -46,6 +46,7 @@ async def test_an_end_gives_the_exit_code(
         ("no-such-program", 127, 'exec: "no-such-program": executable file not found in $PATH'),
         ("/no/such/file", 127, 'exec: "/no/such/file": no such file or directory'),
         ("/etc/passwd", 126, 'exec: "/etc/passwd": permission denied'),
+        ("/" + "N" * 256, 126, f'exec: "/{"N" * 256}": file name too long'),
     ],
 )
 async def test_a_command_that_cannot_run_says_why(

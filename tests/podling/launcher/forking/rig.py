@@ -58,6 +58,8 @@ class Processes:
     def ensure_credentials(self):
         if layout.certificate("ca").exists():
             raise LauncherError("the authority is damaged")
+        if layout.key("ca").exists():
+            raise RuntimeError("nobody expected this")
         return [f"written by {os.getpid()}"]
 
 os.chdir(layout.root)

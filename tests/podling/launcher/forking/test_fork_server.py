@@ -172,6 +172,13 @@ def test_credentials_are_written_by_a_child_that_reports_what_it_did(
         ForkClient(layout).ensure_credentials()
 
 
+def test_any_failure_of_that_child_is_reported_and_leaves_the_server_alone(layout, address):
+    layout.key("ca").touch()
+    with pytest.raises(ForkServerError, match="nobody expected this"):
+        ForkClient(layout).ensure_credentials()
+    assert ForkClient(layout).answers()
+
+
 def test_every_process_that_asks_for_a_listener_gets_the_same_one(
     layout: Layout, address: tuple[str, int]
 ) -> None:
