@@ -5,7 +5,7 @@ import ctypes
 import socket
 import struct
 from collections.abc import Sequence
-from ipaddress import IPv4Network, IPv6Network
+from ipaddress import IPv4Network, IPv6Network, ip_address
 
 BACKLOG = 1024
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
@@ -22,6 +22,14 @@ _Step = tuple[int, int, int, int]
 _IP_HEADER = 0xFFF00000
 _SOURCE_ADDRESS = _IP_HEADER + 12
 """Socket filter offset of the IPv4 source address: SKF_NET_OFF (linux/filter.h) plus 12."""
+
+
+def is_ip(text: str) -> bool:
+    try:
+        ip_address(text)
+    except ValueError:
+        return False
+    return True
 
 
 def family_of(address: str) -> socket.AddressFamily:

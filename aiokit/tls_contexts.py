@@ -5,7 +5,10 @@ from pathlib import Path
 
 
 def serving_context(
-    certificate: Path, key: Path, client_ca: Path | None, verify_mode: ssl.VerifyMode
+    certificate: Path | str,
+    key: Path | str,
+    client_ca: Path | str | None,
+    verify_mode: ssl.VerifyMode,
 ) -> ssl.SSLContext:
     """Return a server's context. `verify_mode` applies only with a `client_ca`. Raises OSError."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

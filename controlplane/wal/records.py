@@ -50,8 +50,6 @@ _HEADER = struct.Struct("<2sBBBIII")
 _CHECKSUM = struct.Struct("<I")
 _END = b"\xd6"
 HEADER_SIZE = _HEADER.size + _CHECKSUM.size
-OVERHEAD = HEADER_SIZE + len(_END)
-"""Bytes by which a record is longer than its payload."""
 _SIZES = {1: _HEADER_1.size, 2: HEADER_SIZE}
 """The size of the header in bytes, by version."""
 _SECTOR = 512

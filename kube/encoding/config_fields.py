@@ -25,7 +25,7 @@ def convert(value: Any, type_: type[T], key: str = "") -> T:
     FileError.
     """
     try:
-        return msgspec.convert(_without_nulls(value), type_)
+        return msgspec.convert(without_nulls(value), type_)
     except msgspec.ValidationError as error:
         cause, _, where = str(error).partition(" - at `$")
         cause = re.sub(r"`\w+`", lambda name: _WORDS.get(name[0], name[0]), cause)
@@ -34,7 +34,8 @@ def convert(value: Any, type_: type[T], key: str = "") -> T:
         raise FileError(f"{path or 'the file'}: {cause[0].lower()}{cause[1:]}") from None
 
 
-def _without_nulls(value: Any) -> Any:
+def without_nulls(value: Any) -> Any:
+    """Drop null fields, which count as absent, as everywhere in Kubernetes."""
     if isinstance(value, dict):
-        return {key: _without_nulls(item) for key, item in value.items() if item is not None}
-    return list(map(_without_nulls, value)) if isinstance(value, list) else value
+        return {key: without_nulls(item) for key, item in value.items() if item is not None}
+    return list(map(without_nulls, value)) if isinstance(value, list) else value

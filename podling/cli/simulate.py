@@ -19,6 +19,20 @@ from podling.simulate.store.runs import run, summary
 from podling.simulate.store.schedule import Schedule, UnknownSchedule
 from podling.simulate.store.shrinking import shrink
 
+_seed_option = click.option(
+    "--seed",
+    type=int,
+    metavar="N",
+    help="Random seed, which determines the whole run (default: a random one).",
+)
+_seeds_option = click.option(
+    "--seeds",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
+)
+
 
 @click.group()
 def simulate() -> None:
@@ -26,12 +40,7 @@ def simulate() -> None:
 
 
 @simulate.command()
-@click.option(
-    "--seed",
-    type=int,
-    metavar="N",
-    help="Random seed, which determines the whole run (default: a random one).",
-)
+@_seed_option
 @click.option(
     "--steps",
     type=click.IntRange(0),
@@ -40,13 +49,7 @@ def simulate() -> None:
     metavar="N",
     help="Number of client operations and faults to schedule in each run.",
 )
-@click.option(
-    "--seeds",
-    type=click.IntRange(1),
-    default=1,
-    metavar="N",
-    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
-)
+@_seeds_option
 @click.option("--trace", is_flag=True, help="Print a line for everything that happens.")
 @click.option(
     "--inject",
@@ -106,19 +109,8 @@ def store(  # noqa: PLR0913 - one for each option
 
 
 @simulate.command()
-@click.option(
-    "--seed",
-    type=int,
-    metavar="N",
-    help="Random seed, which determines the whole run (default: a random one).",
-)
-@click.option(
-    "--seeds",
-    type=click.IntRange(1),
-    default=1,
-    metavar="N",
-    help="Number of consecutive seeds to run, beginning with --seed (default: 1).",
-)
+@_seed_option
+@_seeds_option
 @click.option(
     "--scenario",
     "names",

@@ -2,12 +2,13 @@
 
 import asyncio
 import contextlib
-import ipaddress
 import logging
 import math
 from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
+
+from podling.aiokit.addresses import is_ip
 
 log = logging.getLogger(__name__)
 
@@ -32,15 +33,7 @@ def servers_of(resolver_file: Path) -> tuple[str, ...]:
         return ()
     words = [line.split() for line in lines]
     named = [word[1] for word in words if len(word) > 1 and word[0] == "nameserver"]
-    return tuple(address for address in named if _is_address(address))
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
+    return tuple(address for address in named if is_ip(address))
 
 
 class Upstream:

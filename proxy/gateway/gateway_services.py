@@ -1,11 +1,11 @@
 """The Service that gives a Gateway its address, and its effect on the Gateway's status. Pure."""
 
 import hashlib
-import ipaddress
 import re
 
 import orjson
 
+from podling.aiokit.addresses import is_ip
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.proxy.gateway import api
@@ -54,7 +54,7 @@ def plan(gateway: Gateway, current: Object | None, resources: str) -> Object | N
     if ports and _ports(base) != _ports(new):
         spec["ports"] = new["spec"]["ports"]
     spec.pop("loadBalancerIP", None)
-    if len(requested := _requested(source)) == 1 and _is_ip(requested[0]):
+    if len(requested := _requested(source)) == 1 and is_ip(requested[0]):
         spec["loadBalancerIP"] = requested[0]
     metadata = base["metadata"] | _labels_and_annotations(source, base)
     metadata["labels"] |= meta.labels(new)
@@ -109,14 +109,6 @@ def _ports(service: Object) -> list[tuple[int, str]]:
 
 def _requested(gateway: Object) -> list[str]:
     return [one["value"] for one in gateway["spec"].get("addresses") or () if one.get("value")]
-
-
-def _is_ip(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 def _labels_and_annotations(gateway: Object, service: Object) -> Object:

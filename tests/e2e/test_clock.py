@@ -28,7 +28,6 @@ CORE, APPS, BATCH = (
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 MERGE = "application/merge-patch+json"
-HOLLOW = {"podling.io/hollow": "true"}
 NOWHERE = {"nodeSelector": {"no": "node"}}
 
 

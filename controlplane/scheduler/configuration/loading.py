@@ -23,6 +23,7 @@ from podling.controlplane.scheduler.profiles import (
     default_profile,
 )
 from podling.kube.encoding import config_files
+from podling.kube.encoding.config_fields import without_nulls
 
 OF_THE_PROCESS: Final = (
     "clientConnection",
@@ -60,7 +61,7 @@ def load(text: str) -> SchedulerConfig:
         document = config_files.parse(text, unique=True)
     except config_files.FileError as error:
         raise ConfigurationError("", str(error)) from None
-    fields = convert(_without_nulls(document), dict[str, Any], "")
+    fields = convert(without_nulls(document), dict[str, Any], "")
     ignored = [name for name in OF_THE_PROCESS if fields.pop(name, None) is not None]
     warnings = [f"{name}: ignored, as the scheduler runs inside the replicas" for name in ignored]
     file = convert(fields, KubeSchedulerConfiguration, "")
@@ -71,13 +72,6 @@ def load(text: str) -> SchedulerConfig:
     if DEFAULT_SCHEDULER not in names:
         warnings.append(f"profiles: none is {DEFAULT_SCHEDULER}, so pods need a schedulerName")
     return SchedulerConfig(partial(_profiles, file), _pending(file), warnings=tuple(warnings))
-
-
-def _without_nulls(value: Any) -> Any:
-    """Drop null fields, which count as absent, as everywhere in Kubernetes."""
-    if isinstance(value, dict):
-        return {key: _without_nulls(item) for key, item in value.items() if item is not None}
-    return list(map(_without_nulls, value)) if isinstance(value, list) else value
 
 
 def _pending(file: KubeSchedulerConfiguration) -> PendingConfig:

@@ -41,7 +41,6 @@ from tests.waiting import until
 
 ADMIN = User("kubernetes-admin", (MASTERS, AUTHENTICATED))
 CONTROLLERS = User("system:kube-controller-manager", (AUTHENTICATED,))
-PATIENCE = 30.0
 API = ApiCoreConfig(
     podling_version="0.0.test",
     service_range="127.9.0.0/18",

@@ -23,6 +23,7 @@ from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.rawnode import RawNode
 from podling.controlplane.raft.state import Role
 from podling.controlplane.raft.storage import StoredState
+from tests.controlplane.raft.nodes import settle
 
 ELECTION = 10
 
@@ -41,16 +42,6 @@ def member(
     return RawNode(Config(1, ELECTION, 1), stored, random.Random(seed))
 
 
-def sent(node: RawNode) -> list[Message]:
-    """Everything that goes out now, disk included."""
-    messages: list[Message] = []
-    while (ready := node.ready()) is not None:
-        node.persisted(ready.number)
-        node.advance(ready)
-        messages += [*ready.messages, *ready.messages_after_persist]
-    return messages
-
-
 def of_kind(messages: list[Message], kind: type[Message]) -> list[Message]:
     return [message for message in messages if type(message) is kind]
 
@@ -63,7 +54,7 @@ def candidate(*terms: int, size: int = 3, term: int = 1) -> RawNode:
         node.step(VoteResponse(voter, 1, node.term + 1, granted=True, pre=True))
         if node.role is Role.CANDIDATE:
             break
-    sent(node)
+    settle(node)
     return node
 
 
@@ -73,7 +64,7 @@ def leader(*terms: int, size: int = 3, term: int = 1) -> RawNode:
     for voter in range(2, size + 1):
         if node.role is not Role.LEADER:
             node.step(VoteResponse(voter, 1, node.term, granted=True))
-    sent(node)
+    settle(node)
     return node
 
 
@@ -93,7 +84,7 @@ def test_stale_term_is_rejected() -> None:
     node = member(1, term=5)
     node.step(AppendRequest(2, 1, 4, 1, 1, (Entry(2, 4, EntryKind.COMMAND, b"x"),), 2))
 
-    assert of_kind(sent(node), AppendResponse) == []
+    assert of_kind(settle(node), AppendResponse) == []
     assert node.raft.log.last_index == 1
 
 
@@ -104,7 +95,7 @@ def test_leader_sends_heartbeats() -> None:
     node = leader()
     node.tick()
 
-    assert [each.to for each in of_kind(sent(node), Heartbeat)] == [2, 3]
+    assert [each.to for each in of_kind(settle(node), Heartbeat)] == [2, 3]
 
 
 def test_follower_starts_election() -> None:
@@ -116,7 +107,7 @@ def test_follower_starts_election() -> None:
     for _ in range(2 * ELECTION):
         node.tick()
 
-    requests = of_kind(sent(node), VoteRequest)
+    requests = of_kind(settle(node), VoteRequest)
     assert requests[:2] == [VoteRequest(1, to, 4, 1, 1, pre=True) for to in (2, 3)]
     assert node.term == 3
 
@@ -155,7 +146,7 @@ def test_one_vote_a_term() -> None:
     node.step(VoteRequest(2, 1, 2, 0, 0))
     node.step(VoteRequest(3, 1, 2, 0, 0))
 
-    assert sent(node) == [VoteResponse(1, 2, 2, True), VoteResponse(1, 3, 2, False)]
+    assert settle(node) == [VoteResponse(1, 2, 2, True), VoteResponse(1, 3, 2, False)]
 
 
 def test_candidate_returns_to_follower() -> None:
@@ -182,7 +173,7 @@ def test_leader_appends_and_replicates_in_parallel() -> None:
     node = leader()
     for follower in (2, 3):
         node.step(AppendResponse(follower, 1, node.term, 1))
-    sent(node)
+    settle(node)
     node.propose([b"x"], 1)
     ready = node.ready()
 
@@ -199,7 +190,7 @@ def test_commit_when_on_a_majority() -> None:
     node = leader(size=5)
     for count, follower in enumerate((2, 3), start=1):
         node.step(AppendResponse(follower, 1, node.term, 1))
-        sent(node)
+        settle(node)
 
         assert node.raft.log.committed == (1 if count == 2 else 0)
 
@@ -225,7 +216,7 @@ def test_follower_refuses_without_the_previous_entry() -> None:
     node.step(AppendRequest(2, 1, 2, 3, 1, (), 0))
     node.step(AppendRequest(2, 1, 2, 9, 2, (), 0))
 
-    assert [each.rejected for each in sent(node)] == [True, True]  # type: ignore[attr-defined]
+    assert [each.rejected for each in settle(node)] == [True, True]  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize(
@@ -247,7 +238,7 @@ def test_votes_go_to_up_to_date_logs(
     node = member(*mine, term=2)
     node.step(VoteRequest(2, 1, 3, *theirs))
 
-    assert [each.granted for each in sent(node)] == [granted]  # type: ignore[attr-defined]
+    assert [each.granted for each in settle(node)] == [granted]  # type: ignore[attr-defined]
 
 
 def test_earlier_terms_are_not_committed_by_counting() -> None:
@@ -269,7 +260,7 @@ def test_vote_requests_are_ignored_while_a_leader_is_heard() -> None:
     node = member()
     node.step(Heartbeat(2, 1, 1, commit=0))
     node.step(VoteRequest(3, 1, 7, 9, 9))
-    assert [type(each) for each in sent(node)] == [HeartbeatResponse]
+    assert [type(each) for each in settle(node)] == [HeartbeatResponse]
     assert node.term == 1
 
     node.step(VoteRequest(3, 1, 7, 9, 9, force=True))
@@ -283,7 +274,7 @@ def test_a_snapshot_of_what_is_there_keeps_the_entries_after_it() -> None:
     node = member(1, 1, 1, term=1)
     node.step(InstallSnapshot(2, 1, 1, SnapshotMeta(2, 1, node.configuration)))
 
-    assert of_kind(sent(node), AppendResponse) == [AppendResponse(1, 2, 1, 2)]
+    assert of_kind(settle(node), AppendResponse) == [AppendResponse(1, 2, 1, 2)]
     assert (node.raft.log.committed, node.raft.log.last_index) == (2, 3)
 
 
@@ -292,7 +283,7 @@ def test_a_snapshot_of_what_is_not_there_replaces_the_log() -> None:
     node = member(1, 1, 1, term=2)
     node.step(InstallSnapshot(2, 1, 2, SnapshotMeta(2, 2, node.configuration)))
 
-    assert of_kind(sent(node), AppendResponse) == [AppendResponse(1, 2, 2, 2)]
+    assert of_kind(settle(node), AppendResponse) == [AppendResponse(1, 2, 2, 2)]
     assert (node.raft.log.committed, node.raft.log.last_index) == (2, 2)
 
 
@@ -310,6 +301,6 @@ def test_a_single_server_needs_no_peers() -> None:
     node.campaign_now()
     assert node.role is Role.CANDIDATE
 
-    sent(node)
+    settle(node)
     assert node.role is Role.LEADER
     assert node.raft.log.committed == 1

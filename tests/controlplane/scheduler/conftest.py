@@ -1,5 +1,22 @@
-"""Stalls of the machine do not count here."""
+"""An in-memory API server and its client. Stalls of the machine do not count here."""
 
+from collections.abc import AsyncIterator
+
+import pytest
+
+from podling.kube.client.client import Client
+from tests.controlplane.scheduler.rig import Server
 from tests.steady_loop import pytest_asyncio_loop_factories
 
 __all__ = ["pytest_asyncio_loop_factories"]
+
+
+@pytest.fixture
+async def server() -> AsyncIterator[Server]:
+    async with Server() as made:
+        yield made
+
+
+@pytest.fixture
+def client(server: Server) -> Client:
+    return Client(server, user_agent="test")

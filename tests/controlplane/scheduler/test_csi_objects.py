@@ -1,25 +1,15 @@
 """Pods wait for what CSI drivers publish, and are woken when it changes."""
 
-from collections.abc import AsyncIterator
-
-import pytest
-
 from podling.controlplane.scheduler.plugins.node_volume_limits import NO_DRIVER, TOO_MANY
 from podling.controlplane.scheduler.plugins.volume_binding import NO_SPACE
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.objects import meta, volumes
 from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, node, pod
-from tests.controlplane.scheduler.rig import Server, make, refused, scheduling_with
+from tests.controlplane.scheduler.rig import make, refused, scheduling_with
 from tests.waiting import until
 
 DRIVER = "disk.example.com"
-
-
-@pytest.fixture
-async def client() -> AsyncIterator[Client]:
-    async with Server() as server:
-        yield Client(server, user_agent="test")
 
 
 async def test_a_pod_waits_for_its_driver_for_a_free_slot_and_for_room(client: Client) -> None:

@@ -1,6 +1,5 @@
 """The scheduler against the simulated API server."""
 
-from collections.abc import AsyncIterator
 from typing import Any
 
 import orjson
@@ -33,19 +32,6 @@ from tests.controlplane.scheduler.rig import (
     scheduling_with,
     until_pods,
 )
-
-PATIENCE = 30.0
-
-
-@pytest.fixture
-async def server() -> AsyncIterator[Server]:
-    async with Server() as made:
-        yield made
-
-
-@pytest.fixture
-def client(server: Server) -> Client:
-    return Client(server, user_agent="test")
 
 
 async def test_waiting_pods_are_spread_over_the_nodes(client: Client) -> None:

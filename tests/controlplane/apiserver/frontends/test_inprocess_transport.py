@@ -11,14 +11,8 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.transport import HttpRequest, TransportError
 from podling.kube.objects import errors
-from tests.controlplane.apiserver.api import ADMIN, PATIENCE, Api, config_map, running_api
+from tests.controlplane.apiserver.api import ADMIN, PATIENCE, Api, config_map
 from tests.waiting import until
-
-
-@pytest.fixture
-async def api() -> AsyncIterator[Api]:
-    async with running_api() as running:
-        yield running
 
 
 @pytest.fixture

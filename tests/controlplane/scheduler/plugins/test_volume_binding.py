@@ -1,6 +1,5 @@
 """Which nodes a pod with claims may have, and that its volumes are bound before it is."""
 
-from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
@@ -12,7 +11,7 @@ from podling.kube.client.client import Client
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, a_node, a_pod, node, pod
-from tests.controlplane.scheduler.rig import Server, bound, make, refused, scheduling_with
+from tests.controlplane.scheduler.rig import bound, make, refused, scheduling_with
 from tests.waiting import until
 
 STATIC = {**DELAYED, "metadata": {"name": "static"}, "provisioner": volumes.NO_PROVISIONER}
@@ -96,12 +95,6 @@ def test_a_claim_that_a_pod_names_twice_needs_one_volume() -> None:
     claim, volume = a_claim("static"), a_volume("v", "n1")
     found = volume_binding.prefilter(twice, lambda _: claim, {}.get, lambda _: [volume], CLASSES)
     assert volume_binding.filter_reasons(found, a_node("n1").facts) == []
-
-
-@pytest.fixture
-async def client() -> AsyncIterator[Client]:
-    async with Server() as server:
-        yield Client(server, user_agent="test")
 
 
 async def provide(client: Client, *free: Object) -> None:

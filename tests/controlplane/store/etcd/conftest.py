@@ -1,4 +1,4 @@
-"""One client, of our store and then of a real etcd, for tests that both must pass."""
+"""Clients of our store; `either` is also one of a real etcd, for tests that both must pass."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -6,7 +6,9 @@ from pathlib import Path
 import grpc.aio
 import pytest
 
+from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.clients import OPTIONS, Client, real_etcd
+from tests.controlplane.store.etcd.direct import DirectClient
 from tests.controlplane.store.members import Members
 from tests.etcd_process import needs_etcd
 
@@ -23,3 +25,8 @@ async def either(
     (server,) = await members.start(1, listen=True)
     async with grpc.aio.insecure_channel(members.endpoint(server), options=OPTIONS) as channel:
         yield Client(channel)
+
+
+@pytest.fixture
+def client(member: Store) -> DirectClient:
+    return DirectClient(member)

@@ -6,13 +6,7 @@ import pytest
 
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store import errors
-from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.direct import DirectClient, messages, watch
-
-
-@pytest.fixture
-def client(member: Store) -> DirectClient:
-    return DirectClient(member)
 
 
 async def test_a_message_in_a_message_out(client: DirectClient) -> None:

@@ -15,11 +15,6 @@ from tests.ports import free_ports
 from tests.waiting import until
 
 
-@pytest.fixture
-def client(member: Store) -> DirectClient:
-    return DirectClient(member)
-
-
 async def call(client: DirectClient, method: str, **fields: Any) -> Any:
     request = getattr(rpc_pb2, f"Member{method}Request")(**fields)
     return await client.call(f"Cluster/Member{method}", request)

@@ -14,11 +14,6 @@ from tests.controlplane.store.members import PATIENCE
 from tests.waiting import until
 
 
-@pytest.fixture
-def client(member: Store) -> DirectClient:
-    return DirectClient(member)
-
-
 async def call(client: DirectClient, method: str, request: Any) -> Any:
     async with asyncio.timeout(PATIENCE):
         return await client.call(f"v3electionpb.Election/{method}", request)

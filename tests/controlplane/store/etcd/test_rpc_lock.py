@@ -12,11 +12,6 @@ from tests.controlplane.store.members import PATIENCE, Members
 from tests.waiting import until
 
 
-@pytest.fixture
-def client(member: Store) -> DirectClient:
-    return DirectClient(member)
-
-
 async def lease(client: DirectClient, ttl: int = 60) -> int:
     granted = await client.call("Lease/LeaseGrant", rpc_pb2.LeaseGrantRequest(TTL=ttl))
     return int(granted.ID)

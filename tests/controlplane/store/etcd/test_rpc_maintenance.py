@@ -18,11 +18,6 @@ from tests.controlplane.store.members import Members
 from tests.waiting import until
 
 
-@pytest.fixture
-def client(member: Store) -> DirectClient:
-    return DirectClient(member)
-
-
 async def put(store: Store, *values: bytes) -> None:
     for value in values:
         await store.put(rq.PutRequest(b"a", value))

@@ -18,7 +18,6 @@ from podling.kube.client.client import Client
 from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers.references import (
-    CertificateReference,
     Credentials,
     MissingReferenceError,
 )
@@ -29,7 +28,6 @@ from tests.node.kubelet.builders import UID, container_spec, pod
 SIGNER = "example.com/signer"
 DAY = 24 * 3600.0
 SOURCE: Object = {"signerName": SIGNER, "keyType": "ECDSAP256", "userAnnotations": {"a.b/c": "d"}}
-REFERENCE = CertificateReference(SIGNER, "ECDSAP256", 0, (("a.b/c", "d"),))
 
 
 class World:

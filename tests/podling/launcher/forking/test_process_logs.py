@@ -1,22 +1,11 @@
 """What is reported of a process that ended: the error of its last run, without the traceback."""
 
-from pathlib import Path
-
-import pytest
-
 from podling.cluster.layout import Layout
 from podling.launcher.forking import process_logs
 
 INFO = "2026-01-31T12:00:00.123Z INFO    x podling.a: all is well"
 ERROR = "2026-01-31T12:00:00.124Z ERROR   x podling.a: the disk is full"
 TRACE = 'Traceback (most recent call last):\n  File "a.py", line 1\nOSError: 28'
-
-
-@pytest.fixture
-def layout(tmp_path: Path) -> Layout:
-    layout = Layout.at(tmp_path)
-    layout.create()
-    return layout
 
 
 def test_a_complaint_is_reported_without_its_traceback(layout: Layout) -> None:
