@@ -16,7 +16,7 @@ from contextlib import closing
 from pathlib import Path
 
 from tests.machines.lan import Lan
-from tests.machines.test_pod_network import LIKE_A_CLOUD, deploy, in_pod
+from tests.machines.pod_traffic import LIKE_A_CLOUD, deploy, in_pod
 
 WAYS = {"routes": "auto", "VXLAN": "auto", "TLS link": "loopback"}
 ROUNDS = 3

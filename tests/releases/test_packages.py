@@ -11,8 +11,8 @@ import pytest
 
 import podling
 from podling import version
-from tests.e2e.waiting import eventually
 from tests.node.images import made_images
+from tests.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]
 SYSTEM_PYTHON = "/usr/bin/python3"

@@ -9,9 +9,9 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from tests.e2e.conftest import podling
-from tests.e2e.waiting import eventually
 from tests.proxy.policy.objects import policy
 from tests.releases import RELEASES, record, surface
+from tests.waiting import eventually
 
 __all__ = ["podling"]
 pytestmark = pytest.mark.e2e

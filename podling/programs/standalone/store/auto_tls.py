@@ -7,9 +7,9 @@ With --peer-auto-tls nothing is saved. Every member derives the same CA from the
 only those who know the token can be members. The default token is public knowledge.
 """
 
-import ipaddress
 from collections.abc import Iterable
 
+from podling.aiokit.addresses import is_ip
 from podling.aiokit.clock import WallClock
 from podling.cluster.config.etcd_urls import Url
 from podling.cluster.identity.certificates import Authority, Subject
@@ -62,14 +62,6 @@ def _subject(name: str, urls: Iterable[Url]) -> Subject:
     localhost.
     """
     hosts = {url.host for url in urls if url.host}
-    addresses = {host for host in hosts if _is_address(host)} | set(ADDRESSES)
+    addresses = {host for host in hosts if is_ip(host)} | set(ADDRESSES)
     names = hosts - addresses | set(HOST_NAMES)
     return Subject(name, (), sorted(addresses), sorted(names))
-
-
-def _is_address(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
