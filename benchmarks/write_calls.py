@@ -36,7 +36,7 @@ from podling.controlplane.apiserver.api_server import (
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.config import AuthenticationConfig
 from podling.controlplane.apiserver.frontends.http_server import HttpServerConfig
-from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
+from podling.simulate.memory_storage import MemoryStorage  # Every baseline has this older path.
 
 BATCHES, COUNT = 9, 20
 BASE = "/api/v1/namespaces/default"
