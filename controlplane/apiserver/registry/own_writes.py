@@ -9,6 +9,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
 
+from podling.aiokit.backoff import Backoff
 from podling.controlplane.apiserver.registry.registry import Registry
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage.interface import StorageError
@@ -20,7 +21,7 @@ from podling.kube.objects.meta import Object
 log = logging.getLogger(__name__)
 
 USER = User("system:apiserver", (MASTERS, AUTHENTICATED))
-RETRY_FIRST, RETRY_CAP = 0.1, 30.0
+RETRY_FIRST, RETRY_CAP = 0.2, 30.0
 
 
 class Condition(NamedTuple):
@@ -75,16 +76,18 @@ class NameQueue:
         self._added.set()
 
     async def run(self) -> None:
-        delay = RETRY_FIRST
+        backoff = Backoff(RETRY_FIRST, RETRY_CAP)
+        failed: list[str] = []
         while True:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(delay if self._names else None):
+                async with asyncio.timeout(backoff.next() if failed else None):
                     await self._added.wait()
             self._added.clear()
             names, self._names = self._names, {}
             failed = [name for name in names if not await self._try(name)]
             self._names |= dict.fromkeys(failed)
-            delay = min(2 * delay, RETRY_CAP) if failed else RETRY_FIRST
+            if not failed:
+                backoff.reset()
 
     async def _try(self, name: str) -> bool:
         try:
