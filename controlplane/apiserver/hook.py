@@ -8,8 +8,9 @@ T = TypeVar("T")
 class Hook(Generic[T]):
     """Connects one part of the server, which reads it, with one control, which fills it.
 
-    Both receive it through their constructors. It is empty while the control has nothing to do, so
-    that a request then pays only for the check. `control_hooks` lists all hooks.
+    `ApiCore` creates all hooks (`control_hooks`), and passes each to the constructor of its part.
+    The table of controls does the same for them. A hook is empty while its control has nothing to
+    do, so that a request then pays only for the check.
     """
 
     def __init__(self) -> None:

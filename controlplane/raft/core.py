@@ -107,6 +107,7 @@ def _follow_leader(raft: Raft, message: Message) -> None:
 
 
 FROM_LEADER = (AppendRequest, Heartbeat, InstallSnapshot)
+"""The messages that make their receiver follow the sender."""
 
 _ANY_ROLE: Mapping[type[Message], Handler] = {
     VoteRequest: election.handle_vote_request,

@@ -4,8 +4,8 @@
 * `driver` is the Ready loop; `persister`, `proposals`, `proposal_batcher`, `reads` and `ticker` are
   its parts, `running` wires them together, and `recovery` loads the state at startup.
 * `members/`: `membership` lists the members, and `roster` is one replica's view of that list.
-  `membership_changes` makes the changes that `reconfiguration` allows, `pending_change` waits for
-  one, and `bootstrap` derives IDs.
+  `reconfiguration` says which changes are allowed, `pending_change` waits for one, and `bootstrap`
+  derives IDs. `membership_changes`, beside that folder, makes them.
 * `transport` is the interface to peers, and reports to `peer_events`. `peers/` implements it over
   gRPC: `grpc_transport`, with `peer_link` and `snapshot_sender` for the calling side,
   `peer_service` for the serving side, `peer_security`, `wire`, and `joining` for members that

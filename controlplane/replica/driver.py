@@ -1,7 +1,7 @@
 """The Ready loop, which feeds events to the Raft core and carries out its output.
 
 Nothing here blocks. Messages, proposals, ticks and finished writes change the core immediately and
-schedule a flush. The flush runs once at the end of the event loop's iteration, so that everything
+schedule a flush. The flush runs once, in the event loop's next iteration, so that everything
 that arrived in one iteration is sent, and written to disk, in one batch.
 """
 
@@ -154,7 +154,7 @@ class Driver:
         return self._node.role is Role.LEADER and self.applied_term == self._node.term
 
     def wake(self) -> None:
-        """Schedule a flush before the event loop's next iteration."""
+        """Schedule a flush for the event loop's next iteration."""
         if not self._scheduled and not self.stopped:
             self._scheduled = True
             self._loop.call_soon(self._flush)

@@ -1,6 +1,6 @@
 """Field management: server-side apply, and the effect of other writes on field ownership.
 
-Everything here is upstream's documented behavior, as pure functions. The steps of a write are: the
+This is upstream's documented behavior, and pure but for conversions. The steps of a write are: the
 new state is decoded and defaulted; `apply` produces it, or `update` records its ownership; the
 server sets its own fields and runs admission and validation, whose changes have no owner; then
 comes `settled`, and then the store.

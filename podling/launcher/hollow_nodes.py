@@ -1,4 +1,4 @@
-"""The command line's view of hollow nodes. The nodes themselves run in `programs.hollow_nodes`."""
+"""The command line's view of hollow nodes, which run in `podling.programs.node.hollow_nodes`."""
 
 from dataclasses import dataclass
 from typing import Any

@@ -1,6 +1,6 @@
 """Sends one request to a backend: chooses an endpoint, connects, and retries where it may.
 
-A request is sent again for one of three reasons, each with its own limit:
+A request is sent again for one of three reasons. The first two limits count all attempts:
 
     no endpoint has received it           any request, at once           UNSENT_ATTEMPTS
     the connection broke                  an idempotent one, at once     BROKEN_ATTEMPTS

@@ -107,8 +107,10 @@ class RegistryDependencies:
     rng: Random
     heavy: HeavyWork
     values_max: int
+    """The most JSON values that a stored object may have."""
     observer: Hook[WriteObserver]
     marked_seconds: float = 0.0
+    """The pause between marking an object and removing it, so that caches see the mark."""
 
 
 class Registry:
@@ -271,7 +273,7 @@ class Registry:
     ) -> tuple[KeyValue, bool]:
         """Return the value for a first attempt, and whether it is known to be the newest."""
         # Three kinds of write must not speculate: a dry run has no write to reveal a stale copy, a
-        # webhook would be called twice, and a hook would allocate for an outdated object.
+        # webhook would be called twice, and a `WriteHook` would allocate for an outdated object.
         is_asked = not call.is_exempt and self._admission.calls_webhooks(
             (call.version or resource).kind, part, operation
         )
@@ -443,12 +445,14 @@ class Registry:
                 call.weight, write_steps.dump, resource, obj, kv, self._dependencies.values_max
             )
             if dry_run or value is None:
+                # The value is None if conversion to the stored version leaves no change.
                 # Nothing is written, so a read takes the place of the compare-and-swap.
                 await quota.check(admission)
                 current = (await self._storage.get(key)).kv
                 same = (current.mod_revision if current else 0) == expected
                 return WriteResult(same, expected, None if same else current)
             lease = await self._dependencies.lease_for(resource.kind)
+            # A patient write may wait briefly, to share a disk sync with others.
             patient = old is not None and resource.strategy.can_wait(obj, old)
             put = Put(key, value, expected, lease)
             if old is None and exclusive_attachments.applies(resource, obj):

@@ -75,7 +75,7 @@ class WatchCache:
 
         loading        `loaded` is clear, and `of` raises NotLoaded
         following      `loaded` is set, and `_watch` delivers the store's events
-        disconnected   `loaded` is set and `_watch` is None; the content is served, but ages
+        disconnected   `loaded` is set, but no watch is open; the content is served, and ages
 
     Only the task `_feed` applies events, and it yields only between revisions. So code that does
     not await sees every kind as of `revision`, without a lock. That is how a watch begins with no

@@ -119,6 +119,7 @@ def plan(view: PodView, now: float) -> PodPlan:
         return result
     _kill_in_other_sandboxes(view, sandbox, result)
     used = {container.sandbox_id for container in view.runtime.containers}
+    # The runtime lists sandboxes and containers newest first.
     result.remove_sandboxes = [old.id for old in view.runtime.sandboxes[1:] if old.id not in used]
     if not _restarting_all(view, now, result):
         initialized = _init(view, sandbox, now, result)

@@ -1,5 +1,5 @@
 """Advancing a cluster's time, and waiting until it is idle.
 
-`wiring` is all that a process loads at its start. `control` serves the HTTP paths; `stepping` takes
+A process starts with only `wiring` and `names`. `control` serves the HTTP paths; `stepping` takes
 the steps, each of which every process carries out as a `member`, remote ones through `sockets`.
 """

@@ -1,4 +1,4 @@
 """Faults that tests inject into the API: the rules, and what they do to requests and watches.
 
-Nothing here is imported until a cluster has its first rule.
+Only `gate` is imported until the path is called or the store has a rule.
 """

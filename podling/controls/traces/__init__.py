@@ -1,1 +1,1 @@
-"""The streams of all writes and of who made them. They are loaded and run only when asked for."""
+"""The streams of writes, of their authors, and of Raft. They are loaded only when asked for."""

@@ -34,7 +34,7 @@ class ForkClient:
         self._layout = layout
 
     def start(self, name: str) -> int:
-        """Fork the cluster's process of that name; returns its pid."""
+        """Have the `ForkServer` fork the process of that name, and return its PID."""
         answer, _ = self._request({"op": "start", "name": name})
         return int(answer["pid"])
 

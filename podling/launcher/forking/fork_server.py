@@ -62,7 +62,7 @@ DESCRIPTORS = 1024
 
 class Processes(Protocol):
     """The programs that the fork server can run. `name` is always that of a process of the
-    cluster.
+    cluster. `podling.programs.fork_server.processes` implements this.
     """
 
     def load(self, name: str) -> object:

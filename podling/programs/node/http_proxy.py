@@ -1,6 +1,6 @@
 """The HTTP proxy of a node, and the parts that publish routes to it.
 
-A node imports this module only once the cluster has a route; see `node_network`.
+A node imports this module only once the cluster has a route; see `network`.
 """
 
 from collections.abc import Iterator

@@ -118,6 +118,7 @@ class Sandboxes:
 def _create(spec: SandboxSpec, way: Way) -> Sandbox:
     wanted = {
         "net": bool(spec.network),
+        # The way "user" is that of a node without root.
         "user": way == "user" or bool(spec.mapped_ids),
         "ipc": not spec.host_ipc,
         "uts": True,

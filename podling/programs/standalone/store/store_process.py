@@ -35,9 +35,6 @@ from podling.programs.standalone.store.store_settings import StoreSettings
 
 log = logging.getLogger(__name__)
 
-"""The module of the HTTP endpoints. It doubles the import time, so it is imported only when
-needed.
-"""
 REQUEST_SECONDS = 5.0
 """The request timeout under a stable leader. Two election timeouts are added for a leader
 change.
@@ -173,6 +170,7 @@ def _listeners(
         )
         found.append(GrpcListener(listener, server.store, calls))
     for url in settings.listen_metrics:
+        # It doubles the import time, and most members do not need it.
         from podling.controlplane.store.etcd import http_endpoints as http
 
         config_there = http.HttpConfig(url.address, certificate if url.secure else None)
