@@ -18,6 +18,7 @@ from tests.vm.service import pod
 from tests.waiting import eventually
 
 SYSTEMD = "/lib/systemd/systemd"
+CHECKOUT = shlex.quote(str(Path(__file__).resolve().parents[2]))
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(
@@ -43,7 +44,12 @@ cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /run/dev
 mount --bind /run/dev /dev
 mount --bind {HOME}/var /var
 ln -sfn /run /var/run
+# The checkout stays visible even if it is below /tmp.
+mkdir /run/checkout
+mount --bind -o ro {CHECKOUT} /run/checkout
 for empty in /tmp /lib/systemd/*-generators; do mount -t tmpfs none $empty; done
+mkdir -p {CHECKOUT}
+mount --bind /run/checkout {CHECKOUT}
 (cat /etc/passwd; echo 'tester:*:{USER}:{USER}::{HOME}:/bin/sh') >/run/passwd
 mount --bind /run/passwd /etc/passwd
 mount --bind -o ro /proc/sys /proc/sys

@@ -116,5 +116,5 @@ def test_many_nodes_in_memory_have_a_map_and_no_raft(browser, podling_api):
         page.locator(f'[data-tile="{name}"]').click()
         expect(page.locator('[data-node]:not([data-node=""])')).to_have_count(1)
         expect(page.locator(f'[data-node="{name}"] [data-pod]').first).to_be_visible()
-        expect(page.get_by_role("main").get_by_role("button")).to_have_text(["Freeze"])
+        expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
         assert serious_violations(page) == []

@@ -95,6 +95,8 @@ class Watcher:
             while (now := await self._server.send("GET", self._url)).status == 200:
                 if is_settled(now.body):
                     break
+                # Our server shares this event loop, and a read gives its controllers no turn.
+                await asyncio.sleep(0)
             while _version(self.last) != _version(now.body if now.status == 200 else None):
                 event = await anext(self.events)
                 obj = event["object"]
