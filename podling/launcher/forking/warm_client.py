@@ -123,24 +123,33 @@ def run_command(address: str, arguments: Sequence[str]) -> int | None:
             return None
         stack.callback(os.close, directory)
         connection = stack.enter_context(socket.socket(socket.AF_UNIX))
-        pid = _request(connection, address, {"arguments": arguments}, [*STREAMS, directory])
+
+        def pass_on(number: int, _frame: object) -> None:
+            with contextlib.suppress(OSError):  # The command has just ended.
+                connection.sendall(bytes([number]))
+
+        # Ctrl-C is held back until it is known whether it is for the command or for this process.
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+        try:
+            pid = _request(connection, address, {"arguments": arguments}, [*STREAMS, directory])
+            if pid is not None and signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
+                previous = signal.signal(signal.SIGINT, pass_on)
+                stack.callback(signal.signal, signal.SIGINT, previous)
+        finally:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         return None if pid is None else _exit_code(connection, pid)
 
 
 def _exit_code(connection: socket.socket, pid: int) -> int:
-    """Wait for the end of a command, and pass Ctrl-C on to it."""
+    """Wait for the end of a command."""
+    # A signal that arrives just before `recv` blocks is handled only when it returns.
+    connection.settimeout(SIGNAL_SECONDS)
     with contextlib.suppress(OSError):
         while True:
-            try:
-                # A signal that arrives just before `recv` blocks is handled only when it returns.
-                connection.settimeout(SIGNAL_SECONDS)
+            with contextlib.suppress(TimeoutError):
                 if code := connection.recv(1):
                     return code[0]
                 break
-            except TimeoutError:
-                continue
-            except KeyboardInterrupt:
-                connection.sendall(bytes([signal.SIGINT]))
     sys.exit(f"Error: process {pid}, which ran this command, was killed")
 
 

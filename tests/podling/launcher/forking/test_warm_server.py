@@ -48,6 +48,16 @@ from podling.launcher.forking import warm_client
 print("exit code", warm_client.run_command(sys.argv[1], ["a", "b"]))
 """
 
+# It gets no CPU time between starting the command and Ctrl-C, as on a busy machine.
+STALLED_CLIENT = f"""
+import signal, sys
+def stall(frame, event, _):
+    if (frame.f_code.co_name, event) == ("_request", "return"):
+        while signal.SIGINT not in signal.sigpending():
+            pass
+sys.setprofile(stall)
+{CLIENT}"""
+
 ADDRESS = "from podling.launcher.forking import warm_client; print(warm_client.address())"
 
 
@@ -99,16 +109,22 @@ def test_it_forks_a_fork_server_with_the_callers_environment_and_descriptors(
 
 
 @pytest.mark.parametrize(
-    ("sent", "said"),
-    [(None, "exit code 3\n"), (signal.SIGINT, "exit code 4\n"), (signal.SIGKILL, "")],
+    ("program", "sent", "said"),
+    [
+        (CLIENT, None, "exit code 3\n"),
+        (CLIENT, signal.SIGINT, "exit code 4\n"),
+        (STALLED_CLIENT, signal.SIGINT, "exit code 4\n"),
+        (CLIENT, signal.SIGKILL, ""),
+    ],
+    ids=["ends", "interrupted", "interrupted-at-once", "killed"],
 )
 def test_it_runs_a_command_in_the_place_of_its_client(
-    tmp_path: Path, sent: int | None, said: str
+    tmp_path: Path, program: str, sent: int | None, said: str
 ) -> None:
     with (
         running(tmp_path) as (address, server),
         subprocess.Popen(
-            ["env", "--default-signal", "COLOUR=red", sys.executable, "-c", CLIENT, address],
+            ["env", "--default-signal", "COLOUR=red", sys.executable, "-c", program, address],
             cwd=tmp_path,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
