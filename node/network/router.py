@@ -88,7 +88,7 @@ class Router:
     @classmethod
     def create(cls, network: IPv4Network, owner: str) -> "Router":
         """Create a router whose link has the alias `owner`. Raises FileExistsError if one
-        exists.
+        exists, and BlockingIOError if the table of an earlier one does.
         """
         with contextlib.ExitStack() as undo:
             table = undo.enter_context(netlink.connect(netlink.NETFILTER))
@@ -232,12 +232,16 @@ class Router:
         name, network = link_name(self.network), self.network
         set_sysctls({f"ipv4/conf/{name}/forwarding": 1, f"ipv6/conf/{name}/disable_ipv6": 1})
         link = self.host.set_up(name, alias=owner)
-        self.put_rules(
-            firewall.guard(network, link),
-            firewall.ingress(network, link, self.address),
-            firewall.egress(network),
-            *firewall.untracked(network),
-        )
+        try:
+            self.put_rules(
+                firewall.guard(network, link),
+                firewall.ingress(network, link, self.address),
+                firewall.egress(network),
+                *firewall.untracked(network),
+            )
+        except PermissionError:  # The steps before have shown that we have the privilege.
+            text = f"another process still owns the nftables table {name}"
+            raise BlockingIOError(errno.EAGAIN, text) from None
         self.repair()
 
     def _cluster_routes(self) -> list[Route]:

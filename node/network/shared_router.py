@@ -23,7 +23,8 @@ _ALIAS_MAX = 200
 def acquire(network: IPv4Network, folder: Path) -> Router:
     """Return the router of the processes that share `folder`, creating it if necessary.
 
-    Raises OSError; FileExistsError if the machine uses the network otherwise.
+    Raises OSError: FileExistsError if the machine uses the network otherwise, and BlockingIOError
+    while the last holders are ending, when their descriptors can no longer be copied but are open.
     """
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("w") as lock:

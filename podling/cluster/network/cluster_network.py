@@ -16,12 +16,14 @@ from podling.cluster.config.settings import AUTO_NETWORK
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.network import recent_networks
+from podling.cluster.waiting import WaitTimeout, wait_for
 from podling.node.network import preflight, shared_router
 from podling.node.network.router import Router
 
 AUTO, LOOPBACK = AUTO_NETWORK, "loopback"
 PRIVATE = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")))
 POOL_PREFIX_MIN = 20
+RELEASE_SECONDS = 20.0
 
 
 class ClusterNetwork:
@@ -88,7 +90,7 @@ class ClusterNetwork:
         raise OSError(0, "the machine has routes to all of 10.0.0.0/8; name a /16 with --network")
 
     def _prove(self, network: IPv4Network) -> str:
-        self._router = shared_router.acquire(network, self._folder)
+        self._router = _acquire_when_free(network, self._folder)
         shared_router.check_sharing(self._folder)
         preflight.check(self._router)
         return str(network)
@@ -131,9 +133,22 @@ def _acquire(folder: Path, network: str) -> Router | None:
     if IPv4Network(network).is_loopback:
         return None
     try:
-        return shared_router.acquire(IPv4Network(network), folder)
+        return _acquire_when_free(IPv4Network(network), folder)
     except OSError as error:
         raise _unavailable(network, error) from None
+
+
+def _acquire_when_free(network: IPv4Network, folder: Path) -> Router:
+    """Return the network's router, after waiting for killed processes to let go of the last one."""
+
+    def attempt() -> Router | None:
+        with contextlib.suppress(BlockingIOError):
+            return shared_router.acquire(network, folder)
+        return None
+
+    with contextlib.suppress(WaitTimeout):
+        return wait_for(attempt, RELEASE_SECONDS, lambda: "the network")
+    return shared_router.acquire(network, folder)
 
 
 _acquire_once = functools.cache(_acquire)

@@ -2,11 +2,13 @@
 
 import asyncio
 import errno
+import os
 import random
 import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -24,7 +26,7 @@ from podling.node.network.pod_network import BridgeNetwork
 from podling.node.network.router import Router
 from podling.node.network.virtual_addresses import LocalRoutes
 from tests.node.network.conftest import MACHINE, OUTSIDE, ip
-from tests.waiting import until
+from tests.waiting import eventually, until
 
 NETWORK = IPv4Network("10.44.0.0/16")
 KINDS = pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["tcp", "udp"])
@@ -149,6 +151,22 @@ async def test_the_network_lasts_until_its_last_holder_is_killed(
     await holder.communicate()
     await until(lambda: ip("link", "route show table all") == before, "all to be removed")
     Router.create(NETWORK, "its table is gone too, or could not be written").close()
+
+
+def test_a_network_is_set_up_again_while_its_killed_holders_are_still_ending(machine, tmp_path):
+    # The kernel takes a dying process's descriptors away some time before it closes them.
+    ending = shared_router.acquire(NETWORK, tmp_path / "run" / "network")
+    (tmp_path / "run" / "network" / str(os.getpid())).unlink()
+    old = ending.link.index
+    network = ClusterNetwork(Layout(tmp_path), random.Random(0), pytest.fail)
+    with closing(network), ThreadPoolExecutor() as threads:
+        holding = threads.submit(network.hold, str(NETWORK))
+        with closing(ending):
+            eventually(lambda: old not in dict(socket.if_nameindex()), 30, lambda: "an attempt")
+            with pytest.raises(TimeoutError):
+                holding.result(0.3)
+        holding.result()
+        assert "podling10-44" in ip("link")
 
 
 def test_clusters_get_networks_that_the_machine_does_not_use(
