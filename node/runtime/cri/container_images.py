@@ -22,13 +22,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_policy import ImageRefused
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
-from podling.node.images.mapped_images import substitute
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference
 from podling.node.images.registry import ImageNotFound, RegistryError, RegistryUnreachable
@@ -91,7 +91,19 @@ class ContainerImages:
     def user(self, name: str) -> int:
         """Return the default UID of a container that runs on the node's files."""
         uid = self._programs.mapped(name).uid
-        return os.getuid() if uid is None else uid
+        if uid is not None:
+            return uid
+        return rootless.machine_uid() if self._runs_as_node_user(name) else os.getuid()
+
+    def _runs_as_node_user(self, name: str) -> bool:
+        """Return whether a container on the node's files must do without subordinate IDs.
+
+        Its program may be in the user's home. A shell is not, and it often prepares a volume for
+        another container, so it needs the same IDs as that one.
+        """
+        official = self._programs.official(name)
+        is_shell = official is not None and official.name in ("alpine", "busybox")
+        return rootless.is_active() and not is_shell
 
     def stand_in(self, name: str) -> str:
         """The path of the node's program for an official image; empty if there is none."""
@@ -125,7 +137,7 @@ class ContainerImages:
         except ImageNotFound as error:
             if self._logins(name, level) or not self._policy.is_local(name):
                 raise CriError("not_found", str(error)) from None
-            if os.getuid() == 0:
+            if rootless.is_real_root():
                 remedy = f"podling image map {name} -- COMMAND"
                 text = f"{error}; to run a program of this machine under that name: {remedy}"
                 raise CriError("not_found", text) from None
@@ -173,12 +185,13 @@ class ContainerImages:
             raise CriError("not_found", f'ErrImagePull: image "{name}" was not pulled completely')
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
+        record.as_node_user = self._runs_as_node_user(name)
         try:
             record.argv = self._programs.argv(
                 name, command, args, container_process.variables(config)
             )
             if self._programs.mapped(name):
-                self._apply_mapped(record, sandbox, directory)
+                mapped_containers.apply(self._programs, record, sandbox, directory)
             elif official := self._programs.official(name):
                 stand_in = StandIn(official, config, directory, self._search_path)
                 if sandbox.isolated:
@@ -197,18 +210,6 @@ class ContainerImages:
         ]
         for image in filter(None, map(self.find, filter(None, names))):
             self._store.hold(image, path)
-
-    def _apply_mapped(self, record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> None:
-        config, name = record.config, record.config.image.image
-        # Without root, only a user namespace can show another user.
-        if os.getuid() == 0 or sandbox.isolated:
-            mapped_containers.set_user(self._programs.mapped(name), config)
-        paths = self._programs.paths(name, container_process.variables(config))
-        record.program_paths = (
-            mapped_containers.mount_paths(paths, config, folder) if sandbox.isolated else paths
-        )
-        if config.command:
-            record.argv = substitute(record.argv, record.program_paths)
 
     def _logins(self, name: str, level: str) -> tuple[str, ...]:
         stored = self.find(name, level)
@@ -235,7 +236,7 @@ class ContainerImages:
         if official is None:
             return True
         at_once = official.name == "pause" or name in ("busybox", "python")
-        return os.getuid() == 0 and (not at_once or self._puller.settings.mirrors_all)
+        return rootless.is_real_root() and (not at_once or self._puller.settings.mirrors_all)
 
     def _is_incomplete(self, name: str, level: str) -> bool:
         try:

@@ -11,8 +11,24 @@ import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
-from podling.node.images.mapped_images import MappedImage
+from podling.node.images.mapped_images import MappedImage, substitute
+from podling.node.runtime.cri import container_process
+from podling.node.runtime.cri.images import ImageTable
+from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+
+
+def apply(table: ImageTable, record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> None:
+    """Complete the record of a container whose image is mapped. Raises OSError."""
+    config, name = record.config, record.config.image.image
+    # Without root, only a user namespace can show another user.
+    if rootless.is_real_root() or sandbox.isolated:
+        set_user(table.mapped(name), config)
+    paths = table.paths(name, container_process.variables(config))
+    record.program_paths = mount_paths(paths, config, folder) if sandbox.isolated else paths
+    if config.command:
+        record.argv = substitute(record.argv, record.program_paths)
 
 
 def set_user(image: MappedImage, config: cri.ContainerConfig) -> None:

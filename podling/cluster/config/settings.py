@@ -28,14 +28,18 @@ from podling.controlplane.controllers import selection
 from podling.node.images.registry_settings import RegistrySettings
 
 AUTO_NETWORK = "auto"
+AUTO_IDS, SUBORDINATE_IDS, SINGLE_ID = USER_IDS = "auto", "subordinate", "single"
 HOLLOW_NODES_MAX = 20_000
 DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
 POD_ENCRYPTIONS = "none", "tls"
 
 
-def _check_pod_encryption(value: str) -> None:
-    if value not in POD_ENCRYPTIONS:
-        raise ValueError(f"must be {' or '.join(POD_ENCRYPTIONS)}")
+def _one_of(choices: tuple[str, ...]) -> Callable[[str], None]:
+    def check(value: str) -> None:
+        if value not in choices:
+            raise ValueError(f"must be {' or '.join(choices)}")
+
+    return check
 
 
 def _read_scheduler_config(path: Path | str, say: Callable[[str], None]) -> str | None:
@@ -75,6 +79,15 @@ class CreationSettings:
         "where that works, and 'loopback' elsewhere.",
         metavar="auto|loopback|CIDR",
         current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
+    )
+    user_ids: str = setting(
+        AUTO_IDS,
+        Section.NETWORK,
+        "User and group IDs of pods without root: the user's ranges in /etc/subuid and "
+        "/etc/subgid, or only the user's own ID. 'auto' gives a new cluster the ranges if they "
+        "work. A stopped cluster can be switched to 'subordinate', but not back.",
+        choices=USER_IDS,
+        check=_one_of(USER_IDS),
     )
     advertise: str = setting(
         "",
@@ -276,7 +289,7 @@ class Settings:
         "How to encrypt pod traffic between machines in a private network. With --network "
         "loopback, it always uses TLS. All machines need the same value.",
         choices=POD_ENCRYPTIONS,
-        check=_check_pod_encryption,
+        check=_one_of(POD_ENCRYPTIONS),
         restarts=Restart.NODES,
     )
     shared_volumes: str = setting(

@@ -15,6 +15,7 @@ from podling.cluster.state.cluster_file import (
     STORE_SUFFIX,
     Cluster,
 )
+from podling.cluster.user_ids import user_namespace
 from podling.launcher.forking.preloading import fast_imports, without_system_authorities
 
 COLLECT_AFTER = (50_000, 20, 50)
@@ -31,6 +32,7 @@ Program = Callable[[Layout, Cluster, str, int | None], int]
 def run(layout: Layout, name: str, listener: socket.socket | None) -> int:
     """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
     cluster = cluster_file.load(layout.cluster_file)
+    user_namespace.enter(layout)
     program = load(cluster, name)
     gc.set_threshold(*COLLECT_AFTER)
     os.umask(0o022)  # The umask of the user's shell must not reach what pods see.

@@ -83,7 +83,7 @@ def _make_home_and_cwd(spec: ProcessSpec, sandbox: Sandbox) -> None:
         os.makedirs(os.path.realpath(directory), exist_ok=True)
     # A volume that is mounted as the home directory keeps its owner.
     if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
-        os.chown(spec.root.home, sandbox.spec.host_uid + spec.user, -1)
+        os.chown(spec.root.home, sandbox.node_uid(spec), -1)
 
 
 def _node_credentials(spec: ProcessSpec) -> list[str]:
