@@ -29,6 +29,9 @@ from podling.node.images.registry_settings import RegistrySettings
 
 AUTO_NETWORK = "auto"
 AUTO_IDS, SUBORDINATE_IDS, SINGLE_ID = USER_IDS = "auto", "subordinate", "single"
+STAND_INS_FALLBACK, STAND_INS_FIRST = STAND_INS = "fallback", "first"
+IF_NOT_STORED = {"stand_ins": STAND_INS_FIRST, "sleep_ignores_sigterm": False}
+"""The values that keep a cluster's behavior if its `cluster.yaml` is older than these settings."""
 HOLLOW_NODES_MAX = 20_000
 DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
 POD_ENCRYPTIONS = "none", "tls"
@@ -74,9 +77,10 @@ class CreationSettings:
     network: str = setting(
         AUTO_NETWORK,
         Section.NETWORK,
-        "Address range of pods and Services. A private /16 gives each pod a network namespace and "
-        "needs root; 'loopback' gives each pod a loopback address; 'auto' picks a private range "
-        "where that works, and 'loopback' elsewhere.",
+        "Address range of pods and Services. A private /16 gives each pod a network namespace, and "
+        "without root needs subordinate IDs and pasta or slirp4netns; 'loopback' gives each pod a "
+        "loopback address; 'auto' picks a private range where that works for root, and 'loopback' "
+        "elsewhere.",
         metavar="auto|loopback|CIDR",
         current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
     )
@@ -283,6 +287,22 @@ class Settings:
         works_in_memory=False,
     )
     """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
+    stand_ins: str = setting(
+        STAND_INS_FALLBACK,
+        Section.NETWORK,
+        "When a node without root runs a program of the machine for an official image such as "
+        "postgres: only if it cannot pull or run the image, or without trying to pull it.",
+        choices=STAND_INS,
+        check=_one_of(STAND_INS),
+        restarts=Restart.NODES,
+    )
+    sleep_ignores_sigterm: bool = setting(
+        True,
+        Section.NETWORK,
+        "Let `sleep` in the stand-ins for busybox and alpine use its whole grace period, as it "
+        "does in those images.",
+        restarts=Restart.NODES,
+    )
     pod_encryption: str = setting(
         "none",
         Section.MACHINES,
