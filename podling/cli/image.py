@@ -6,6 +6,7 @@ import os
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,15 +15,15 @@ import click
 
 from podling.aiokit.file_trees import remove_tree
 from podling.cli import image_mapping
-from podling.cli.image_context import registries, reported, say_where
+from podling.cli.image_context import registries, reported, say_where, warn_about_use
 from podling.cli.options import directory
 from podling.cli.progress import progress
 from podling.cli.value_types import UserPath
 from podling.cluster.identity import docker_logins
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
-from podling.cluster.user_ids import id_mode, user_namespace
-from podling.launcher import stored_images
+from podling.cluster.user_ids import user_namespace
+from podling.launcher import image_loading, stored_images
 from podling.node.images import archives, layers, references, unfinished_pulls
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import Image, ImageStore, stored_name
@@ -58,15 +59,17 @@ def pull(layout: Layout, name: str) -> None:
     """
     with reported():
         reference = references.parse(name)
-        _prepare_store(layout)
+        image_loading.prepare_store(layout)
+        user_namespace.enter(layout)
         pulled = asyncio.run(_pull(layout, reference))
     click.echo(f"{references.familiar(reference)}\t{pulled.manifest.digest}")
+    warn_about_use(layout, [pulled])
     say_where(layout)
 
 
 @image.command()
 @directory
-@click.argument("path", type=UserPath(exists=True, path_type=Path))
+@click.argument("path", metavar="SOURCE", type=UserPath(allow_dash=True, readable=False))
 @click.option(
     "--name",
     default="",
@@ -74,13 +77,34 @@ def pull(layout: Layout, name: str) -> None:
     help="Name to give to an image that has none in the archive.",
 )
 @click.pass_obj
-def load(layout: Layout, path: Path, name: str) -> None:
-    """Load the images in PATH, which is a `docker save` archive or an OCI layout."""
+def load(layout: Layout, path: str, name: str) -> None:
+    """Load images from an archive, or from Docker or Podman.
+
+    SOURCE is a `docker save` archive, an OCI layout, or `-` for standard input. If there is no such
+    file, it is the name of an image in Docker, or else in Podman.
+    """
     with reported():
-        _prepare_store(layout)
-        for loaded in archives.load(ImageStore(layout.image_store), path, name):
-            click.echo(f"{_names(loaded)}\t{loaded.manifest.digest}")
+        loaded = _load(layout, path, name)
+    for each in loaded:
+        click.echo(f"{_names(each)}\t{each.manifest.digest}")
+    warn_about_use(layout, loaded)
     say_where(layout)
+
+
+def _load(layout: Layout, source: str, name: str) -> list[Image]:
+    if source in ("-", "/dev/stdin"):  # Another user's pipe cannot be opened again by its path.
+        if sys.stdin is None or sys.stdin.isatty():
+            raise click.UsageError("expected an archive: docker save NAME | podling image load -")
+        return image_loading.from_stream(layout, sys.stdin.buffer, "standard input", name)
+    if os.path.exists(source):
+        return image_loading.from_path(layout, Path(source), name)
+    try:
+        return image_loading.from_engine(layout, source, name)
+    except InvalidReference:
+        raise click.UsageError(f"the file {source!r} does not exist") from None
+    except image_loading.NotInEngine as error:
+        text = f"{source!r} does not exist as a file, or as an image of an engine ({error})"
+        raise click.UsageError(text) from None
 
 
 @image.command()
@@ -152,14 +176,6 @@ def remove(layout: Layout, name: str) -> None:
             store.untag(found, str(references.parse(name)))
     click.echo(f"{name} is removed")
     say_where(layout)
-
-
-def _prepare_store(layout: Layout) -> None:
-    """Create the directory, and take the IDs with which the cluster unpacks layers."""
-    layout.create()
-    if not layout.user_ids.exists() and not layout.image_store.exists():
-        id_mode.settle(layout)
-    user_namespace.enter(layout)
 
 
 def _is_unusable(store: ImageStore, name: str) -> bool:
