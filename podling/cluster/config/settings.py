@@ -287,22 +287,6 @@ class Settings:
         works_in_memory=False,
     )
     """The path of the file in a `ClusterSpec`, and its self-contained text in a `Cluster`."""
-    stand_ins: str = setting(
-        STAND_INS_FALLBACK,
-        Section.NETWORK,
-        "When a node without root runs a program of the machine for an official image such as "
-        "postgres: only if it cannot pull or run the image, or without trying to pull it.",
-        choices=STAND_INS,
-        check=_one_of(STAND_INS),
-        restarts=Restart.NODES,
-    )
-    sleep_ignores_sigterm: bool = setting(
-        True,
-        Section.NETWORK,
-        "Let `sleep` in the stand-ins for busybox and alpine use its whole grace period, as it "
-        "does in those images.",
-        restarts=Restart.NODES,
-    )
     pod_encryption: str = setting(
         "none",
         Section.MACHINES,
@@ -386,6 +370,22 @@ class Settings:
         "Comma-separated URLs of an etcd cluster to use instead of the built-in store.",
         metavar="URL,...",
         works_in_memory=False,
+    )
+    stand_ins: str = setting(
+        STAND_INS_FALLBACK,
+        Section.NETWORK,
+        "When a node without root runs a program of the machine for an official image such as "
+        "postgres: only if it cannot pull or run the image, or without trying to pull it.",
+        choices=STAND_INS,
+        check=_one_of(STAND_INS),
+        restarts=Restart.NODES,
+    )
+    sleep_ignores_sigterm: bool = setting(
+        True,
+        Section.NETWORK,
+        "Let `sleep` in the stand-ins for busybox and alpine use its whole grace period, as it "
+        "does in those images.",
+        restarts=Restart.NODES,
     )
 
 
