@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import yaml
 
 from podling.cluster.config import image_policy_file, ingress_ports
-from podling.cluster.config.settings import HOLLOW_NODES_MAX, STORED, Settings
+from podling.cluster.config.settings import HOLLOW_NODES_MAX, IF_NOT_STORED, STORED, Settings
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
@@ -328,7 +328,7 @@ def _cluster(content: dict[str, Any]) -> Cluster:
         if not isinstance(algorithms, list | tuple) or not isinstance(oidc.required_claims, dict):
             raise ValueError("oidc.signing_algs must be a list, and oidc.required_claims a map")
         parts["oidc"] = dataclasses.replace(oidc, signing_algs=tuple(algorithms))
-    return _build(Cluster, content | parts, "")
+    return _build(Cluster, IF_NOT_STORED | content | parts, "")
 
 
 def _build(part: type[Part], content: Any, prefix: str) -> Part:
