@@ -21,7 +21,7 @@ from podling.cluster.config import in_memory
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
 from podling.cluster.machines import membership
-from podling.cluster.network import addresses, cluster_network
+from podling.cluster.network import addresses, cluster_network, rootless_network
 from podling.cluster.private_files import try_lock
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
@@ -94,13 +94,18 @@ class LocalCluster:
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
+        else:
+            cluster_spec.check_network(spec)  # A refusal must not leave a directory behind.
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
             with deadline.paused():  # Unpacking images may take long.
                 self._prepare_files(spec)
             cluster, listener = self._load_or_design(spec, changes)
             if problem := membership.lost_address(cluster):
                 raise ClusterError(problem)
-            self._network.hold(cluster.network)
+            if cluster.rootless_network:
+                rootless_network.check_helper()
+            else:
+                self._network.hold(cluster.network)
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
