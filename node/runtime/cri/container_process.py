@@ -93,6 +93,8 @@ def environment_of(
     if sandbox.config.hostname:
         env["HOSTNAME"] = sandbox.config.hostname
     env.update(variables(record.config))
+    if record.venv:
+        env.update(VIRTUAL_ENV=record.venv, PATH=f"{record.venv}/bin:{env['PATH']}")
     return env
 
 

@@ -19,15 +19,11 @@ from pathlib import Path
 from podling.aiokit.file_trees import is_mount_point
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import kernel_files, mount_plan, overlays
+from podling.node.runtime.shim.isolation.credentials import CREDENTIALS
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
-_CREDENTIALS = tuple(map(os.path.expanduser, (
-    "/etc/shadow", "/etc/shadow-", "/etc/ssh", "/etc/ssl/private", "~/.aws", "~/.azure",
-    "~/.config/gcloud", "~/.docker", "~/.git-credentials", "~/.gnupg", "~/.kube", "~/.netrc",
-    "~/.ssh",
-)))  # fmt: skip
 _PROPAGATION = {"private": linux.MS_PRIVATE, "slave": linux.MS_SLAVE, "shared": linux.MS_SHARED}
 
 
@@ -95,7 +91,7 @@ def _node_credentials(spec: ProcessSpec) -> list[str]:
     targets = [bind.target for bind in spec.binds]
     return [
         path
-        for path in _CREDENTIALS
+        for path in CREDENTIALS
         if not any(mount_plan.is_in(path, each) or mount_plan.is_in(each, path) for each in targets)
     ]
 
