@@ -92,7 +92,7 @@ def test_credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home(mach
     assert inside("cat page src/page") == "old\nold"
     inside("echo changed >page")
     machine("sed -i s/old/new/ src/page; sed -i s/secret/renewed/ .netrc")
-    assert inside("cat src/page .netrc; find .ssh .podling -mindepth 1") == "new"
+    assert inside("cat src/page; grep -rs . .netrc .ssh .podling; true") == "new"
     assert machine("cat page") == "old\n"
 
 
@@ -102,6 +102,17 @@ def test_a_cluster_inside_the_project_is_hidden(lan):
     machine("mkdir -p shop/cluster; ln -s shop/cluster .podling; podling up --replicas 1 --nodes 1")
     machine("podling image map shop --project shop -- sleep 600")
     assert start(machine, pod("app"))("find .") == ".\n./cluster"
+
+
+def test_without_namespaces_a_project_runs_and_a_warning_says_what_is_not_enforced(lan):
+    machine = lan[1]
+    # This limit applies only inside the new user namespace.
+    limit = "echo 0 >/proc/sys/user/max_mnt_namespaces"
+    up = f"{limit}; podling up --replicas 1 --nodes 1 --network loopback"
+    machine(f"unshare --map-root-user sh -ec '{up}'; python -m venv --without-pip shop/.venv")
+    assert "pods can change the project" in machine("podling image map shop --project shop")
+    inside = start(machine, pod("plain", command=["sleep", "600"]))
+    assert inside("pwd; which python") == "/mnt/shop\n/mnt/shop/.venv/bin/python"
 
 
 @pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)

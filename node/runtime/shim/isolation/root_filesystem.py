@@ -48,7 +48,9 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     volumes = [_node_volume(bind, spec, sandbox, node) for bind in spec.binds if not bind.layers]
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
     layers = overlays.Overlays(spec, sandbox)
-    layers.mount(node)
+    credentials = _node_credentials(spec)
+    files = map(os.path.realpath, filter(os.path.isfile, credentials))
+    layers.mount(replace(node, masked=tuple(files)))
     for number, bind in enumerate(spec.binds):
         if bind.layers:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
@@ -65,7 +67,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     _make_home_and_cwd(spec, sandbox)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
-    for path in (*spec.root.masked_paths, *_node_credentials(spec)):
+    for path in (*spec.root.masked_paths, *credentials):
         _mask(path)
     # This comes last, since the steps above create mount points. It is not recursive, so that
     # volumes stay writable.
