@@ -17,7 +17,7 @@ from tests.waiting import eventually
 BLOCK = re.compile(r"^```(\w+)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 FILE_NAME = re.compile(r"# ([\w/-]+\.\w+)\n")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
-QUERY = re.compile(r"curl |grep |podling status|kubectl (get|logs) ")
+QUERY = re.compile(r"curl |grep |podling status|kubectl (get|logs) |kubectl exec \S+ -- pwd")
 """Commands that change nothing. They are repeated until the cluster has caught up."""
 VARYING = {
     "ADDRESS": r"\b\d+(\.\d+){3}\b",

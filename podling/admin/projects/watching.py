@@ -50,7 +50,10 @@ async def run(
         if signal.getsignal(number) != signal.SIG_IGN:
             task.get_loop().add_signal_handler(number, task.cancel)
     url = cluster_file.load(layout.cluster_file).api_url
-    transport = kubeconfig.transport(kubeconfig.load(layout.kubeconfig))
+    try:
+        transport = kubeconfig.transport(kubeconfig.load(layout.kubeconfig))
+    except kubeconfig.KubeconfigError as error:
+        raise LauncherError(str(error)) from None
     client = Client(transport, user_agent="podling-image-watch")
     try:
         await client.list(kinds.POD, limit=1)
