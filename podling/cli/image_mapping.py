@@ -137,7 +137,7 @@ def map_image(
 @click.option(
     "--grace-period",
     type=click.FloatRange(0, 3600),
-    default=0.2,
+    default=0.1,
     show_default=True,
     metavar="SECONDS",
     help="Time that a project's old containers get to exit before they are killed.",

@@ -54,7 +54,7 @@ def wait_for(machine, command, pattern):
 
 @every_user
 def test_a_project_is_live_and_read_only_and_its_venv_comes_first(machine):
-    private = machine("mktemp -d /tmp/podling-XXXXXX").strip()
+    private = machine("mktemp -d").strip()
     try:
         check_project(machine, "in-home", "/mnt/shop", f"{private}/venv")
         check_project(machine, "in-tmp", f"{private}/shop", "/mnt/venv")

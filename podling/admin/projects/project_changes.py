@@ -15,7 +15,7 @@ from podling.cluster.layout import Layout
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
 
-QUIET_MS = 40
+QUIET_MS = 25
 """Changes are collected until there has been none for this long, since a save has several steps."""
 LONGEST_BATCH_MS = 300
 CHECK_MS = 250
