@@ -36,22 +36,14 @@ def family_of(address: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address else socket.AF_INET
 
 
-def listen(
-    address: str,
-    port: int,
-    protocol: str,
-    *,
-    shared: bool = False,
-    unbound: socket.socket | None = None,
-) -> socket.socket:
+def listen(address: str, port: int, protocol: str, *, shared: bool = False) -> socket.socket:
     """Return a non-blocking TCP or UDP listener, even if the machine does not have the address yet.
 
-    With `shared`, other processes of this user may listen on the same port (SO_REUSEPORT). With
-    `unbound`, the listener is a copy of that socket. Raises OSError.
+    With `shared`, other processes of this user may listen on the same port (SO_REUSEPORT). Raises
+    OSError.
     """
     with contextlib.ExitStack() as undo:
-        kind = family_of(address), SOCKET_TYPES[protocol]
-        listener = undo.enter_context(unbound.dup() if unbound else socket.socket(*kind))
+        listener = undo.enter_context(socket.socket(family_of(address), SOCKET_TYPES[protocol]))
         listener.setblocking(False)
         with contextlib.suppress(OSError):  # gVisor lacks it
             listener.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)

@@ -14,8 +14,6 @@ That is version 1, which is written as long as it suffices. Version 2 has users 
         command: [/src/operator/bin/manager]
         user: "65532:65532"
         paths: {/manager: [/src/operator/bin/manager]}
-
-Version 3 adds `project`, `venv` and `env`. With one of the first two, `command` is optional.
 """
 
 import contextlib
@@ -31,7 +29,7 @@ from podling.cluster.private_files import locked, write_private
 from podling.kube.encoding import config_fields, config_files
 from podling.node.images.mapped_images import MappedImage
 
-VERSION = 3
+VERSION = 2
 
 Stamp = tuple[int, int]
 """A file's inode and modification time, which both change when it is replaced."""
@@ -102,38 +100,22 @@ class ImageTable(Mapping[str, MappedImage]):
 
     def _write(self, images: Mapping[str, MappedImage]) -> None:
         content: dict[str, object] = {name: list(image) for name, image in images.items()}
-        if (version := max(map(_needed_version, images.values()), default=1)) > 1:
+        if any(image.user or image.paths for image in images.values()):
             entries = {name: _entry(image) for name, image in images.items()}
-            content = {"version": version, "images": entries}
+            content = {"version": VERSION, "images": entries}
         write_private(self._path, yaml.safe_dump(content), durable=True)
-
-
-def _needed_version(image: MappedImage) -> int:
-    if image.project or image.venv or image.env:
-        return 3
-    return 2 if image.user or image.paths else 1
 
 
 def _entry(image: MappedImage) -> dict[str, object]:
     paths = {path: list(command) for path, command in image.paths.items()}
-    entry = {
-        "command": list(image),
-        "user": image.user,
-        "paths": paths,
-        "project": image.project,
-        "venv": image.venv,
-        "env": image.env,
-    }
+    entry = {"command": list(image), "user": image.user, "paths": paths}
     return {key: value for key, value in entry.items() if value}
 
 
 class _Entry(Struct, forbid_unknown_fields=True):
-    command: list[str] = []
+    command: list[str]
     user: str = ""
     paths: dict[str, list[str]] = {}
-    project: str = ""
-    venv: str = ""
-    env: dict[str, str] = {}
 
 
 def _parse(content: Any) -> dict[str, MappedImage]:
@@ -142,7 +124,7 @@ def _parse(content: Any) -> dict[str, MappedImage]:
     # In version 1, `version` is the name of an image like any other.
     if isinstance(entries.get("version", []), list):
         entries = {name: {"command": command} for name, command in entries.items()}
-    elif str(entries["version"]) in ("2", "3"):
+    elif str(entries["version"]) == str(VERSION):
         entries = config_fields.convert(entries.get("images") or {}, dict[str, Any], "images")
     else:
         raise ValueError(f"it has version {entries['version']}, and this Podling knows {VERSION}")
@@ -151,16 +133,9 @@ def _parse(content: Any) -> dict[str, MappedImage]:
 
 def _image(name: str, fields: Any) -> MappedImage:
     entry = config_fields.convert(fields, _Entry, name)
-    if not (entry.command or entry.project or entry.venv):
+    if not entry.command:
         raise ValueError(f"{name}: the command is empty")
     try:
-        return MappedImage(
-            entry.command,
-            entry.user,
-            entry.paths,
-            project=entry.project,
-            venv=entry.venv,
-            env=entry.env,
-        )
+        return MappedImage(entry.command, entry.user, entry.paths)
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None

@@ -47,13 +47,11 @@ class ImageTable:
         """
         self._configured = configured
 
-    def mapped_name(self, image: str) -> str:
-        """Return the name of the mapping that applies to an image, or an empty string."""
-        return next((name for name in _spellings(image) if name in self._configured), "")
-
     def mapped(self, image: str) -> MappedImage:
         """Return the command that is configured for an image, or an empty one."""
-        found = self._configured.get(self.mapped_name(image), ())
+        found = next(
+            (self._configured[name] for name in _spellings(image) if name in self._configured), ()
+        )
         return found if isinstance(found, MappedImage) else MappedImage(found)
 
     def paths(self, image: str, variables: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
@@ -82,9 +80,7 @@ class ImageTable:
         """
         if command:
             return (*command, *args)
-        mapped = self.mapped(image)
-        if mapped and (len(mapped) or args):
-            variables = {**mapped.env, **variables}
+        if mapped := self.mapped(image):
             return (*(_filled(word, variables) for word in mapped), *args)
         found = self.official(image)
         if found is None:

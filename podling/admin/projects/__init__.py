@@ -1,1 +1,0 @@
-"""Checks mapped images, and restarts the pods of a project when its files change."""

@@ -1,1 +1,0 @@
-"""Gives the pods of an ordinary user many user and group IDs, from that user's subordinate ones."""

@@ -1,1 +1,0 @@
-"""The program that connects an ordinary user's private network to the machine."""
