@@ -21,6 +21,7 @@ nav:
   - Home: README.md
   - First steps:
       - docs/guide/getting-started.md
+      - docs/guide/develop.md
       - examples/README.md
       - docs/guide/troubleshooting.md
   - Learning:
@@ -51,6 +52,7 @@ nav:
       - docs/reference/kinds.md
       - docs/reference/pods.md
       - docs/reference/images.md
+      - docs/reference/mapping.md
       - docs/reference/storage.md
       - docs/reference/network.md
       - docs/reference/scheduler.md

@@ -36,14 +36,22 @@ def family_of(address: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address else socket.AF_INET
 
 
-def listen(address: str, port: int, protocol: str, *, shared: bool = False) -> socket.socket:
+def listen(
+    address: str,
+    port: int,
+    protocol: str,
+    *,
+    shared: bool = False,
+    unbound: socket.socket | None = None,
+) -> socket.socket:
     """Return a non-blocking TCP or UDP listener, even if the machine does not have the address yet.
 
-    With `shared`, other processes of this user may listen on the same port (SO_REUSEPORT). Raises
-    OSError.
+    With `shared`, other processes of this user may listen on the same port (SO_REUSEPORT). With
+    `unbound`, the listener is a copy of that socket. Raises OSError.
     """
     with contextlib.ExitStack() as undo:
-        listener = undo.enter_context(socket.socket(family_of(address), SOCKET_TYPES[protocol]))
+        kind = family_of(address), SOCKET_TYPES[protocol]
+        listener = undo.enter_context(unbound.dup() if unbound else socket.socket(*kind))
         listener.setblocking(False)
         with contextlib.suppress(OSError):  # gVisor lacks it
             listener.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)

@@ -23,6 +23,7 @@ class Feature(enum.StrEnum):
     """Mount, PID, IPC and UTS namespaces."""
     USER_IDS = enum.auto()
     SUPPLEMENTAL_GROUPS = enum.auto()
+    """A pod has all its user and group IDs, and not just one."""
     PRIVILEGES = enum.auto()
     """Support for privileged containers and added capabilities."""
     MOUNT_PROPAGATION = enum.auto()

@@ -12,7 +12,7 @@ import pytest
 ROOT = Path(__file__).parent
 CHOSEN = """
 # Conformance. Its last test waits ten minutes for a compaction.
-machines/test_conformance.py
+machines/test_conformance.py::three_nodes_conform
 
 # The store and the controllers under faults, in the simulation
 podling/simulate/store/test_seeds.py::floods_commit
@@ -28,6 +28,12 @@ machines/test_faults.py::all_machines_reboot_at_once
 machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxlan]
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines
 machines/test_systemd.py::the_service_has_the_cluster_also_after_down_and_a_reboot[root]
+
+# An ordinary user's cluster
+machines/test_rootless_images.py
+machines/test_subordinate_ids.py::users_groups_and_owners
+machines/test_subordinate_ids.py::a_mapped_command_reads
+machines/test_subordinate_ids.py::a_privileged_pod
 
 # Power cuts and storage
 e2e/test_power_cuts.py

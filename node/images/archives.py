@@ -5,6 +5,7 @@ layout, and Docker's older format, whose `manifest.json` names plain tar files. 
 layouts with such a `manifest.json` added, so that every engine can load them.
 """
 
+import contextlib
 import hashlib
 import io
 import json
@@ -15,7 +16,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import IO, Any, Final
+from typing import IO, Any, BinaryIO, Final
 
 from podling.node.images import descriptors, layers, overlay, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
@@ -27,21 +28,58 @@ FULL_NAMES: Final = ("io.containerd.image.name", NAME)
 _TAG = re.compile(r"latest|v?[0-9][\w.-]*")
 """Matches a name that is only a tag, as skopeo and umoci write it into a layout."""
 
+_Named = tuple[Reference, Descriptor]
+
 
 def load(store: ImageStore, source: Path, name: str = "") -> list[Image]:
     """Import all images of an archive or directory. Raises InvalidImage and OSError.
 
     `name` is used for an image that has none. One that has only a tag is named after the file.
     """
-    repository = source.resolve().name.partition(".")[0].lower()
     if source.is_dir():
-        return [*_load(store, source, name, repository)]
+        return load_folder(store, source, name, repository_of(source))
+    with source.open("rb") as file, extracted(file, str(source)) as folder:
+        return load_folder(store, folder, name, repository_of(source))
+
+
+def repository_of(source: Path) -> str:
+    """Return the repository for an image in this file that has only a tag."""
+    return source.resolve().name.partition(".")[0].lower()
+
+
+@contextlib.contextmanager
+def extracted(file: BinaryIO, label: str) -> Iterator[Path]:
+    """Yield a temporary directory with the files of an archive, which may come from a pipe."""
     with tempfile.TemporaryDirectory(prefix="podling-image-") as folder:
         try:
-            _extract(source, Path(folder))
+            if file.seekable():
+                _extract(file, Path(folder))
+            else:
+                with tempfile.TemporaryFile() as copy:
+                    shutil.copyfileobj(file, copy)
+                    _extract(copy, Path(folder))
         except layers.DAMAGED as error:
-            raise InvalidImage(f"{source} is not an image archive: {error}") from None
-        return [*_load(store, Path(folder), name, repository)]
+            raise InvalidImage(f"{label} is not an image archive: {error}") from None
+        yield Path(folder)
+
+
+def check_format(folder: Path) -> None:
+    if not (folder / "index.json").exists() and not (folder / "manifest.json").exists():
+        raise InvalidImage("neither an OCI image layout nor a `docker save` archive")
+
+
+def load_folder(store: ImageStore, folder: Path, name: str, repository: str) -> list[Image]:
+    """Import all images of an extracted archive, or none if any of them is broken."""
+    check_format(folder)
+    with store.importing():
+        try:
+            found = [*_load(store, folder, name, repository)]
+        except FileNotFoundError as error:
+            missing = os.path.relpath(error.filename, folder)
+            raise InvalidImage(f"the archive is incomplete: it has no {missing}") from None
+        for manifest in {manifest for _, manifest in found}:
+            store.unpack(manifest, verify=True)
+        return [store.name(reference, manifest, pinned=True) for reference, manifest in found]
 
 
 def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
@@ -73,13 +111,10 @@ def save(store: ImageStore, images: Sequence[Image], file: IO[bytes]) -> None:
             archive.add(store.blob(digest), _path(digest))
 
 
-def _extract(source: Path, folder: Path) -> None:
+def _extract(file: BinaryIO, folder: Path) -> None:
     """Extract an archive, creating only regular files so that no name can escape the directory."""
     links: dict[overlay.Parts, str] = {}
-    with (
-        source.open("rb") as file,
-        tarfile.open(fileobj=layers.uncompressed(file), mode="r|*") as archive,
-    ):
+    with tarfile.open(fileobj=layers.uncompressed(file), mode="r|*") as archive:
         for entry in archive:
             parts = overlay.resolve(entry.name, lambda _: None)
             if entry.issym() or entry.islnk():
@@ -97,27 +132,24 @@ def _extract(source: Path, folder: Path) -> None:
             os.link(folder.joinpath(*found), path)
 
 
-def _load(store: ImageStore, folder: Path, name: str, repository: str) -> Iterator[Image]:
-    with store.fetching():
-        if (folder / "index.json").exists():
-            yield from _load_layout(store, folder, name, repository)
-        elif (folder / "manifest.json").exists():
-            try:
-                yield from _load_docker(store, folder, name)
-            except (json.JSONDecodeError, KeyError, TypeError) as error:
-                text = f"manifest.json is not in `docker save` format: {error!r}"
-                raise InvalidImage(text) from None
-        else:
-            raise InvalidImage("neither an OCI image layout nor a `docker save` archive")
+def _load(store: ImageStore, folder: Path, name: str, repository: str) -> Iterator[_Named]:
+    if (folder / "index.json").exists():
+        yield from _load_layout(store, folder, name, repository)
+        return
+    try:
+        yield from _load_docker(store, folder, name)
+    except (json.JSONDecodeError, UnicodeError, KeyError, TypeError) as error:
+        raise InvalidImage(f"manifest.json is not in `docker save` format: {error!r}") from None
 
 
-def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -> Iterator[Image]:
+def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -> Iterator[_Named]:
     """Import the images of an OCI layout. Entries that share a name are platforms of one image."""
     named: dict[str, list[dict[str, Any]]] = {}
     for entry in descriptors.entries(descriptors.read_json((folder / "index.json").read_bytes())):
         annotations = entry.get("annotations") or {}
         name = next((str(annotations[key]) for key in FULL_NAMES if key in annotations), "")
-        name = f"{repository}:{name}" if _TAG.fullmatch(name) else name
+        if _TAG.fullmatch(name):
+            name = f"{repository}:{name}" if repository else ""
         named.setdefault(given or name, []).append(entry)
     if len(named) > 1:
         named.pop("", None)  # Nothing could refer to them.
@@ -130,7 +162,7 @@ def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -
         manifest = descriptors.manifest(content)
         for blob in (manifest.config, *manifest.layers):
             _copy_blob(store, folder / _path(blob.digest), blob.digest)
-        yield store.name(_name(name), _add_manifest(store, content), pinned=True, verify=True)
+        yield _name(name), _add_manifest(store, content)
 
 
 def _read_manifest(folder: Path, found: Descriptor) -> bytes:
@@ -142,7 +174,7 @@ def _read_manifest(folder: Path, found: Descriptor) -> bytes:
     return (folder / _path(found.digest)).read_bytes()
 
 
-def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]:
+def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[_Named]:
     """Import an archive in Docker's older format, building a manifest with the layers' digests."""
     for entry in json.loads((folder / "manifest.json").read_bytes()):
         config = _inside(folder, entry["Config"]).read_bytes()
@@ -161,7 +193,7 @@ def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[Image]
         }
         added = _add_manifest(store, json.dumps(manifest).encode())
         for name in [given] if given else entry.get("RepoTags") or [""]:
-            yield store.name(_name(name), added, pinned=True, verify=True)
+            yield _name(name), added
 
 
 def _add_manifest(store: ImageStore, content: bytes) -> Descriptor:

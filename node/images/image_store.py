@@ -130,8 +130,7 @@ class ImageStore:
         Raises InvalidImage and OSError, and then changes nothing.
         """
         name = stored_name(reference)
-        is_known = any(entry["digest"] == manifest.digest for entry in self._entries())
-        self._unpack(manifest, again=verify and is_known)
+        self.unpack(manifest, verify=verify)
         durable_files.sync_folder(self.blob(manifest.digest).parent)
         with self._editing_index() as entries:
             kept = [entry for entry in entries if _name(entry) != name]
@@ -144,6 +143,24 @@ class ImageStore:
             entries[:] = [*kept, {**_fields(manifest), "annotations": annotations}]
         image = self._image(manifest, {name: origin})
         return replace(image, index_digests={name: indexes[0]} if indexes else {})
+
+    def unpack(self, manifest: Descriptor, *, verify: bool) -> None:
+        """Unpack an image as `name` does, but leave it without a name."""
+        is_known = any(entry["digest"] == manifest.digest for entry in self._entries())
+        self._unpack(manifest, again=verify and is_known)
+
+    @contextlib.contextmanager
+    def importing(self) -> Iterator[None]:
+        """Like `fetching`, but a failure removes the blobs and layers that no image needs."""
+        try:
+            with self.fetching():
+                yield
+        except Exception:
+            with contextlib.suppress(OSError), (self.folder / ".lock").open("w") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                if not self.has_damaged_index():
+                    self._collect(self._entries())
+            raise
 
     def remove(self, image: Image) -> None:
         """Remove an image with all its names, and the blobs and layers that no other image

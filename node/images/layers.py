@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import BinaryIO, Final, cast
 
 from podling.aiokit.file_trees import remove_tree
+from podling.node import rootless
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.overlay import (
     OPAQUE_ATTRIBUTES,
@@ -246,7 +247,7 @@ class _Layer:
         if entry.isfifo():
             os.mkfifo(path)
             return True
-        if not (entry.ischr() or entry.isblk()) or not self._root:
+        if not (entry.ischr() or entry.isblk()) or not rootless.is_real_root():
             return False
         kind = stat.S_IFCHR if entry.ischr() else stat.S_IFBLK
         os.mknod(path, kind | 0o600, os.makedev(entry.devmajor, entry.devminor))
@@ -254,7 +255,7 @@ class _Layer:
 
     def _apply_owner_and_mode(self, path: str, entry: tarfile.TarInfo) -> None:
         if self._root:
-            os.lchown(path, entry.uid, entry.gid)
+            _set_owner(path, entry)
         if entry.isreg() or entry.isdir():
             self._set_attributes(path, entry)  # after the owner, whose change clears capabilities
         if not entry.issym() and not entry.isdir():
@@ -326,6 +327,20 @@ class _Layer:
             if self._root:
                 os.chown(path, status.st_uid, status.st_gid)
         return path
+
+
+def _set_owner(path: str, entry: tarfile.TarInfo) -> None:
+    try:
+        os.lchown(path, entry.uid, entry.gid)
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+        raise InvalidImage(
+            f"{entry.name} in a layer belongs to {entry.uid}:{entry.gid}, which is beyond this "
+            f"user's subordinate IDs. The image needs {max(entry.uid, entry.gid)} of them: add "
+            "ranges with `sudo usermod --add-subuids FIRST-LAST --add-subgids FIRST-LAST $USER`, "
+            "then run `podling down` and `podling up`"
+        ) from None
 
 
 def _set_opaque(path: str) -> None:

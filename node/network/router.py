@@ -1,4 +1,4 @@
-"""The network of one cluster on one machine, as root: a namespace that routes between pods.
+"""The network of one cluster on one machine: a namespace that routes between pods.
 
     machine                        router's namespace               a namespace for each pod
     podling10-44  <---- veth ----> uplink

@@ -2,6 +2,9 @@
 
 The first one creates it. Each notes its two descriptors in a directory, in a file named by its pid,
 and later ones copy them from a process that still runs (pidfd_getfd(2)).
+
+An ordinary user cannot change the machine's network, so a new namespace takes its place as the
+router's host. A thread that acquires the router moves there, and cannot return.
 """
 
 import contextlib
@@ -13,6 +16,8 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit.pidfds import copy_descriptor
+from podling.node import rootless
+from podling.node.network.kernel import namespaces
 from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.kernel.rtnetlink import RouteSocket
 from podling.node.network.router import Router, link_name
@@ -35,6 +40,17 @@ def acquire(network: IPv4Network, folder: Path) -> Router:
         with contextlib.suppress(OSError):  # A full disk must not keep a process from starting.
             (folder / str(os.getpid())).write_text("".join(lines))
     return router
+
+
+def enter_host(folder: Path) -> None:
+    """Move this thread into the router's host namespace, if any process holds the router."""
+    for note in folder.glob("[0-9]*"):
+        with contextlib.suppress(OSError, ValueError):  # That holder has ended.
+            namespace, table = _copy_descriptors(note)
+            namespaces.move_to_socket(table)
+            os.close(namespace)
+            os.close(table)
+            return
 
 
 def remove_links(folder: Path) -> None:
@@ -62,6 +78,10 @@ def _create(network: IPv4Network, folder: Path) -> Router:
                 raise FileExistsError(
                     errno.EEXIST, f"the machine has a route to {route.destination}"
                 )
+    if rootless.is_active():
+        namespaces.move_to_new()
+        with contextlib.closing(RouteSocket()) as host:
+            host.set_up("lo")
     return Router.create(network, _owner(folder))
 
 
@@ -80,6 +100,8 @@ def _from_holders(network: IPv4Network, folder: Path) -> Router | None:
             else:
                 note.unlink()
         else:
+            if rootless.is_active():
+                namespaces.move_to_socket(table)
             return Router(network, Namespace(namespace), socket.socket(fileno=table))
     if failure is not None and link_name(network) in dict(socket.if_nameindex()).values():
         raise failure

@@ -13,8 +13,11 @@ from pathlib import Path
 import aiohttp
 from yarl import URL
 
+from podling.admin import setup_commands
+from podling.admin.setup_commands import System
 from podling.aiokit.tls import verifying_context
 from podling.cluster.clients import kubectl_program
+from podling.cluster.config.settings import STAND_INS_FIRST
 from podling.cluster.layout import Layout
 from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
 from podling.cluster.state import cluster_file
@@ -51,47 +54,78 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
     cluster = cluster_file.load(layout.cluster_file) if layout.cluster_file.exists() else None
     trial = capabilities.probe()
     running = cluster and machine_limits.of_nodes(layout, cluster)
+    way, system = trial.mount_namespace, System.detect()
+    problem = machine_limits.ids_problem()
+    if way == "user" and not problem and (cluster is None or layout.user_ids.exists()):
+        way = "subordinate"
+    private = cluster is not None and cluster.has_private_network
     abilities = running or Abilities(
-        trial.mount_namespace, _controllers(), machine_limits.may_bind_low_ports()
+        way, _controllers(), private or machine_limits.may_bind_low_ports(), problem
     )
-    yield isolation(abilities, trial.mount_namespace_reason)
-    yield cgroups(abilities)
+    yield isolation(abilities, trial.mount_namespace_reason, system, private_network=private)
+    yield cgroups(abilities, system)
     yield low_ports(abilities)
-    yield _network(cluster, rng)
+    yield _network(cluster, rng, system)
     yield _disk(layout)
     yield asyncio.run(_registry(image, cluster.registries if cluster else RegistrySettings()))
     yield _kubectl()
+    yield user_ids(abilities, system, has_cluster=cluster is not None)
+    if cluster and cluster.stand_ins == STAND_INS_FIRST and os.geteuid():
+        yield Finding(
+            "images",
+            False,
+            "programs of this machine stand in for official images, without a pull",
+            "export the data of their databases, then: podling up --stand-ins fallback",
+        )
 
 
-def isolation(abilities: Abilities, reason: str) -> Finding:
+def isolation(
+    abilities: Abilities, reason: str, system: System, *, private_network: bool = False
+) -> Finding:
     """Report the strongest available isolation level. `reason` explains why namespaces are
     unavailable.
     """
-    if abilities.namespaces == "root":
-        return Finding("isolation", True, "level container: pods get all kinds of namespaces")
-    if abilities.namespaces == "user":
+    way = abilities.namespaces
+    if way == "none":
+        cause = reason or "the cluster was started without namespaces"
+        text = f"level process: pods are plain processes, and images are not used ({cause})"
+        remedy = system.allow_namespaces() if reason else "podling down; podling up"
+        return Finding("isolation", False, text, remedy)
+    if way == "root" or (way == "subordinate" and private_network):
+        text = "level container: pods get all kinds of namespaces"
+    else:
         text = "level sandboxed: pods get their own files and processes, in a user namespace"
-        return Finding("isolation", True, text, f"for privileged pods and all user IDs, {AS_ROOT}")
-    return Finding(
-        "isolation",
-        False,
-        f"level process: pods are plain processes, and images are not used ({reason})",
-        "allow user namespaces (sysctl user.max_user_namespaces, and on Ubuntu "
-        f"kernel.apparmor_restrict_unprivileged_userns=0), or {AS_ROOT}; in a container, use "
-        "--privileged",
-    )
+    remedy = "" if way == "root" else f"for privileged pods, {AS_ROOT}"
+    return Finding("isolation", True, text, remedy)
 
 
-def cgroups(abilities: Abilities) -> Finding:
+def user_ids(abilities: Abilities, system: System, *, has_cluster: bool) -> Finding:
+    """Report whether pods have the IDs that an image needs to switch users."""
+    if abilities.namespaces in ("root", "subordinate"):
+        return Finding("user IDs", True, "pods have all user IDs, so images can switch users")
+    if abilities.namespaces == "none":
+        remedy = "follow the hint for isolation, and run `podling doctor` again"
+        return Finding("user IDs", False, "subordinate IDs need user namespaces", remedy)
+    text, steps = "pods have one user ID, so images cannot switch users", []
+    if abilities.ids_problem:
+        text += f" ({abilities.ids_problem})"
+        steps.append(system.grant_ids(abilities.ids_problem))
+    if has_cluster:
+        steps.append(machine_limits.SWITCH_IDS)
+    return Finding("user IDs", False, text, "; ".join(steps))
+
+
+def cgroups(abilities: Abilities, system: System) -> Finding:
     """Report which pod resource limits cgroups enforce."""
     if not abilities.unenforced:
         return Finding("cgroups", True, "CPU, memory and process limits are enforced")
-    return Finding(
-        "cgroups",
-        False,
-        f"no cgroup controller enforces {abilities.unenforced} limits",
+    text = f"no cgroup controller enforces {abilities.unenforced} limits"
+    remedy = (
         f"{AS_ROOT} with a writable /sys/fs/cgroup, or log in through systemd with "
-        "`Delegate=cpu memory pids` set for user@.service",
+        "`Delegate=cpu memory pids` set for user@.service"
+    )
+    return Finding(
+        "cgroups", False, text, "; ".join(filter(None, (remedy, system.enable_systemd())))
     )
 
 
@@ -117,7 +151,7 @@ def _controllers() -> frozenset[str]:
         return frozenset()
 
 
-def _network(cluster: Cluster | None, rng: random.Random) -> Finding:
+def _network(cluster: Cluster | None, rng: random.Random, system: System) -> Finding:
     reasons: list[str] = []
     if cluster is not None:
         private = cluster.has_private_network
@@ -130,12 +164,13 @@ def _network(cluster: Cluster | None, rng: random.Random) -> Finding:
             network.remove()
     if private:
         return Finding("network", True, "each pod gets a network namespace and a private address")
-    return Finding(
-        "network",
-        False,
-        "".join(reasons) or "pods get loopback addresses, not network namespaces",
-        "create the cluster as root, with --network auto",
-    )
+    text = "".join(reasons) or "pods get loopback addresses, not network namespaces"
+    if os.geteuid() == 0:
+        return Finding("network", False, text, "create the cluster as root, with --network auto")
+    commands = "podling up --network 10.77.0.0/16"
+    if not setup_commands.has_network_helper():
+        commands = f"{system.install('passt', 'passt')} && {commands}"
+    return Finding("network", False, text, f"for a new cluster with all user IDs: {commands}")
 
 
 def _disk(layout: Layout) -> Finding:

@@ -24,11 +24,16 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
 from podling.launcher import outdated
+from podling.node.isolation_levels import LEVELS
 
 FILE = UserPath(exists=True, dir_okay=False, path_type=Path)
 UNENCRYPTED = (
     "warning: pod traffic between machines is not encrypted. On a network that you do not trust, "
     "run `podling up --pod-encryption tls` before other machines join"
+)
+STAND_IN_DATA = (
+    "warning: real images will replace the stand-ins as containers restart. They may be unable to "
+    "read a database that a stand-in has written, so export its data first"
 )
 
 
@@ -43,8 +48,8 @@ UNENCRYPTED = (
     expose_value=False,
     callback=use_config_file,
     help="YAML file of settings. Its keys are the names of the flags, such as `max-pods: 50`; "
-    "flags on the command line take precedence. It cannot set --dir, --timeout or the options "
-    "for restoring.",
+    "flags on the command line take precedence. It cannot set --dir, --timeout, "
+    "--require-isolation or the options for restoring.",
 )
 @click.option(
     "--timeout",
@@ -55,6 +60,14 @@ UNENCRYPTED = (
     show_default=True,
     metavar="DURATION",
     help="How long to wait for the cluster to become Ready.",
+)
+@click.option(
+    "--require-isolation",
+    cls=SectionOption,
+    section=Section.NETWORK.value,
+    type=click.Choice(LEVELS),
+    help="Fail before creating anything unless pods get at least this isolation level. Images "
+    "need 'sandboxed' (default: accept any level).",
 )
 @click.option(
     "--restore",
@@ -84,6 +97,7 @@ def up(
     context: click.Context,
     /,
     timeout: float,
+    require_isolation: str | None,
     restore: Path | None,
     new_keys: bool,
     passphrase_file: Path | None,
@@ -102,6 +116,7 @@ def up(
     spec = ClusterSpec(**defaults | given)
     if spec.in_memory and (restore or given.get("replicas", 1) > 1):
         raise click.UsageError(f"--in-memory excludes {'--restore' if restore else '--replicas'}")
+    _check_isolation(require_isolation, layout, spec)
     if restore is not None:
         from podling.cli import backup
 
@@ -113,6 +128,7 @@ def up(
             new_keys=new_keys,
             passphrase_file=passphrase_file,
         )
+        _check_isolation(require_isolation, layout, spec)  # The backup decides the network.
     elif new_keys or passphrase_file:
         flag = "--new-keys" if new_keys else "--passphrase-file"
         raise click.UsageError(f"{flag} needs --restore FILE")
@@ -134,12 +150,21 @@ def up(
             say(UNENCRYPTED)
 
 
+def _check_isolation(level: str | None, layout: Layout, spec: ClusterSpec) -> None:
+    if level:
+        from podling.admin import required_isolation
+
+        required_isolation.check(level, layout, spec)
+
+
 def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, Any]) -> None:
     """Warn before anything can fail, and upgrade a machine that runs an earlier version."""
     layout.check_owner()
     cluster = cluster_file.load(layout.cluster_file)
     for warning in reconfiguration.ignored(layout, cluster, given):
         say(warning)
+    if given.get("stand_ins") == settings.STAND_INS_FALLBACK != cluster.stand_ins and os.geteuid():
+        say(STAND_IN_DATA)
     old = outdated.find(layout, cluster)
     if old.newer:
         say(f"warning: the cluster runs Podling {old.newer}, which is later than this command")

@@ -75,6 +75,8 @@ def _operating(name: str) -> click.Command:
             from podling.cli.backup import backup as command
         case "encryption":
             from podling.cli.encryption import encryption as command
+        case "unshare":
+            from podling.cli.unshare import unshare as command
     return command
 
 
@@ -108,7 +110,7 @@ SECTIONS = {
         _testing, "chaos clock snapshot rbac envtest conformance simulate"
     ),
     "Operate machines": _section(
-        _operating, "join token machine install supervise upgrade backup encryption"
+        _operating, "join token machine install supervise upgrade backup encryption unshare"
     ),
     "Run one component in the foreground": _section(
         _components, "server node store apiserver kubelet runtime"

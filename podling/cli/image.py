@@ -6,39 +6,37 @@ import os
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import click
 
 from podling.aiokit.file_trees import remove_tree
+from podling.cli import image_mapping
+from podling.cli.image_context import registries, reported, say_where, warn_about_use
 from podling.cli.options import directory
 from podling.cli.progress import progress
 from podling.cli.value_types import UserPath
-from podling.cluster.errors import LauncherError
 from podling.cluster.identity import docker_logins
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
-from podling.cluster.state import cluster_file
-from podling.launcher import stored_images
+from podling.cluster.user_ids import user_namespace
+from podling.launcher import image_loading, stored_images
 from podling.node.images import archives, layers, references, unfinished_pulls
 from podling.node.images.descriptors import Descriptor, InvalidImage
-from podling.node.images.image_policy import ImageRefused
 from podling.node.images.image_store import Image, ImageStore, stored_name
 from podling.node.images.logins import Credentials
-from podling.node.images.mapped_images import MappedImage
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference, Reference
 from podling.node.images.registry import RegistryError
-from podling.node.images.registry_settings import RegistrySettings
 
 SCANNERS = {"trivy": ("rootfs", "{}"), "grype": ("dir:{}",)}
 """The supported scanners, with the arguments that make each scan the directory `{}`."""
 
 
-@click.group()
+@click.group(commands=image_mapping.COMMANDS)
 def image() -> None:
     """Manage the images that pods run.
 
@@ -59,17 +57,19 @@ def pull(layout: Layout, name: str) -> None:
     This uses the credentials of `docker login`, Docker's credential helpers, and the cluster's
     mirrors, insecure registries and image policy. Every pod may use the image, without a secret.
     """
-    with _reported():
+    with reported():
         reference = references.parse(name)
-        layout.create()
+        image_loading.prepare_store(layout)
+        user_namespace.enter(layout)
         pulled = asyncio.run(_pull(layout, reference))
     click.echo(f"{references.familiar(reference)}\t{pulled.manifest.digest}")
-    _say_where(layout)
+    warn_about_use(layout, [pulled])
+    say_where(layout)
 
 
 @image.command()
 @directory
-@click.argument("path", type=UserPath(exists=True, path_type=Path))
+@click.argument("path", metavar="SOURCE", type=UserPath(allow_dash=True, readable=False))
 @click.option(
     "--name",
     default="",
@@ -77,13 +77,34 @@ def pull(layout: Layout, name: str) -> None:
     help="Name to give to an image that has none in the archive.",
 )
 @click.pass_obj
-def load(layout: Layout, path: Path, name: str) -> None:
-    """Load the images in PATH, which is a `docker save` archive or an OCI layout."""
-    with _reported():
-        layout.create()
-        for loaded in archives.load(ImageStore(layout.image_store), path, name):
-            click.echo(f"{_names(loaded)}\t{loaded.manifest.digest}")
-    _say_where(layout)
+def load(layout: Layout, path: str, name: str) -> None:
+    """Load images from an archive, or from Docker or Podman.
+
+    SOURCE is a `docker save` archive, an OCI layout, or `-` for standard input. If there is no such
+    file, it is the name of an image in Docker, or else in Podman.
+    """
+    with reported():
+        loaded = _load(layout, path, name)
+    for each in loaded:
+        click.echo(f"{_names(each)}\t{each.manifest.digest}")
+    warn_about_use(layout, loaded)
+    say_where(layout)
+
+
+def _load(layout: Layout, source: str, name: str) -> list[Image]:
+    if source in ("-", "/dev/stdin"):  # Another user's pipe cannot be opened again by its path.
+        if sys.stdin is None or sys.stdin.isatty():
+            raise click.UsageError("expected an archive: docker save NAME | podling image load -")
+        return image_loading.from_stream(layout, sys.stdin.buffer, "standard input", name)
+    if os.path.exists(source):
+        return image_loading.from_path(layout, Path(source), name)
+    try:
+        return image_loading.from_engine(layout, source, name)
+    except InvalidReference:
+        raise click.UsageError(f"the file {source!r} does not exist") from None
+    except image_loading.NotInEngine as error:
+        text = f"{source!r} does not exist as a file, or as an image of an engine ({error})"
+        raise click.UsageError(text) from None
 
 
 @image.command()
@@ -101,7 +122,7 @@ def load(layout: Layout, path: Path, name: str) -> None:
 def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
     """Write images to an archive that every container engine can load."""
     store = ImageStore(layout.image_store)
-    with _reported():
+    with reported():
         found = [_find(store, name) for name in names]
         with output.open("wb") as file:
             archives.save(store, found, file)
@@ -125,7 +146,8 @@ def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
     if scanner is None:
         raise click.ClickException(f"no scanner is installed: install {' or '.join(SCANNERS)}")
     store = ImageStore(layout.image_store)
-    with _reported(), contextlib.ExitStack() as stack:
+    with reported(), contextlib.ExitStack() as stack:
+        user_namespace.enter(layout)
         found = _find(store, name)
         root = Path(tempfile.mkdtemp(prefix="podling-scan-"))
         stack.callback(remove_tree, root)
@@ -135,85 +157,6 @@ def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
     raise SystemExit(done.returncode)
 
 
-class _MapCommand(click.Command):
-    """Passes --user and --path on to COMMAND once that has begun, even without `--`."""
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        options, at, words = ("--user", "--path", "--dir"), 0, 0
-        while at < len(args) and args[at] != "--":
-            if words > 1 and args[at].partition("=")[0] in options[:2]:
-                args = [*args[:at], "--", *args[at:]]
-                break
-            words += not args[at].startswith("-")
-            at += 2 if args[at] in options else 1
-        return super().parse_args(ctx, args)
-
-
-@image.command("map", cls=_MapCommand, context_settings={"ignore_unknown_options": True})
-@directory
-@click.argument("name")
-@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-@click.option(
-    "--user",
-    default="",
-    metavar="UID[:GID]",
-    help="Run containers as this user unless they name one, like USER in a Dockerfile "
-    "(default: the user that runs the node).",
-)
-@click.option(
-    "--path",
-    "paths",
-    multiple=True,
-    metavar="PATH[=PROGRAM]",
-    help="Run PROGRAM (default: COMMAND) where a manifest, probe or exec names PATH. Repeatable.",
-)
-@click.pass_obj
-def map_image(
-    layout: Layout, name: str, command: tuple[str, ...], user: str = "", paths: tuple[str, ...] = ()
-) -> None:
-    """Make image NAME run COMMAND, a program of this machine.
-
-    \b
-    podling image map web:1 -- python3 -m http.server
-    podling image map controller --user 65532 --path /manager -- bin/manager
-    """
-    command = (_located(command[0]), *command[1:])
-    programs = {
-        path: (_located(program),) if equals else command
-        for path, equals, program in (each.partition("=") for each in paths)
-    }
-    try:
-        mapped = MappedImage(command, user, programs)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    with _reported():
-        ImageTable(layout).add(name, mapped)
-        shadowed = ImageStore(layout.image_store).find(name)
-    click.echo(f"{name} runs: {_describe(mapped)}")
-    if not _registries(layout).policy.is_local(name):
-        click.echo("warning: the image policy has no rule with `local: true` for it", err=True)
-    if shadowed:
-        remedy = f"podling image remove {name}"
-        click.echo(
-            f"warning: a stored image of that name takes precedence; see: {remedy}", err=True
-        )
-    _say_where(layout)
-
-
-def _located(program: str) -> str:
-    """Make a path such as `bin/manager` absolute, since a container has another working
-    directory.
-    """
-    found = (path for path in (program, os.path.expanduser(program)) if os.path.isfile(path))
-    return next(map(os.path.abspath, found), program) if "/" in program else program
-
-
-def _describe(mapped: MappedImage) -> str:
-    notes = [f"user {mapped.user}"] if mapped.user else []
-    notes += [f"{path} is {shlex.join(command)}" for path, command in mapped.paths.items()]
-    return shlex.join(mapped) + (f" ({'; '.join(notes)})" if notes else "")
-
-
 @image.command()
 @directory
 @click.argument("name")
@@ -221,7 +164,8 @@ def _describe(mapped: MappedImage) -> str:
 def remove(layout: Layout, name: str) -> None:
     """Remove image NAME. Running containers keep its files until they exit."""
     store = ImageStore(layout.image_store)
-    with _reported():
+    with reported():
+        user_namespace.enter(layout)
         if _is_unusable(store, name):
             store.untag(None, stored_name(references.parse(name)))
         elif (found := store.find(name)) is None:
@@ -231,7 +175,7 @@ def remove(layout: Layout, name: str) -> None:
         else:
             store.untag(found, str(references.parse(name)))
     click.echo(f"{name} is removed")
-    _say_where(layout)
+    say_where(layout)
 
 
 def _is_unusable(store: ImageStore, name: str) -> bool:
@@ -246,33 +190,25 @@ def _is_unusable(store: ImageStore, name: str) -> bool:
 @click.pass_obj
 def list_images(layout: Layout) -> None:
     """List the images with their commands, and the sizes of those that are not mapped."""
-    with _reported():
+    with reported():
         rows = [
             (_names(found), shlex.join([*found.config.entrypoint, *found.config.command]),
              f"{found.size / 1e6:.1f} MB")
             for found in ImageStore(layout.image_store).images()
         ]  # fmt: skip
-        rows += [(name, _describe(mapped), "") for name, mapped in ImageTable(layout).items()]
+        rows += [
+            (name, image_mapping.describe(mapped), "")
+            for name, mapped in ImageTable(layout).items()
+        ]
     for row in rows:
         click.echo("\t".join(row).rstrip())
     for problem in stored_images.problems(layout):
         click.echo(f"warning: {problem}", err=True)
-    _say_where(layout)
-
-
-def _say_where(layout: Layout) -> None:
-    if layout.roster.exists() and (machine := cluster_file.load(layout.cluster_file).machine):
-        click.echo(f"on {machine.name} only: each machine has its own images", err=True)
-
-
-def _registries(layout: Layout) -> RegistrySettings:
-    if layout.cluster_file.exists():
-        return cluster_file.load(layout.cluster_file).registries
-    return RegistrySettings()
+    say_where(layout)
 
 
 async def _pull(layout: Layout, reference: Reference) -> Image:
-    settings = _registries(layout)
+    settings = registries(layout)
     store, name = ImageStore(layout.image_store), references.familiar(reference)
     blobs: set[Descriptor] = set()
     *others, last = _logins(reference) or [Credentials()]
@@ -311,19 +247,3 @@ def _find(store: ImageStore, name: str) -> Image:
 
 def _names(found: Image) -> str:
     return ", ".join(references.familiar(references.parse(name)) for name in found.names)
-
-
-@contextlib.contextmanager
-def _reported() -> Iterator[None]:
-    """Turn expected errors into one-line messages of the command."""
-    try:
-        yield
-    except (
-        LauncherError,
-        ImageRefused,
-        InvalidImage,
-        InvalidReference,
-        RegistryError,
-        OSError,
-    ) as error:
-        raise click.ClickException(str(error)) from None

@@ -44,7 +44,8 @@ def kubeconfig(layout: Layout, merge: bool, name: str | None) -> None:
         _merge(layout, cluster.api_url, name or _default_name(layout))
         return
     signer = credentials.authority(layout, cluster, system_wall_clock)
-    content = credentials.portable_kubeconfig(signer, roster.all_replicas(layout, cluster))
+    replicas = [cluster.reachable(each) for each in roster.all_replicas(layout, cluster)]
+    content = credentials.portable_kubeconfig(signer, replicas)
     click.echo(yaml.safe_dump(content), nl=False)
 
 

@@ -42,11 +42,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
     problems = list(health.host_problems(host, seen.directory))
     problems += filter(None, [secret_keys.problem(layout)])
     problems += stored_images.problems(layout)
-    content, lines = seen.to_json(), [_text(seen), ""]
-    if optional_parts.INGRESS not in optional_parts.parse(cluster.disable) and cluster.nodes:
-        http, https = cluster.local_ingress_ports
-        urls = content["ingress_urls"] = [f"http://localhost:{http}", f"https://localhost:{https}"]
-        lines += [f"Ingresses at {' and '.join(urls)}, also as NAME.localhost", ""]
+    fields, entrances = _entrances(cluster)
+    content, lines = seen.to_json() | fields, [_text(seen), "", *entrances]
     content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
     if offset:
         lines += [f"the cluster's clock is {durations.show(offset)} ahead of real time", ""]
@@ -78,6 +75,22 @@ def status(layout: Layout, output: str, check: bool) -> None:
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:
         raise click.exceptions.Exit(1)
+
+
+def _entrances(cluster: Cluster) -> tuple[dict[str, object], list[str]]:
+    """Return the JSON fields and the lines that say where the user reaches workloads."""
+    content: dict[str, object] = {}
+    lines: list[str] = []
+    if optional_parts.INGRESS not in optional_parts.parse(cluster.disable) and cluster.nodes:
+        http, https = cluster.local_ingress_ports
+        urls = content["ingress_urls"] = [f"http://localhost:{http}", f"https://localhost:{https}"]
+        lines += [f"Ingresses at {' and '.join(urls)}, also as NAME.localhost", ""]
+    if cluster.rootless_network and cluster.nodes:
+        forwarded = {node.name: cluster.forwarded_address(node.address) for node in cluster.nodes}
+        content["node_port_addresses"] = forwarded
+        at = ", ".join(forwarded.values())
+        lines += [f"NodePorts at {at}; reach {cluster.network} with: podling unshare COMMAND", ""]
+    return content, lines
 
 
 def _clock_offset(layout: Layout, cluster: Cluster) -> float:

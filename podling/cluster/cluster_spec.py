@@ -15,8 +15,13 @@ from podling.cluster.identity import secret_keys
 from podling.cluster.layout import ETCD_FILES, Layout
 from podling.cluster.machines import membership, roster
 from podling.cluster.machines.roster import Machine, Roster
-from podling.cluster.network import addresses
-from podling.cluster.network.cluster_network import ClusterNetwork, check_pool
+from podling.cluster.network import addresses, rootless_network
+from podling.cluster.network.cluster_network import (
+    LOOPBACK,
+    ClusterNetwork,
+    check_pool,
+    is_rootless,
+)
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
@@ -68,7 +73,10 @@ def design(
     _validate(spec)
     simulated = spec.nodes if spec.in_memory else 0
     spec = in_memory.shape(spec) if spec.in_memory else spec
-    chosen = network.choose(spec.network) if former is None else network.prove(former.network)
+    if former is not None:
+        spec = replace(spec, network=former.network if former.has_private_network else LOOPBACK)
+    check_network(spec)
+    chosen = network.choose(spec.network)
     cluster, listener = addresses.design(
         spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
     )
@@ -83,6 +91,24 @@ def design(
                 cluster = membership.on_machine(cluster, machine, joined=False)
         undo.pop_all()
     return cluster, listener
+
+
+def check_network(spec: ClusterSpec) -> None:
+    """Raise LauncherError if an ordinary user cannot have the private network of a new cluster."""
+    if spec.in_memory or not is_rootless(spec.network):
+        return
+    excluded = {
+        "--advertise": spec.advertise,
+        "--load-balancer-pool": spec.load_balancer_pool,
+        f"--user-ids {settings.SINGLE_ID}": spec.user_ids == settings.SINGLE_ID,
+    }
+    for flag, is_given in excluded.items():
+        if is_given:
+            raise LauncherError(
+                f"without root, the private network {spec.network} excludes {flag}; run as root, "
+                f"or make the cluster with --network {LOOPBACK}"
+            )
+    rootless_network.check()
 
 
 def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:

@@ -14,6 +14,8 @@ That is version 1, which is written as long as it suffices. Version 2 has users 
         command: [/src/operator/bin/manager]
         user: "65532:65532"
         paths: {/manager: [/src/operator/bin/manager]}
+
+Version 3 adds `project`, `venv` and `env`. With one of the first two, `command` is optional.
 """
 
 import contextlib
@@ -29,7 +31,7 @@ from podling.cluster.private_files import locked, write_private
 from podling.kube.encoding import config_fields, config_files
 from podling.node.images.mapped_images import MappedImage
 
-VERSION = 2
+VERSION = 3
 
 Stamp = tuple[int, int]
 """A file's inode and modification time, which both change when it is replaced."""
@@ -100,22 +102,38 @@ class ImageTable(Mapping[str, MappedImage]):
 
     def _write(self, images: Mapping[str, MappedImage]) -> None:
         content: dict[str, object] = {name: list(image) for name, image in images.items()}
-        if any(image.user or image.paths for image in images.values()):
+        if (version := max(map(_needed_version, images.values()), default=1)) > 1:
             entries = {name: _entry(image) for name, image in images.items()}
-            content = {"version": VERSION, "images": entries}
+            content = {"version": version, "images": entries}
         write_private(self._path, yaml.safe_dump(content), durable=True)
+
+
+def _needed_version(image: MappedImage) -> int:
+    if image.project or image.venv or image.env:
+        return 3
+    return 2 if image.user or image.paths else 1
 
 
 def _entry(image: MappedImage) -> dict[str, object]:
     paths = {path: list(command) for path, command in image.paths.items()}
-    entry = {"command": list(image), "user": image.user, "paths": paths}
+    entry = {
+        "command": list(image),
+        "user": image.user,
+        "paths": paths,
+        "project": image.project,
+        "venv": image.venv,
+        "env": image.env,
+    }
     return {key: value for key, value in entry.items() if value}
 
 
 class _Entry(Struct, forbid_unknown_fields=True):
-    command: list[str]
+    command: list[str] = []
     user: str = ""
     paths: dict[str, list[str]] = {}
+    project: str = ""
+    venv: str = ""
+    env: dict[str, str] = {}
 
 
 def _parse(content: Any) -> dict[str, MappedImage]:
@@ -124,7 +142,7 @@ def _parse(content: Any) -> dict[str, MappedImage]:
     # In version 1, `version` is the name of an image like any other.
     if isinstance(entries.get("version", []), list):
         entries = {name: {"command": command} for name, command in entries.items()}
-    elif str(entries["version"]) == str(VERSION):
+    elif str(entries["version"]) in ("2", "3"):
         entries = config_fields.convert(entries.get("images") or {}, dict[str, Any], "images")
     else:
         raise ValueError(f"it has version {entries['version']}, and this Podling knows {VERSION}")
@@ -133,9 +151,16 @@ def _parse(content: Any) -> dict[str, MappedImage]:
 
 def _image(name: str, fields: Any) -> MappedImage:
     entry = config_fields.convert(fields, _Entry, name)
-    if not entry.command:
+    if not (entry.command or entry.project or entry.venv):
         raise ValueError(f"{name}: the command is empty")
     try:
-        return MappedImage(entry.command, entry.user, entry.paths)
+        return MappedImage(
+            entry.command,
+            entry.user,
+            entry.paths,
+            project=entry.project,
+            venv=entry.venv,
+            env=entry.env,
+        )
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None

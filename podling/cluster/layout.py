@@ -4,6 +4,7 @@ cluster.yaml                 the replicas, nodes, addresses, ports and settings
 kubeconfig                   the administrator's, for kubectl and every other client
 machines.json                the other machines, if the cluster has several
 backups/, backups.json       backups, unless they go elsewhere, and their schedule
+user-ids.json                the subordinate IDs of images and volumes, if the cluster has them
 images/                      pulled images, as an OCI image layout
 pki/ca.crt, pki/ca.key       the cluster's own certificate authority
 pki/NAME.crt, pki/NAME.key   one certificate for each identity
@@ -84,6 +85,10 @@ class Layout:
     @property
     def roster(self) -> Path:
         return self.root / "machines.json"
+
+    @property
+    def user_ids(self) -> Path:
+        return self.root / "user-ids.json"
 
     @property
     def service(self) -> Path:

@@ -59,7 +59,7 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
         elif name in ("encrypt_secrets", "encryption_provider_config"):
             if not _is_in_effect(layout.encryption, value):
                 yield f"{fixed} is changed with: podling encryption rotate"
-        elif row.restarts is None:
+        elif row.restarts is None and name != "user_ids":  # `up` applies or refuses that one.
             current = row.current(cluster) if row.current else getattr(cluster, name)
             current = "" if current is None else current
             if value not in (current, settings.AUTO_NETWORK):

@@ -57,6 +57,13 @@ class Deadline:
         """The seconds that are left; 0 after the deadline."""
         return max(0.0, self._end - time.monotonic())
 
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """Do not count the time that the block takes."""
+        remaining = self.remaining
+        yield
+        self._end = time.monotonic() + remaining
+
     def wait_for(
         self,
         condition: Callable[[], Found | None],

@@ -55,7 +55,11 @@ SPEC_ARGUMENTS = (
     "replicas", "nodes", "timings", "max_nodes", "max_pods", "network", "load_balancer_pool",
     "hollow_nodes", "scheduler_config", "controllers", "static_tokens", "oidc", "advertise", "name",
     "shared_volumes", "etcd_servers", "etcd_cafile", "etcd_certfile", "etcd_keyfile",
-    "registry_mirror", "insecure_registry",
+    "registry_mirror", "insecure_registry", "encrypt_secrets", "encryption_provider_config",
+    "in_memory", "aggregation", "api_faults", "enable_admission_plugins",
+    "disable_admission_plugins", "admission_control_config_file", "ingress_ports", "disable",
+    "image_policy", "pod_encryption", "anonymous_auth", "allow_from", "audit_log",
+    "audit_policy_file", "audit_webhook_config_file",
 )  # fmt: skip
 """The released order of the positional arguments of `ClusterSpec`; newer settings follow them."""
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
-from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.cluster.state.cluster_file import NETWORK, Cluster, member_of
 from podling.cluster.state.faults import Fault
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
@@ -110,6 +110,9 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
     running = any(each.pid for each in seen.replicas) or any(each.pid for each in seen.nodes)
     if not running and not host.restarting:
         yield "the cluster is down; start it with: podling up"
+        return
+    if NETWORK in host.stopped:  # Without it, no replica can be asked.
+        yield _stopped(host.stopped)
         return
     serving = [replica for replica in seen.replicas if replica.serves]
     if not serving:

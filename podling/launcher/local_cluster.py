@@ -14,8 +14,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, BinaryIO
 
 import podling
-from podling.aiokit.durable_files import UNFINISHED
-from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.pidfds import copy_descriptor
 from podling.cluster import cluster_spec, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
@@ -23,13 +21,14 @@ from podling.cluster.config import in_memory
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
 from podling.cluster.machines import membership
-from podling.cluster.network import addresses, cluster_network
+from podling.cluster.network import addresses, cluster_network, rootless_network
 from podling.cluster.private_files import try_lock
-from podling.cluster.state import clock_file, cluster_file
+from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_SUFFIX, Cluster
+from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
-from podling.launcher import hollow_nodes, outdated, strays, supervision
+from podling.launcher import hollow_nodes, outdated, purging, strays, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import (
@@ -92,19 +91,21 @@ class LocalCluster:
         if self.layout.cluster_file.exists():
             self.layout.check_owner()
             self._check_in_memory(spec, changes)
-            if self.layout.image_store.exists():  # Otherwise its code is not even imported.
-                from podling.launcher import stored_images
-
-                stored_images.recover(self.layout, self._say)
-                deadline = Deadline(timeout, self._say)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
+        else:
+            cluster_spec.check_network(spec)  # A refusal must not leave a directory behind.
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
+            with deadline.paused():  # Unpacking images may take long.
+                self._prepare_files(spec)
             cluster, listener = self._load_or_design(spec, changes)
             if problem := membership.lost_address(cluster):
                 raise ClusterError(problem)
-            self._network.hold(cluster.network)
+            if cluster.rootless_network:
+                rootless_network.check_helper()
+            else:
+                self._network.hold(cluster.network)
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)
@@ -123,6 +124,16 @@ class LocalCluster:
                 cluster = dataclasses.replace(cluster, established=True)
                 cluster_file.save(cluster, self.layout.cluster_file)
         return cluster
+
+    def _prepare_files(self, spec: ClusterSpec) -> None:
+        """Settle who owns the files of pods, and have the stored images unpacked accordingly."""
+        if not spec.in_memory:
+            members = set(self.running()) - {supervision.NAME, fork_client.NAME}
+            id_mode.settle(self.layout, spec.user_ids, running=bool(members))
+        if self.layout.image_store.exists():  # Otherwise its code is not even imported.
+            from podling.launcher import stored_images
+
+            stored_images.recover(self.layout, self._say)
 
     def _leave_warm_server(self) -> None:
         if (address := warm_client.address()) and not warm_client.is_taken(address):
@@ -219,7 +230,7 @@ class LocalCluster:
             self._reap_fork_server()
             if purge:
                 self._say(f"removing {self.layout.root}")
-                self._purge(keep_volumes=keep_volumes)
+                purging.purge(self.layout, self._say, keep_volumes=keep_volumes)
         return True
 
     def _end_strays(self) -> bool:
@@ -421,29 +432,8 @@ class LocalCluster:
             except StateError as error:
                 self._say(f"cannot look for what the pods of {state} left: {error}")
         for kubelet in self.layout.kubelet_directories():
-            if not node_mounts.release_node(kubelet):
+            if not purging.release_node(self.layout, kubelet):
                 raise ClusterError(f"a volume below {kubelet} is still mounted: unmount it first")
-
-    def _purge(self, *, keep_volumes: bool) -> None:
-        root = self.layout.root
-        data = set(root.glob("data/*")) - {self.layout.volumes} if keep_volumes else {root / "data"}
-        for folder in (*data, root / "images", root / "logs", root / "pki"):
-            # A store that outlived its keys could never be opened again.
-            if not remove_tree(folder, own_disk=folder.parent == root):
-                self._say(f"kept in {folder}: mounts, and what this user may not remove")
-        files = [self.layout.kubeconfig, self.layout.images, self.layout.roster]
-        files += [root / clock_file.NAME, root / RESTORING]
-        files += [self.layout.backup_schedule, self.layout.service, self.layout.service_environment]
-        files += [self.layout.cluster_file]
-        for file in (*files, *root.glob(f".*{UNFINISHED}")):
-            file.unlink(missing_ok=True)
-        # Last and in one step, because the lock is there, and another `up` may be waiting for it.
-        removed = root / "removed"
-        remove_tree(removed)
-        (root / "run").rename(removed)
-        remove_tree(removed)
-        with contextlib.suppress(OSError):  # it may hold the user's own files
-            root.rmdir()
 
 
 old_names.restore(__name__)

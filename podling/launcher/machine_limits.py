@@ -1,16 +1,21 @@
 """Detects which isolation, resource limits and ports this machine allows the current user."""
 
 import contextlib
+import os
 import socket
 from dataclasses import dataclass
 
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster, shim_of
+from podling.cluster.user_ids import subordinate_ids
+from podling.cluster.user_ids.id_ranges import IdsUnavailable
 from podling.node.runtime.shim import protocol
 
 ASK_SECONDS = 1.0
 LOW_PORT = 80
 SHIFTED_PORTS = "outside of pods, Service ports below 1024 are 10000 higher (80 is 10080)"
+NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
+SWITCH_IDS = "podling down; podling up --user-ids subordinate"
 LIMITED = {"cpu": "CPU", "memory": "memory", "pids": "process"}
 """The cgroup controllers that enforce limits, and what each of them limits."""
 
@@ -20,11 +25,13 @@ class Abilities:
     """The kernel features that the nodes of this machine can use."""
 
     namespaces: str
-    """The way nodes create mount namespaces: `root`, `user` (in a user namespace) or `none`."""
+    """The way nodes create mount namespaces: `root`, `subordinate`, `user` or `none`."""
     controllers: frozenset[str]
     """The cgroup controllers that the nodes may use."""
     low_ports: bool
     """Whether the nodes may listen on ports below 1024."""
+    ids_problem: str = ""
+    """With the way `user`, why subordinate IDs cannot be used; empty if they could."""
 
     @property
     def unenforced(self) -> str:
@@ -40,8 +47,21 @@ def of_nodes(layout: Layout, cluster: Cluster) -> Abilities | None:
         with contextlib.suppress(OSError, protocol.ProtocolError):
             found = _hello(layout, shim_of(node.name))
             controllers = frozenset(found.get("cgroup_controllers", "").split())
-            return Abilities(found["mount_namespace"], controllers, may_bind_low_ports())
+            way = found["mount_namespace"]
+            low_ports = may_bind_low_ports() or cluster.has_private_network
+            return Abilities(way, controllers, low_ports, ids_problem() if way == "user" else "")
     return None
+
+
+def ids_problem() -> str:
+    """Return why this user's clusters cannot have subordinate IDs, or "" if they can."""
+    if os.geteuid() == 0:
+        return "subordinate IDs are only for ordinary users"
+    try:
+        subordinate_ids.granted()
+    except IdsUnavailable as error:
+        return str(error)
+    return ""
 
 
 def may_bind_low_ports() -> bool:
@@ -61,6 +81,10 @@ def limits(abilities: Abilities | None) -> list[str]:
     found = []
     if abilities.namespaces == "none":
         found.append("pods are not isolated, and can read the cluster's keys")
+        found.append(NO_IMAGES)
+    if abilities.namespaces == "user":
+        detail = abilities.ids_problem or f"to change that: {SWITCH_IDS}"
+        found.append(f"pods have one user ID, so images cannot switch users ({detail})")
     if abilities.unenforced:
         found.append(f"cgroups do not enforce the {abilities.unenforced} limits of pods")
     if not abilities.low_ports:

@@ -71,13 +71,13 @@ class Startup:
             try:
                 if cluster.machine is not None:
                     membership.check_served(session, cluster)
-                for replica in cluster.replicas:
+                for replica in map(cluster.reachable, cluster.replicas):
                     session.get(replica.address, replica.api_port, "/readyz")
                 nodes = session.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
                 unready = unready_nodes(nodes, [node.name for node in cluster.nodes])
                 if cluster.established and not unready:
                     # A node's condition may be older than this life of it.
-                    for node in cluster.nodes:
+                    for node in map(cluster.reachable, cluster.nodes):
                         session.get(node.address, node.kubelet_port, "/healthz")
             except ProbeError as error:
                 waiting_for = f"the cluster to serve ({error})"

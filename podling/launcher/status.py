@@ -86,7 +86,10 @@ def observe(layout: Layout) -> ClusterStatus:
     cluster = cluster_file.load(layout.cluster_file)
     probe, processes = ApiProbe.of(layout), ClusterProcesses(layout)
     with ThreadPoolExecutor(len(cluster.replicas) + 1) as pool:
-        asked = [pool.submit(_replica, processes, probe, replica) for replica in cluster.replicas]
+        asked = [
+            pool.submit(_replica, processes, probe, cluster.reachable(replica))
+            for replica in cluster.replicas
+        ]
         ready = readiness(cluster, probe, ASK_SECONDS)
         replicas = tuple(future.result() for future in asked)
     nodes = tuple(_node(processes, node, ready) for node in cluster.nodes)

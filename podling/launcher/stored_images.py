@@ -1,21 +1,46 @@
 """Checks the machine's image store, for `podling up` and `podling status`."""
 
 from collections.abc import Callable, Iterator
+from functools import partial
 
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.cluster.user_ids import user_namespace
+from podling.cluster.waiting import reported
 from podling.node.images.image_store import ImageStore
 
 
 def recover(layout: Layout, say: Callable[[str], None]) -> None:
     """Mend what a power cut has left, as far as the store's own files allow."""
+    if user_namespace.is_outside(layout):
+        with reported(lambda: "the images to be checked", say):
+            for message in user_namespace.call(layout, partial(_recover_inside, layout)):
+                say(message)
+        return
     try:
         ImageStore(layout.image_store).recover(say)
     except OSError as error:
         say(f"warning: cannot check the images in {layout.image_store}: {error}")
 
 
-def problems(layout: Layout) -> Iterator[str]:
-    """Yield a problem, with its remedy, for each damaged image."""
+def _recover_inside(layout: Layout) -> list[str]:
+    messages: list[str] = []
+    recover(layout, messages.append)
+    return messages
+
+
+def problems(layout: Layout) -> list[str]:
+    """Return a problem, with its remedy, for each damaged image."""
+    found = list(_problems(layout))
+    if found and user_namespace.is_outside(layout):  # Some files may merely be closed to the user.
+        try:
+            return user_namespace.call(layout, partial(problems, layout))
+        except LauncherError as error:
+            return [str(error)]
+    return found
+
+
+def _problems(layout: Layout) -> Iterator[str]:
     store = ImageStore(layout.image_store)
     try:
         if store.has_damaged_index():

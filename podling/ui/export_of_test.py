@@ -10,8 +10,6 @@ from typing import Final
 
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
-from podling.cluster.machines import roster
-from podling.cluster.state import cluster_file
 from podling.kube.client import kubeconfig
 from podling.ui import export, session
 from podling.ui.views.timeline.following import WRITERS
@@ -32,10 +30,7 @@ class Recording:
         namespaces = api.request("GET", "/api/v1/namespaces?limit=1", timeout=SECONDS)
         self._after = int(namespaces["metadata"]["resourceVersion"])
         self._connections = contextlib.ExitStack()
-        urls = [api.url]
-        if layout is not None:
-            replicas = roster.all_replicas(layout, cluster_file.load(layout.cluster_file))
-            urls = [each.api_url for each in replicas]
+        urls = [api.url] if layout is None else session.replica_urls(layout).values()
         for url in urls:
             connection = AdminClient(url, api.tls).connect(SECONDS)
             self._connections.callback(connection.close)

@@ -43,12 +43,19 @@ class Session:
     """The cluster's directory, if it is on this machine."""
 
 
+def replica_urls(layout: Layout) -> dict[str, str]:
+    """Return the URL of each replica's API server, by its name."""
+    cluster = cluster_file.load(layout.cluster_file)
+    replicas = roster.all_replicas(layout, cluster)
+    return {each.name: cluster.reachable(each).api_url for each in replicas}
+
+
 def own_layout(config: Kubeconfig, layout: Layout) -> Layout | None:
     """Return `layout` if it holds the cluster that `config` leads to."""
     if not layout.cluster_file.exists():
         return None
     cluster = cluster_file.load(layout.cluster_file)
-    urls = {cluster.api_url, *(each.api_url for each in roster.all_replicas(layout, cluster))}
+    urls = {cluster.api_url, *replica_urls(layout).values()}
     is_same = config.server in urls and config.ca == layout.certificate("ca").read_bytes()
     return layout if is_same else None
 
@@ -58,8 +65,7 @@ async def opened(config: Kubeconfig, layout: Layout | None) -> AsyncIterator[Ses
     """Yield a session without waiting for the cluster, which may be down."""
     urls = {"server": config.server}
     if layout is not None:
-        replicas = roster.all_replicas(layout, cluster_file.load(layout.cluster_file))
-        urls = {each.name: each.api_url for each in replicas}
+        urls = replica_urls(layout)
     async with contextlib.AsyncExitStack() as stack:
 
         def connect(*endpoints: str) -> Transport:

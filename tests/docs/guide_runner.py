@@ -8,7 +8,7 @@
 
 import re
 import subprocess
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,7 +17,7 @@ from tests.waiting import eventually
 BLOCK = re.compile(r"^```(\w+)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 FILE_NAME = re.compile(r"# ([\w/-]+\.\w+)\n")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
-QUERY = re.compile(r"curl |podling status|kubectl (get|logs) ")
+QUERY = re.compile(r"curl |grep |podling status|kubectl (get|logs) |kubectl exec \S+ -- pwd")
 """Commands that change nothing. They are repeated until the cluster has caught up."""
 VARYING = {
     "ADDRESS": r"\b\d+(\.\d+){3}\b",
@@ -69,7 +69,11 @@ def _normalized(line: str) -> str:
 class Reader:
     """A user's terminal: the variables that one command sets are there for the next."""
 
-    def __init__(self, directory: Path, environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, directory: Path, environment: Mapping[str, str], prefix: Sequence[str] = ()
+    ) -> None:
+        """`prefix` is a command that runs the shell, for example as another user."""
+        self._prefix = prefix
         self._directory = directory
         self._environment = environment
         (directory / ".variables").touch()
@@ -89,7 +93,7 @@ class Reader:
     def _attempt(self, command: Command) -> str:
         """Run the command once. Return what went wrong, or an empty string."""
         done = subprocess.run(
-            ["bash", "-ec", f"{KEEP_VARIABLES}\n{command.text}"],
+            [*self._prefix, "bash", "-ec", f"{KEEP_VARIABLES}\n{command.text}"],
             cwd=self._directory,
             env=self._environment,
             stdin=subprocess.DEVNULL,

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.machines.lan import Lan
+from tests.machines.lan import ROOTLESS, Lan
 
 
 @pytest.fixture(scope="package", autouse=True)
@@ -24,5 +24,8 @@ def _namespaces() -> None:
 @pytest.fixture
 def lan(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Lan]:
     """Of root, or of the user that is given as an indirect parameter."""
-    with closing(Lan(tmp_path, getattr(request, "param", 0))) as made:
+    user = getattr(request, "param", 0)
+    if user == ROOTLESS and not shutil.which("newuidmap"):
+        pytest.skip("subordinate IDs need the package uidmap")
+    with closing(Lan(tmp_path, user)) as made:
         yield made

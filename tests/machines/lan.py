@@ -25,6 +25,9 @@ INIT = "import signal, sys; signal.signal(signal.SIGCHLD, signal.SIG_IGN); print
 HOME = "/mnt"
 """Where each machine has its own disk."""
 USER = 1234
+"""An ordinary user without an account, and so with one ID."""
+ROOTLESS = 1235
+"""An ordinary user named `tester`, whom `useradd` has given subordinate IDs on each machine."""
 SECONDS = 200
 
 
@@ -94,10 +97,23 @@ class Machine(Host):
             f"""hostname {self.name}; ip address add {self.address}/24 dev eth0; ip link set eth0 up
             {_reachable_by_all() if self._lan.user else ""}
             mount --bind {shlex.quote(str(self.home))} {HOME}
+            {self._account() if self._lan.user == ROOTLESS else ""}
             for own in {shlex.quote(str(self._lan.folder))} /run /etc/systemd; do
                 [ ! -d $own ] || mount -t tmpfs -o mode=755 none $own
             done"""
         )
+
+    def _account(self) -> str:
+        """A script that gives the machine its own /etc with the user, and a usual /dev/net/tun."""
+        etc = shlex.quote(f"{self.home}-etc")
+        return f"""[ -d {etc} ] || cp -a /etc {etc}; mount --bind {etc} /etc
+            touch /etc/subuid /etc/subgid
+            grep -q ^tester: /etc/passwd || {{
+                groupadd -g {ROOTLESS} tester; useradd -lM -d {HOME} -u {ROOTLESS} -g tester tester
+            }}
+            if [ -c /dev/net/tun ]; then
+                mount -t tmpfs -o mode=755 none /dev/net; mknod -m 666 /dev/net/tun c 10 200
+            fi"""
 
     def power_off(self) -> None:
         """The cable first: the others get no reset, only silence."""

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from podling.conformance.containers import AGNHOST
-from tests.machines.lan import Lan
+from tests.machines.lan import ROOTLESS, Lan
 from tests.node.images import made_images
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
@@ -17,15 +17,20 @@ echo "[$0 $*]"
 """
 
 
-def test_three_nodes_conform(lan: Lan) -> None:
-    machine = lan[1]
+def start(machine, network="auto"):
     layers = [
         made_images.programs("sh", "echo", "sleep"),
         made_images.layer({"agnhost": AGNHOST_SCRIPT}),
     ]
     image = made_images.image(layers, Entrypoint=["/agnhost"], Cmd=["pause"])
     made_images.write_layout(machine.home / "image", {AGNHOST: image})
-    machine("podling image load image && podling up --replicas 1 --nodes 3 --timings machines")
+    machine("podling image load image")
+    machine(f"podling up --replicas 1 --nodes 3 --timings machines --network {network}")
+    return machine
+
+
+def test_three_nodes_conform(lan: Lan) -> None:
+    machine = start(lan[1])
 
     def count_passed(workers: int, selection: str) -> int:
         options = f"--patience 5 --workers {workers} -- --tb=short -k '{selection}'"
@@ -37,3 +42,12 @@ def test_three_nodes_conform(lan: Lan) -> None:
         counts = threads.map(count_passed, (1, 3), ("compaction", "not compaction"))
         assert sum(counts) == 462
     assert not machine.run("grep -h -B1 -A40 Traceback .podling/logs/node-*.log").stdout
+
+
+@pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
+@pytest.mark.parametrize("network", ["auto", "10.44.0.0/16"])
+def test_an_ordinary_users_pods_conform_but_for_cgroups(lan, network):
+    options = "--patience 5 --workers 3 --needs P,W,R,N -- --tb=short"
+    said = start(lan[1], network).run(f"podling conformance {options}", 2200).stdout
+    assert "3 failed, 236 passed" in said, said
+    assert len(re.findall("FAILED .* Pod InPlace Resize", said)) == 3, said

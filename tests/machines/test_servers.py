@@ -1,7 +1,5 @@
 """Well-known servers from manifests as people write them: three replicas each, at every level."""
 
-import glob
-import os
 from pathlib import Path
 
 import pytest
@@ -9,7 +7,8 @@ import yaml
 
 from podling.node.runtime.official_images import stand_in
 from podling.node.runtime.official_images.catalogue import IMAGES
-from tests.machines.lan import USER, Lan, Machine
+from tests.machines.lan import ROOTLESS, USER, Lan, Machine
+from tests.machines.server_images import image_of
 from tests.node.images import made_images
 from tests.waiting import eventually
 
@@ -25,21 +24,8 @@ CLIENTS = {
     "postgres": ('psql postgres://app:s3cret@$AT/shop -c "TABLE greetings"', "Hello from postgres"),
 }
 """Server -> a command that asks it, and a part of the answer."""
-NEEDED = {
-    "nginx": ["/var/lib/nginx", "/etc/nginx/mime.types"],
-    "httpd": ["/usr/lib/apache2/modules/mod_[adm]*", "/etc/mime.types", "/lib/*/libgcc_s.so.1"],
-    "node": ["/usr/share/nodejs/**"],
-    "python": ["/usr/lib/python3.*/**/*.py", "/usr/lib/python3.*/lib-dynload/*"],
-    "redis": ["/usr/bin/redis-cli"],
-    "postgres": [
-        "/usr/lib/postgresql/*/bin/*", "/usr/lib/postgresql/*/lib/[dp][il]*.so",
-        "/usr/share/postgresql/**", "/usr/lib/locale/C.utf8/**", "/usr/share/zoneinfo/UTC",
-    ],
-}  # fmt: skip
-"""What an image takes from Debian's packages, beside its main program."""
 STATE = """podling kubectl get pods; podling kubectl events --types=Warning | tail
 podling kubectl logs --prefix --ignore-errors -l app --tail 4"""
-TOOLS = "sh bash chmod chown find grep id locale mkdir mktemp rm sed setpriv"
 
 
 @pytest.fixture(scope="module")
@@ -59,6 +45,8 @@ def programs() -> dict[str, str]:
         (0, "process", False),
         (USER, "sandboxed", False),
         (USER, "process", False),
+        (ROOTLESS, "sandboxed", True),
+        (ROOTLESS, "sandboxed", False),
     ],
     indirect=["lan"],
 )
@@ -88,7 +76,7 @@ def test_each_replica_and_each_service_answers(
     assert not machine.layout.root.exists()
 
 
-@pytest.mark.parametrize("lan", [0, USER], indirect=True)
+@pytest.mark.parametrize("lan", [0, USER, ROOTLESS], indirect=True)
 @pytest.mark.parametrize("level", ["sandboxed", "process"])
 @pytest.mark.usefixtures("programs")
 def test_with_own_configuration_and_hardened(lan: Lan, level: str) -> None:
@@ -129,36 +117,4 @@ def check_answers(machine: Machine, name: str) -> None:
     line = f"podling kubectl exec client -- sh -c '{script}' | grep -v '<title>'"
     eventually(
         lambda: machine.run(line).stdout.count(answer) == 4, 30, lambda: machine.run(line).stdout
-    )
-
-
-def image_of(name: str, program: str) -> made_images.MadeImage:
-    """An image laid out like the official one, with the programs of this machine in it."""
-    official = IMAGES[name]
-    files: dict[str, made_images.Entry | None] = dict.fromkeys(
-        ("run", *official.directories, *official.volumes)
-    )
-    for tree in (stand_in.FILES / "shared", stand_in.FILES / name):
-        for path in filter(Path.is_file, tree.rglob("*")):
-            files[str(path.relative_to(tree))] = (
-                path.read_text().replace("@PROGRAM@", program).encode()
-            )
-    for link, targets in {**official.links, "bin/python": "/usr/bin/python3"}.items():
-        files[link] = made_images.link(link, targets.partition(":")[0])
-    user, number = official.account or ("nobody", 65534)
-    files["etc/passwd"] = f"root:x:0:0::/:\n{user}:x:{number}:{number}::/:\n".encode()
-    files["etc/group"] = f"root:x:0:\n{user}:x:{number}:\n".encode()
-    needed = [path for pattern in NEEDED[name] for path in glob.glob(pattern, recursive=True)]
-    variables = {"PATH": f"/bin:/usr/bin:{os.path.dirname(program)}", **official.environment}
-    return made_images.image(
-        [
-            made_images.programs(*TOOLS.split()),
-            made_images.copies(program, *needed),
-            made_images.layer(files),
-        ],
-        Entrypoint=official.entrypoint,
-        Cmd=official.command,
-        Env=[f"{key}={value}" for key, value in variables.items()],
-        WorkingDir=official.working_directory,
-        StopSignal=official.stop_signal,
     )

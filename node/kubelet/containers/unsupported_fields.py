@@ -16,6 +16,12 @@ from podling.node.kubelet.planning import pod_spec
 Row = tuple[Feature, str, object]
 """The required feature, the field's display name, and a value that is true if the pod uses it."""
 
+_ABOUT_IDS = frozenset({
+    "CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE",
+    "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT", "SYS_PTRACE",
+})  # fmt: skip
+"""The capabilities that need no root if a pod has all its user and group IDs."""
+
 
 def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
     """Return the pod's fields that are ignored at an isolation level lacking these features."""
@@ -79,7 +85,13 @@ def _container_features(pod: Object, spec: Object) -> Iterator[Row]:
     for name in ("runAsUser", "runAsGroup"):
         yield Feature.USER_IDS, name, context.get(name) is not None
     yield Feature.PRIVILEGES, "privileged", context.get("privileged")
-    yield Feature.PRIVILEGES, "capabilities.add", (context.get("capabilities") or {}).get("add")
+    for added in (context.get("capabilities") or {}).get("add") or ():
+        is_about_ids = added.upper().removeprefix("CAP_") in _ABOUT_IDS
+        yield (
+            Feature.SUPPLEMENTAL_GROUPS if is_about_ids else Feature.PRIVILEGES,
+            "capabilities.add",
+            True,
+        )
     yield Feature.SECURITY_MODULES, "seLinuxOptions", context.get("seLinuxOptions")
     confined = _profile(context, "appArmor") == "RuntimeDefault"
     yield Feature.SECURITY_MODULES, "appArmorProfile", confined

@@ -64,7 +64,7 @@ class TerminationMessages:
             message = b""
         policy = (pod_spec.container(pod, container.name) or {}).get("terminationMessagePolicy")
         if not message and container.exit_code and policy == "FallbackToLogsOnError":
-            message = _end_of_log(Path(container.log_path))
+            message = end_of_log(Path(container.log_path))
         share = POD_LIMIT // max(1, len(list(pod_spec.all_containers(pod))))
         return message[:share].decode(errors="replace")
 
@@ -72,7 +72,7 @@ class TerminationMessages:
         return self._root / uid / "containers" / name / str(attempt)
 
 
-def _end_of_log(path: Path) -> bytes:
+def end_of_log(path: Path) -> bytes:
     try:
         with path.open("rb") as file:
             size = os.fstat(file.fileno()).st_size

@@ -20,6 +20,8 @@ SUBSTITUTION: Final = "podling.io/runs-on-node"
 """The annotation with which Podling's runtime says why it could not pull an image."""
 STAND_IN: Final = "podling.io/stand-in"
 """The annotation that names the node's program which runs in place of an official image."""
+OTHER_VERSION: Final = "podling.io/other-version"
+"""The annotation that says how that program differs from the version in the image's tag."""
 LOGINS: Final = "podling.io/pulled-with"
 """The annotation with the fingerprints of the credentials that pods have pulled an image with."""
 
@@ -126,6 +128,8 @@ def _report_use(image: cri.Image, usual: str, report: Report) -> None:
             "Pulled",
             f'{program} of this node stands in for image "{name}"' if program else usual,
         )
+    if mismatch := image.spec.annotations.get(OTHER_VERSION):
+        report("Warning", "StandInVersion", f'A stand-in runs for image "{name}": {mismatch}')
 
 
 def _check_name(image: str, report: Report) -> None:

@@ -25,6 +25,10 @@ class NodeHalt:
         self._settings = settings
         self._halts: list[Halt] = []
 
+    @property
+    def is_held(self) -> bool:
+        return bool(self._halts)
+
     @contextlib.asynccontextmanager
     async def held(self, halt: Halt) -> AsyncIterator[None]:
         """Start stopping all containers, and start no new ones until the context is left."""

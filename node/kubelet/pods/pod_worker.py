@@ -23,6 +23,7 @@ from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.logs import missing_ids
 from podling.node.kubelet.planning import pod_plan, pod_spec, pod_status, recorded_ends, static_pod
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_plan import PodPlan, Start
@@ -104,6 +105,7 @@ class PodWorker:
             self._tools.admissions.keep(pod)
         self._rejection: Rejection | None = None
         self._backing_off: set[tuple[str, int]] = set()
+        self._missing_ids = missing_ids.MissingIds()
         self._wake = asyncio.Event()
         self._tasks = TaskSet(f"pod/{self.key}", contain)
         self._probes = PodProbes(
@@ -190,6 +192,7 @@ class PodWorker:
         view = self._view(self._tools.messages.add_to(self._pod, runtime), now)
         plan = pod_plan.plan(view, now)
         self._back_off_events(view, plan)
+        self._missing_ids_events(runtime)
         self._execute_plan(view, plan)
         self._report(view, plan, now)
         if plan.wake_after is not None:
@@ -439,6 +442,13 @@ class PodWorker:
                 where = pod_status.describe(view.pod)
                 message = f"Back-off restarting failed container {name} in pod {where}"
                 self._tools.event(view.pod, WARNING, "BackOff", message, container=name)
+
+    def _missing_ids_events(self, runtime: PodRuntime) -> None:
+        lacking = self._tools.facts.lacking(runtime.sandbox.handler) if runtime.sandbox else ()
+        for name in self._missing_ids.new_failures(runtime, lacking):
+            self._tools.event(
+                self._pod, WARNING, missing_ids.REASON, missing_ids.MESSAGE, container=name
+            )
 
     def _probe_failed(self, name: str, kind: ProbeKind, answer: Answer) -> None:
         verb = "warning" if answer.warning else "errored" if answer.errored else "failed"

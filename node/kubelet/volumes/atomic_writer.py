@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
+from podling.node import rootless
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 
 DATA = "..data"
@@ -54,6 +55,9 @@ def write_files(
             # Who may not give files away runs its containers as itself.
             with contextlib.suppress(OSError):
                 os.chown(path, file.owner, -1)
+            if rootless.is_active():
+                # All containers of the pod have that UID, but a mapped command is really this user.
+                path.chmod(file.mode | 0o044)
     for folder in {staged, *(staged / up for file in files for up in Path(file.path).parents)}:
         folder.chmod(0o755)
     finish(staged)

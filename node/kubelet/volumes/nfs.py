@@ -13,6 +13,7 @@ from typing import Final
 
 from podling.aiokit.file_trees import is_mount_point
 from podling.kube.objects.meta import Object
+from podling.node import rootless
 from podling.node.kubelet.containers.references import MissingReferenceError
 
 MOUNT_SECONDS: Final = 120.0
@@ -112,7 +113,7 @@ def _run(command: list[str], seconds: float) -> str:
 
 def _may_mount() -> bool:
     found = re.search(r"^CapEff:\s*(\w+)", Path("/proc/self/status").read_text(), re.MULTILINE)
-    return os.geteuid() == 0 and bool(found and int(found[1], 16) >> CAP_SYS_ADMIN & 1)
+    return rootless.is_real_root() and bool(found and int(found[1], 16) >> CAP_SYS_ADMIN & 1)
 
 
 def _missing_in_kernel() -> list[str]:

@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 
 from podling.aiokit.file_trees import remove_tree
-from podling.node import mount_table
+from podling.node import mount_table, rootless
 from podling.node.kubelet.volumes import kubelet_directory
 
 log = logging.getLogger(__name__)
@@ -152,7 +152,7 @@ def abort_hung(root: Path) -> list[str]:
     outside of `root` is not the node's, and is left alone.
     """
     root, aborted = root.resolve(), []
-    mounts = mount_table.read() if os.geteuid() == 0 else []
+    mounts = mount_table.read() if rootless.is_real_root() else []
     foreign = {each.device for each in mounts if not Path(each.point).is_relative_to(root)}
     own = {each.device: each for each in mounts if each.device not in foreign}
     for mount in own.values():

@@ -6,11 +6,13 @@ along. Only the calling thread enters one; a socket stays in the namespace in wh
 
 import contextlib
 import ctypes
+import fcntl
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 _CLONE_NEWNET = 0x40000000
+_SIOCGSKNS = 0x894C
 _CURRENT = "/proc/thread-self/ns/net"
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -28,7 +30,7 @@ class Namespace:
     @classmethod
     def create(cls) -> "Namespace":
         with _restoring_namespace():
-            _check(_libc.unshare(_CLONE_NEWNET), "create a network namespace")
+            move_to_new()
             return cls.open(_CURRENT)
 
     @property
@@ -53,6 +55,17 @@ class Namespace:
 
     def close(self) -> None:
         os.close(self.descriptor)
+
+
+def move_to_new() -> None:
+    """Move this thread into a new namespace."""
+    _check(_libc.unshare(_CLONE_NEWNET), "create a network namespace")
+
+
+def move_to_socket(descriptor: int) -> None:
+    """Move this thread into the namespace in which a socket was made."""
+    with contextlib.closing(Namespace(fcntl.ioctl(descriptor, _SIOCGSKNS))) as namespace:
+        _enter(namespace.descriptor)
 
 
 def get_sysctl(name: str) -> str:

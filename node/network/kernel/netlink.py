@@ -41,7 +41,10 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
         for kind, flags, payload in messages
     )
     if len(data) > _REPLY_MAX:  # A transaction must fit in the socket's buffer.
-        connection.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, len(data))
+        try:
+            connection.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, len(data))
+        except PermissionError:  # Only the machine's root may exceed net.core.wmem_max.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, len(data))
     connection.send(data)
     replies = list(received(connection))
     for kind, payload in replies:

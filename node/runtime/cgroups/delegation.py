@@ -17,6 +17,7 @@ import select
 import subprocess
 from pathlib import Path, PurePath
 
+from podling.node import rootless
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, CORE, Cgroup
 from podling.node.runtime.cgroups.values import Limits
 
@@ -148,7 +149,8 @@ def _enter_scope(unit: str) -> str:
     systemd removes the scope when its last process ends (org.freedesktop.systemd1(5)).
     """
     command = [
-        "busctl", "--user" if os.geteuid() else "--system", "call", "org.freedesktop.systemd1",
+        "busctl", "--system" if rootless.is_real_root() else "--user",
+        "call", "org.freedesktop.systemd1",
         "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager", "StartTransientUnit",
         "ssa(sv)a(sa(sv))", unit, "fail", "4",
         "PIDs", "au", "1", str(os.getpid()),

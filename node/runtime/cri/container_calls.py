@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import logging
 import posixpath
+import signal
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
 from dataclasses import replace
@@ -288,6 +289,8 @@ class ContainerCalls:
         number = container_process.stop_signal(
             record.config, record.image.stop_signal if record.image else ""
         )
+        if number == signal.SIGTERM and self._images.ignores_sigterm(record):
+            number = signal.SIGCONT  # It has no effect, so SIGKILL follows after the grace period.
         try:
             self._table.set_process(await self._shim.stop_process(record.id, number, grace))
         except ShimError as error:

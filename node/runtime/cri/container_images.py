@@ -5,7 +5,10 @@
 | in the store, and the level is not `process` | sees the image's files, and runs its command |
 | mapped by `podling image map` | runs that program of the node |
 | `pause`, `busybox` or `python` without a tag; no mirror of `*` | runs programs of the node |
-| an official image, and the node is not root | the same: those images change users as they start |
+| in the store, and the level is `process` | waits, and says why |
+| an official image that switches users, and the node has one user ID | runs its stand-in |
+| an official image, the node is not root, and `StandInRules.first` | the same |
+| an official image whose stand-in has data in a volume | the same |
 | any other, and the level is not `process` | makes the kubelet pull it |
 
 An image that is not pulled, also if its registry is unreachable, runs on the node's files: as a
@@ -19,16 +22,17 @@ the node's files unless the rule for its name says `local`.
 import asyncio
 import os
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.image_policy import ImageRefused
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
-from podling.node.images.mapped_images import substitute
 from podling.node.images.pulling import Puller
 from podling.node.images.references import InvalidReference
 from podling.node.images.registry import ImageNotFound, RegistryError, RegistryUnreachable
@@ -37,10 +41,23 @@ from podling.node.runtime.cri import container_process, mapped_containers
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.images import ImageTable, NoCommand
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
+from podling.node.runtime.official_images import sleeping, versions
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
+from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 
 OUT_OF_REACH: Final = 60.0
 """Seconds for which an unreachable registry is not contacted again."""
+
+
+@dataclass(frozen=True, slots=True)
+class StandInRules:
+    """A node's settings for the stand-ins of official images."""
+
+    first: bool = False
+    """Whether a node without root runs a stand-in without trying to pull the image."""
+    written: WrittenVolumes | None = None
+    sleep_ignores_sigterm: Callable[[], bool] = lambda: True
+    """Returns whether `sleep` in BusyBox's stand-in should use its grace period at this time."""
 
 
 class ContainerImages:
@@ -53,6 +70,7 @@ class ContainerImages:
         puller: Puller,
         own_roots: Callable[[], bool],
         search_path: str,
+        rules: StandInRules,
     ) -> None:
         """`own_roots` says whether any isolation level of this node gives a container its own root
         file system.
@@ -65,6 +83,7 @@ class ContainerImages:
         self._policy = puller.settings.policy
         self._own_roots = own_roots
         self._search_path = search_path
+        self._rules = rules
         self._substitutes: dict[str, tuple[float, str]] = {}
         """For each image that could not be pulled, the time of the next attempt and the reason."""
         self._out_of_reach: dict[str, tuple[float, str]] = {}
@@ -84,14 +103,72 @@ class ContainerImages:
             return True
         return bool(_unexpired(self._substitutes, name)) and not self._is_incomplete(name, level)
 
-    def substitution(self, name: str) -> str:
+    def check_runnable(self, name: str, level: str, prefix: str = "") -> None:
+        """Raise CriError if the node's files would take the place of an image in the store."""
+        if self._has_roots(level) or self._programs.mapped(name) or self._is_built_in(name):
+            return
+        if self._prefers_stand_in(name) or not self._store.find(name, self._policy):
+            return
+        remedy = (
+            "give the pod another RuntimeClass"
+            if self._own_roots()
+            else "allow user namespaces (`podling doctor` says how)"
+        )
+        raise CriError(
+            "failed_precondition",
+            f'{prefix}image "{name}" is on this node, but isolation level "process" cannot run '
+            f"images: {remedy}, or run a program of this machine under that name with: "
+            f"podling image map {name} -- COMMAND",
+        )
+
+    def substitution(self, name: str, level: str) -> str:
         """Return why an image could not be pulled and runs on the node's files instead, or ""."""
+        if self._programs.mapped(name) or self._prefers_stand_in(name):
+            return ""
+        if not self._has_roots(level):
+            is_known = self._programs.official(name)
+            return "" if is_known else 'isolation level "process" cannot run images'
+        if self._has_ids_for(name) and self._has_stand_in_data(name):
+            return (
+                "a volume has data of the stand-in, which the image may be unable to read; to "
+                f"switch, export the data, and run: podling image pull {name}"
+            )
         return self._substitutes.get(name, (0.0, ""))[1]
+
+    async def version_mismatch(self, name: str) -> str:
+        """Return how the stand-in of an image differs from the version in its tag, or ""."""
+        official = self._programs.official(name)
+        if official is None or not versions.of_tag(name):
+            return ""
+        return await asyncio.get_running_loop().run_in_executor(
+            None, versions.mismatch, official, name, self._search_path
+        )
+
+    def ignores_sigterm(self, record: ContainerRecord) -> bool:
+        """Return whether a container stands in for a PID 1 that would never get its SIGTERM."""
+        return (
+            record.image is None
+            and record.config.linux.security_context.namespace_options.pid == cri.CONTAINER
+            and sleeping.is_sleep(record.argv)
+            # Not `_programs`: a container must stop even while the file of mappings is damaged.
+            and _is_busybox(ImageTable({}), record.config.image.image)
+            and self._rules.sleep_ignores_sigterm()
+        )
 
     def user(self, name: str) -> int:
         """Return the default UID of a container that runs on the node's files."""
         uid = self._programs.mapped(name).uid
-        return os.getuid() if uid is None else uid
+        if uid is not None:
+            return uid
+        return rootless.machine_uid() if self._runs_as_node_user(name) else os.getuid()
+
+    def _runs_as_node_user(self, name: str) -> bool:
+        """Return whether a container on the node's files must do without subordinate IDs.
+
+        Its program may be in the user's home. A shell is not, and it often prepares a volume for
+        another container, so it needs the same IDs as that one.
+        """
+        return rootless.is_active() and not _is_busybox(self._programs, name)
 
     def stand_in(self, name: str) -> str:
         """The path of the node's program for an official image; empty if there is none."""
@@ -109,6 +186,7 @@ class ContainerImages:
         """Pull an image, or return None if it runs on the node's files. Raises CriError."""
         if not self._is_pulled(name, level):
             self._check_local(name)
+            self.check_runnable(name, level)
             return self.find(name, level)
         loop = asyncio.get_running_loop()
         try:
@@ -125,7 +203,7 @@ class ContainerImages:
         except ImageNotFound as error:
             if self._logins(name, level) or not self._policy.is_local(name):
                 raise CriError("not_found", str(error)) from None
-            if os.getuid() == 0:
+            if rootless.is_real_root():
                 remedy = f"podling image map {name} -- COMMAND"
                 text = f"{error}; to run a program of this machine under that name: {remedy}"
                 raise CriError("not_found", text) from None
@@ -169,24 +247,28 @@ class ContainerImages:
             record.image = _container_image(image, config)
             return
         self._check_local(name, "ErrImagePull: ")
+        self.check_runnable(name, sandbox.level, "ErrImagePull: ")
         if self._is_incomplete(name, sandbox.level):
             raise CriError("not_found", f'ErrImagePull: image "{name}" was not pulled completely')
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
+        record.as_node_user = self._runs_as_node_user(name)
         try:
             record.argv = self._programs.argv(
                 name, command, args, container_process.variables(config)
             )
             if self._programs.mapped(name):
-                self._apply_mapped(record, sandbox, directory)
+                mapped_containers.apply(self._programs, record, sandbox, directory)
             elif official := self._programs.official(name):
                 stand_in = StandIn(official, config, directory, self._search_path)
+                if self._rules.written:
+                    self._rules.written.add(official, config)
                 if sandbox.isolated:
                     stand_in.mount()
                 else:
                     record.argv = stand_in.relocate(record.argv)
         except (NoCommand, NotInstalled) as error:
-            reasons = "; ".join(filter(None, (self.substitution(name), str(error))))
+            reasons = "; ".join(filter(None, (self.substitution(name, sandbox.level), str(error))))
             raise CriError("not_found", f"ErrImagePull: {reasons}") from None
 
     def hold(self, record: ContainerRecord, path: Path) -> None:
@@ -197,18 +279,6 @@ class ContainerImages:
         ]
         for image in filter(None, map(self.find, filter(None, names))):
             self._store.hold(image, path)
-
-    def _apply_mapped(self, record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> None:
-        config, name = record.config, record.config.image.image
-        # Without root, only a user namespace can show another user.
-        if os.getuid() == 0 or sandbox.isolated:
-            mapped_containers.set_user(self._programs.mapped(name), config)
-        paths = self._programs.paths(name, container_process.variables(config))
-        record.program_paths = (
-            mapped_containers.mount_paths(paths, config, folder) if sandbox.isolated else paths
-        )
-        if config.command:
-            record.argv = substitute(record.argv, record.program_paths)
 
     def _logins(self, name: str, level: str) -> tuple[str, ...]:
         stored = self.find(name, level)
@@ -231,11 +301,27 @@ class ContainerImages:
             return self._has_roots(level)
         if not self._has_roots(level) or self._programs.mapped(name):
             return False
+        if self._prefers_stand_in(name) or not self._has_ids_for(name):
+            return False
+        if self._is_built_in(name):
+            return self._puller.settings.mirrors_all
+        return not self._has_stand_in_data(name) or self.find(name, level) is not None
+
+    def _is_built_in(self, name: str) -> bool:
         official = self._programs.official(name)
-        if official is None:
-            return True
-        at_once = official.name == "pause" or name in ("busybox", "python")
-        return os.getuid() == 0 and (not at_once or self._puller.settings.mirrors_all)
+        return name in ("busybox", "python") or (official is not None and official.name == "pause")
+
+    def _prefers_stand_in(self, name: str) -> bool:
+        is_first = self._rules.first and not rootless.is_real_root()
+        return is_first and self._programs.official(name) is not None
+
+    def _has_ids_for(self, name: str) -> bool:
+        official = self._programs.official(name)
+        return os.geteuid() == 0 or not (official and official.switches_users)
+
+    def _has_stand_in_data(self, name: str) -> bool:
+        official, written = self._programs.official(name), self._rules.written
+        return bool(official and written and written.exist(official))
 
     def _is_incomplete(self, name: str, level: str) -> bool:
         try:
@@ -255,6 +341,11 @@ class ContainerImages:
             raise CriError("invalid_argument", f"ImageVolumeMountFailed: {text}")
         mount.image.image_ref = image.id
         return [*map(str, image.layers)]
+
+
+def _is_busybox(programs: ImageTable, name: str) -> bool:
+    official = programs.official(name)
+    return official is not None and official.name in ("alpine", "busybox")
 
 
 def _container_image(image: Image, config: cri.ContainerConfig) -> ContainerImage:

@@ -47,6 +47,7 @@ def process_spec(
         user=_user(record),
         group=_group(record),
         groups=_groups(record),
+        as_node_user=record.as_node_user,
         seccomp=record.seccomp,
         no_new_privileges=security.no_new_privs,
         withheld=linux_capabilities.withheld(security, raw_sockets=raw_sockets),
@@ -92,6 +93,8 @@ def environment_of(
     if sandbox.config.hostname:
         env["HOSTNAME"] = sandbox.config.hostname
     env.update(variables(record.config))
+    if record.venv:
+        env.update(VIRTUAL_ENV=record.venv, PATH=f"{record.venv}/bin:{env['PATH']}")
     return env
 
 

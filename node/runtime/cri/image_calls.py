@@ -16,6 +16,8 @@ SUBSTITUTION = "podling.io/runs-on-node"
 """The annotation that says why an image could not be pulled, so its command runs on the node."""
 STAND_IN = "podling.io/stand-in"
 """Annotation of an official image: the program of the node that runs in its place."""
+OTHER_VERSION = "podling.io/other-version"
+"""Annotation of an official image: how its stand-in differs from the version in the tag."""
 LOGINS = "podling.io/pulled-with"
 """Annotation of an image that pods pulled with credentials: their fingerprints, with commas."""
 
@@ -44,8 +46,14 @@ class ImageCalls:
         return cri.ListImagesResponse(images=[*stored, *map(self._program, programs)])
 
     async def ImageStatus(self, request: cri.ImageStatusRequest) -> cri.ImageStatusResponse:
-        _check(request.image.image)
-        return cri.ImageStatusResponse(image=self._find(request.image))
+        name, level = request.image.image, request.image.runtime_handler
+        _check(name)
+        self._images.check_runnable(name, level)
+        found = self._find(request.image)
+        is_program = found is not None and found.id == images.image_id(name)
+        if found and is_program and (mismatch := await self._images.version_mismatch(name)):
+            found.spec.annotations[OTHER_VERSION] = mismatch
+        return cri.ImageStatusResponse(image=found)
 
     async def PullImage(self, request: cri.PullImageRequest) -> cri.PullImageResponse:
         name, auth = request.image.image, request.auth
@@ -77,13 +85,13 @@ class ImageCalls:
             if logins := stored.logins(name):
                 found.spec.annotations[LOGINS] = ",".join(logins)
             return found
-        return self._program(name) if self._images.is_program(name, level) else None
+        return self._program(name, level) if self._images.is_program(name, level) else None
 
-    def _program(self, name: str) -> cri.Image:
+    def _program(self, name: str, level: str = "") -> cri.Image:
         """Return the CRI status of an image for which a program of the node stands in."""
         tagged = "@" in name or ":" in name.rpartition("/")[2]
         notes = {
-            SUBSTITUTION: self._images.substitution(name),
+            SUBSTITUTION: self._images.substitution(name, level),
             STAND_IN: self._images.stand_in(name),
         }
         return cri.Image(

@@ -47,11 +47,13 @@ class ImageTable:
         """
         self._configured = configured
 
+    def mapped_name(self, image: str) -> str:
+        """Return the name of the mapping that applies to an image, or an empty string."""
+        return next((name for name in _spellings(image) if name in self._configured), "")
+
     def mapped(self, image: str) -> MappedImage:
         """Return the command that is configured for an image, or an empty one."""
-        found = next(
-            (self._configured[name] for name in _spellings(image) if name in self._configured), ()
-        )
+        found = self._configured.get(self.mapped_name(image), ())
         return found if isinstance(found, MappedImage) else MappedImage(found)
 
     def paths(self, image: str, variables: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
@@ -80,7 +82,9 @@ class ImageTable:
         """
         if command:
             return (*command, *args)
-        if mapped := self.mapped(image):
+        mapped = self.mapped(image)
+        if mapped and (len(mapped) or args):
+            variables = {**mapped.env, **variables}
             return (*(_filled(word, variables) for word in mapped), *args)
         found = self.official(image)
         if found is None:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from podling.node.isolation_levels import CONTAINER, LEVELS, PROCESS, Feature
 from podling.node.runtime.cri import seccomp_profiles
 
-_OFFERED = {"none": LEVELS[:1], "user": LEVELS[:2], "root": LEVELS}
+_OFFERED = {"none": LEVELS[:1], "user": LEVELS[:2], "subordinate": LEVELS, "root": LEVELS}
 """The available isolation levels, by the way in which the shim can create namespaces."""
 
 
@@ -15,6 +15,8 @@ def available(capabilities: Mapping[str, str], bridged: bool) -> dict[str, list[
     `bridged` says whether the node's pod network has namespaces.
     """
     offered = _OFFERED[capabilities["mount_namespace"]]
+    if capabilities["mount_namespace"] == "subordinate" and not bridged:
+        offered = LEVELS[:2]
     return {level: _lacking(level, capabilities, bridged) for level in offered}
 
 
@@ -22,14 +24,15 @@ def _lacking(level: str, capabilities: Mapping[str, str], bridged: bool) -> list
     namespaces = level != PROCESS
     root = capabilities["uid"] == "0"
     administrator = capabilities["mount_namespace"] == "root"
+    all_ids = root or (namespaces and capabilities["mount_namespace"] == "subordinate")
     own_network = level == CONTAINER and bridged
     present = {
         Feature.NAMESPACES: namespaces,
         Feature.USER_IDS: root or namespaces,
-        Feature.SUPPLEMENTAL_GROUPS: root,
+        Feature.SUPPLEMENTAL_GROUPS: all_ids,
         Feature.PRIVILEGES: administrator,
         Feature.MOUNT_PROPAGATION: administrator and capabilities["propagation"] == "shared",
-        Feature.IPC_SYSCTLS: root and namespaces,
+        Feature.IPC_SYSCTLS: all_ids and namespaces,
         Feature.NETWORK_NAMESPACE: own_network,
         Feature.OWN_PORTS: own_network or bool(capabilities.get("redirects_sockets")),
         Feature.SCTP: False,

@@ -1,4 +1,4 @@
-"""Gives a container the user and the program paths of its mapped image.
+"""Gives a container the user, variables, project and program paths of its mapped image.
 
 With a mount namespace, each absolute path exists as a file, so that scripts find it too. A compiled
 program is mounted there, which also works if the container could not reach the original, such as in
@@ -11,8 +11,38 @@ import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
-from podling.node.images.mapped_images import MappedImage
+from podling.node.images.mapped_images import MappedImage, substitute
+from podling.node.runtime.cri import container_process, mapped_projects
+from podling.node.runtime.cri.images import ImageTable
+from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
+
+
+def apply(table: ImageTable, record: ContainerRecord, sandbox: SandboxRecord, folder: Path) -> None:
+    """Complete the record of a container whose image is mapped. Raises CriError, OSError."""
+    config, name = record.config, record.config.image.image
+    image = table.mapped(name)
+    # Without root, only a user namespace can show another user.
+    if rootless.is_real_root() or sandbox.isolated:
+        set_user(image, config)
+    _set_variables(image, config)
+    record.venv = image.venv
+    mapped_projects.check(image, name)
+    mapped_projects.set_working_directory(image, config)
+    paths = table.paths(name, container_process.variables(config))
+    record.program_paths = mount_paths(paths, config, folder) if sandbox.isolated else paths
+    if sandbox.isolated:
+        mapped_projects.mount(image, config, folder)
+    if config.command or len(image) == 0:
+        record.argv = substitute(record.argv, record.program_paths)
+
+
+def _set_variables(image: MappedImage, config: cri.ContainerConfig) -> None:
+    own = container_process.variables(config)
+    for name, value in image.env.items():
+        if name not in own:
+            config.envs.add(key=name, value=os.fsencode(value))
 
 
 def set_user(image: MappedImage, config: cri.ContainerConfig) -> None:

@@ -101,6 +101,8 @@ class RecordFiles:
             "seccomp": record.seccomp,
             "image_volumes": record.image_volumes,
             "program_paths": record.program_paths,
+            "venv": record.venv,
+            "as_node_user": record.as_node_user,
         }
         write_json(self.record_path(record.sandbox_id, record.id), values)
 
@@ -179,6 +181,8 @@ def _container(path: Path, sandbox_id: str) -> ContainerRecord:
             seccomp=str(values.get("seccomp", "")),
             image_volumes=dict(values.get("image_volumes", {})),
             program_paths=dict(values.get("program_paths", {})),
+            venv=str(values.get("venv", "")),
+            as_node_user=bool(values.get("as_node_user")),
         )
     except (KeyError, TypeError, ValueError, DecodeError) as error:
         raise damaged(path, f"{type(error).__name__}: {error}") from None

@@ -85,3 +85,7 @@ class ContainerRecord:
     """Mount point -> the layers of the image that is mounted there."""
     program_paths: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Maps the first word of a command to the words that replace it, for a mapped image."""
+    venv: str = ""
+    """The virtual environment of a mapped image, whose programs come first on PATH."""
+    as_node_user: bool = False
+    """See `ProcessSpec.as_node_user`."""

@@ -20,7 +20,7 @@ from podling.node.images.registry_settings import RegistrySettings
 from podling.node.network.pod_network import PodNetwork
 from podling.node.runtime.cri import rpc
 from podling.node.runtime.cri.container_calls import ContainerCalls
-from podling.node.runtime.cri.container_images import ContainerImages
+from podling.node.runtime.cri.container_images import ContainerImages, StandInRules
 from podling.node.runtime.cri.container_process import DEFAULT_ENVIRONMENT
 from podling.node.runtime.cri.events import EventStream
 from podling.node.runtime.cri.image_calls import ImageCalls
@@ -70,6 +70,7 @@ class RuntimeConfig:
     """The directory with the logs of all sandboxes, even those recorded before it was moved."""
     shim_timeout: float = 5.0
     """Seconds to wait for the shim when starting."""
+    stand_ins: StandInRules = field(default_factory=StandInRules)
 
 
 class RuntimeServer:
@@ -152,6 +153,7 @@ class RuntimeServer:
             Puller(store, remover, self._config.registries),
             self._has_mount_namespaces,
             {**DEFAULT_ENVIRONMENT, **self._config.environment}["PATH"],
+            self._config.stand_ins,
         )
         containers = ContainerCalls(
             table, self._shim, images, self._ids, self._config.environment, self._streaming,

@@ -1,9 +1,12 @@
 """Programs of the node that stand in for Docker's official images, where those cannot be used.
 
-    catalogue      which images, what they run, and which packages have the programs: pure
-    relocation     paths of volumes for containers without a mount namespace: pure
-    stand_in       finds the programs and gives one container the image's files
-    files/NAME/    those files, at their paths in the image; `@PROGRAM@` is the program found
+    catalogue        which images, what they run, and which packages have the programs: pure
+    relocation       paths of volumes for containers without a mount namespace: pure
+    stand_in         finds the programs and gives one container the image's files
+    sleeping         which commands ignore SIGTERM in BusyBox: pure
+    versions         compares a program's version with the tag
+    written_volumes  the volumes with a stand-in's data, which keep the real image away
+    files/NAME/      those files, at their paths in the image; `@PROGRAM@` is the program found
 
 What an image does is taken from its page on Docker Hub.
 """

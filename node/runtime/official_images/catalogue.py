@@ -19,6 +19,13 @@ class OfficialImage:
     """Names or glob patterns of its main program; the first that the node has is used."""
     packages: tuple[str, str] | None = None
     """The Debian and Fedora packages of the main program; None if the image works without it."""
+    version_option: str = ""
+    """The option with which the main program prints its version."""
+    switches_users: bool = False
+    """Whether the real image needs several user IDs to start."""
+    data_directory: str = ""
+    """Where a database keeps its data, unless the variable `data_variable` says otherwise."""
+    data_variable: str = ""
     links: Mapping[str, str] = field(default_factory=dict)
     """The image's symlinks, each to the first of its colon-separated targets that exists."""
     borrowed: tuple[str, ...] = ()
@@ -64,13 +71,20 @@ _IMAGES = (
         OfficialImage(name, ("sh",), programs=("busybox",), links=_APPLETS)
         for name in ("alpine", "busybox")
     ),
-    OfficialImage("python", ("python3",), programs=("python3",), packages=("python3", "python3")),
+    OfficialImage(
+        "python",
+        ("python3",),
+        programs=("python3",),
+        packages=("python3", "python3"),
+        version_option="--version",
+    ),
     OfficialImage(
         "node",
         ("node",),
         ENTRYPOINT,
         programs=("node",),
         packages=("nodejs", "nodejs"),
+        version_option="--version",
         account=("node", 1000),
     ),
     OfficialImage(
@@ -79,6 +93,8 @@ _IMAGES = (
         ENTRYPOINT,
         programs=("nginx",),
         packages=("nginx", "nginx"),
+        version_option="-v",
+        switches_users=True,
         stop_signal="SIGQUIT",
         account=("nginx", 101),
         directories=("/etc/nginx", "/usr/share/nginx/html", "/var/cache/nginx", "/var/log/nginx"),
@@ -96,6 +112,8 @@ _IMAGES = (
         ("httpd-foreground",),
         programs=("apache2", "httpd"),
         packages=("apache2-bin", "httpd-core"),
+        version_option="-v",
+        switches_users=True,
         working_directory="/usr/local/apache2",
         stop_signal="SIGWINCH",
         account=("www-data", 33),
@@ -109,6 +127,9 @@ _IMAGES = (
         ENTRYPOINT,
         programs=("redis-server", "valkey-server"),
         packages=("redis-server", "redis"),
+        version_option="--version",
+        switches_users=True,
+        data_directory="/data",
         working_directory="/data",
         account=("redis", 999),
         volumes=("/data",),
@@ -119,6 +140,10 @@ _IMAGES = (
         ENTRYPOINT,
         programs=("/usr/lib/postgresql/*/bin/postgres", "/usr/pgsql-*/bin/postgres", "postgres"),
         packages=("postgresql", "postgresql-server"),
+        version_option="--version",
+        switches_users=True,
+        data_directory="/var/lib/postgresql/data",
+        data_variable="PGDATA",
         environment={
             "LANG": "C.UTF-8",
             "PGDATA": "/var/lib/postgresql/data",

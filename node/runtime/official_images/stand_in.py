@@ -16,6 +16,7 @@ from pathlib import Path, PurePath
 from typing import Final
 
 from podling.aiokit.file_trees import remove_tree, walk
+from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import OfficialImage
 from podling.node.runtime.official_images.relocation import Relocation
@@ -64,7 +65,11 @@ class StandIn:
         self._program = find_program(image, config.image.image, search_path)
         self._own = (*image.directories, *image.volumes)
         security = config.linux.security_context
-        self._user = security.run_as_user.value if security.HasField("run_as_user") else os.getuid()
+        self._user = (
+            security.run_as_user.value
+            if security.HasField("run_as_user")
+            else rootless.machine_uid()
+        )
         config.working_dir = config.working_dir or image.working_directory
         if image.stop_signal and not config.stop_signal:
             config.stop_signal = cri.Signal.Value(image.stop_signal)
@@ -191,7 +196,7 @@ class StandIn:
         below = ((each.name, each.parent) for each in walk(self._root) if each.is_directory)
         for name, parent in itertools.chain(below, [(str(self._root), None)]):
             os.chmod(name, 0o755, dir_fd=parent)
-            if os.getuid() == 0:
+            if rootless.is_real_root():
                 os.chown(name, self._user, -1, dir_fd=parent)
         if not self._at("/bin").exists():
             return

@@ -25,9 +25,10 @@ import signal
 import socket
 import stat
 import termios
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NoReturn
 
+from podling.node import rootless
 from podling.node.runtime.shim import linux, resources
 from podling.node.runtime.shim.isolation import privileges
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
@@ -72,6 +73,8 @@ class Child:
 
 def fork(plan: ChildPlan) -> Child:
     """Fork a child that sets itself up and waits to exec. Raises OSError if the fork fails."""
+    if plan.namespaces is not None:
+        plan = replace(plan, spec=plan.namespaces.prepare())
     status_read, status_write = os.pipe2(os.O_CLOEXEC)
     go_read, go_write = os.pipe2(os.O_CLOEXEC)
     pid_read, pid_write = os.pipe2(os.O_CLOEXEC)
@@ -118,7 +121,7 @@ def _set_up_and_exec(
     code = EXIT_SETUP
     message = ""
     # Ask now: inside a user namespace, the ID no longer shows whether the node runs as root.
-    is_root = os.getuid() == 0
+    has_ids = rootless.is_real_root() or (rootless.is_active() and plan.namespaces is not None)
     try:
         if plan.namespaces is not None and (sibling := plan.namespaces.fork()):
             os.write(pid_pipe, b"%d" % sibling)
@@ -144,7 +147,7 @@ def _set_up_and_exec(
         if plan.namespaces is not None and any(map(_is_shim, _candidates(plan.spec))):
             raise OSError(errno.EACCES, "the command resolves to the runtime's own executable")
         linux.forbid_tracing()  # This copy of the shim's memory has other pods' secrets.
-        privileges.drop(plan.spec, switch_user=is_root)
+        privileges.drop(plan.spec, switch_user=has_ids)
         code, message = _exec(plan.spec)
     except BaseException as error:  # noqa: BLE001 - the last frame of this process
         message = linux.describe(error)
@@ -160,7 +163,9 @@ def _isolate(plan: ChildPlan, kept: list[int]) -> None:
     """Connect the standard streams, and enter the container's root if it has one."""
     user = plan.spec.user or 0
     if plan.namespaces is not None:
-        user += plan.namespaces.sandbox.spec.host_uid  # The same user, as the node sees it.
+        user = plan.namespaces.sandbox.node_uid(plan.spec)
+    elif rootless.is_active():
+        linux.unshare_user(rootless.machine_uid(), 0)  # It is a plain process of the node's user.
     for number, fd in enumerate((plan.stdin, plan.stdout, plan.stderr)):
         os.dup2(fd, number)
         own = plan.spec.terminal or stat.S_ISFIFO(os.fstat(fd).st_mode)

@@ -5,12 +5,15 @@ there would be slow and could deadlock. Every function raises `OSError` with the
 Numbers: linux/prctl.h, linux/sched.h, linux/mount.h, linux/capability.h.
 """
 
+import contextlib
 import ctypes
+import errno
 import gc
 import os
 import signal
 import struct
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from typing import NoReturn
 
 PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
@@ -159,6 +162,36 @@ def unshare_user(user: int, group: int) -> None:
     outside = os.getuid(), os.getgid()
     unshare(CLONE_NEWUSER)
     map_one_user("self", (user, group), outside)
+
+
+@contextlib.contextmanager
+def new_user_namespace() -> Iterator[int]:
+    """Yield the PID of a child in a new user namespace that has no IDs yet. Raises OSError."""
+    (ready, report), (wait, done) = os.pipe(), os.pipe()
+    with contextlib.ExitStack() as stack:
+        for descriptor in (ready, wait, done):
+            stack.callback(os.close, descriptor)
+        try:
+            if (pid := fork()) == 0:
+                _hold_user_namespace(report, wait)
+        finally:
+            os.close(report)
+        stack.callback(os.waitpid, pid, 0)
+        stack.callback(os.kill, pid, signal.SIGKILL)
+        if not os.read(ready, 1):
+            raise PermissionError(errno.EPERM, "this user may not create user namespaces")
+        yield pid
+
+
+def _hold_user_namespace(report: int, wait: int) -> NoReturn:
+    try:
+        close_all_but([report, wait])
+        unshare(CLONE_NEWUSER)
+        unshare(CLONE_NEWUTS)  # Ubuntu's AppArmor allows the first call, but then no capability.
+        os.write(report, b"1")
+        os.read(wait, 1)
+    finally:
+        os._exit(0)
 
 
 def map_one_user(process: str, inside: tuple[int, int], outside: tuple[int, int]) -> None:

@@ -26,6 +26,9 @@ from typing import Any, Literal
 VERSION = 7
 """The protocol version, raised with every incompatible change. Both sides require a match."""
 
+_OPTIONAL = frozenset({"as_node_user"})
+"""Fields that are sent only if set, because an earlier shim of this version does not know them."""
+
 FRAME_LIMIT = 64 * 1024 * 1024
 """The largest frame in bytes; it fits an exec response with 16 MiB of each output in base64."""
 
@@ -151,6 +154,8 @@ class ProcessSpec:
     """User id to run as; None: the shim's own."""
     group: int | None = None
     groups: tuple[int, ...] = ()
+    as_node_user: bool = False
+    """With subordinate IDs, whether `user` is only another number for the node's own user."""
     no_new_privileges: bool = False
     withheld: tuple[int, ...] = ()
     """The numbers of the capabilities(7) that the process can never have, even as root."""
@@ -275,7 +280,11 @@ def encode(message: dict[str, Any]) -> bytes:
 
 
 def _fields(value: Any) -> dict[str, Any]:
-    return {name: getattr(value, name) for name in value.__slots__}
+    return {
+        name: getattr(value, name)
+        for name in value.__slots__
+        if name not in _OPTIONAL or getattr(value, name)
+    }
 
 
 def body_size(header: bytes) -> int:

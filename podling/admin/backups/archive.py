@@ -43,6 +43,7 @@ from podling.cluster.network.cluster_network import ClusterNetwork
 from podling.cluster.private_files import write_private
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import Cluster, store_of
+from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import reported
 from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
 from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
@@ -224,6 +225,7 @@ def restore(
     with _scratch(layout) as scratch:
         _extract(path, scratch, passphrase)
         former = cluster_file.load(scratch / SETTINGS)
+        id_mode.settle(layout, spec.user_ids)
         spec, rng = inheritance.shape(spec, former, given), ids.system_rng()
         with contextlib.closing(ClusterNetwork(layout, rng, lambda _: None)) as network:
             cluster, listener = cluster_spec.design(spec, rng, network, former)

@@ -32,6 +32,7 @@ from podling.cluster.network.cluster_network import ClusterNetwork
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
+from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import Deadline
 
 PROBE_SECONDS = 8.0
@@ -111,6 +112,7 @@ def join(
     offer = _request(registrar, server, "/v1/join", request, deadline)
     for name, text in {**offer.files, "ca.crt": hello.authority}.items():
         write_private(layout.pki / name, text, durable=True)
+    id_mode.settle(layout)
     roster.save(offer.roster, layout)
     admitted = offer.roster.named(machine.name)
     cluster_file.save(membership.on_machine(cluster, admitted, joined=True), layout.cluster_file)

@@ -28,14 +28,21 @@ from podling.controlplane.controllers import selection
 from podling.node.images.registry_settings import RegistrySettings
 
 AUTO_NETWORK = "auto"
+AUTO_IDS, SUBORDINATE_IDS, SINGLE_ID = USER_IDS = "auto", "subordinate", "single"
+STAND_INS_FALLBACK, STAND_INS_FIRST = STAND_INS = "fallback", "first"
+IF_NOT_STORED = {"stand_ins": STAND_INS_FIRST, "sleep_ignores_sigterm": False}
+"""The values that keep a cluster's behavior if its `cluster.yaml` is older than these settings."""
 HOLLOW_NODES_MAX = 20_000
 DEFAULTS_WITH_ADVERTISE = {"replicas": 1, "nodes": 1, "timings": "machines"}
 POD_ENCRYPTIONS = "none", "tls"
 
 
-def _check_pod_encryption(value: str) -> None:
-    if value not in POD_ENCRYPTIONS:
-        raise ValueError(f"must be {' or '.join(POD_ENCRYPTIONS)}")
+def _one_of(choices: tuple[str, ...]) -> Callable[[str], None]:
+    def check(value: str) -> None:
+        if value not in choices:
+            raise ValueError(f"must be {' or '.join(choices)}")
+
+    return check
 
 
 def _read_scheduler_config(path: Path | str, say: Callable[[str], None]) -> str | None:
@@ -70,11 +77,21 @@ class CreationSettings:
     network: str = setting(
         AUTO_NETWORK,
         Section.NETWORK,
-        "Address range of pods and Services. A private /16 gives each pod a network namespace and "
-        "needs root; 'loopback' gives each pod a loopback address; 'auto' picks a private range "
-        "where that works, and 'loopback' elsewhere.",
+        "Address range of pods and Services. A private /16 gives each pod a network namespace, and "
+        "without root needs subordinate IDs and pasta or slirp4netns; 'loopback' gives each pod a "
+        "loopback address; 'auto' picks a private range where that works for root, and 'loopback' "
+        "elsewhere.",
         metavar="auto|loopback|CIDR",
         current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
+    )
+    user_ids: str = setting(
+        AUTO_IDS,
+        Section.NETWORK,
+        "User and group IDs of pods without root: the user's ranges in /etc/subuid and "
+        "/etc/subgid, or only the user's own ID. 'auto' gives a new cluster the ranges if they "
+        "work. A stopped cluster can be switched to 'subordinate', but not back.",
+        choices=USER_IDS,
+        check=_one_of(USER_IDS),
     )
     advertise: str = setting(
         "",
@@ -276,7 +293,7 @@ class Settings:
         "How to encrypt pod traffic between machines in a private network. With --network "
         "loopback, it always uses TLS. All machines need the same value.",
         choices=POD_ENCRYPTIONS,
-        check=_check_pod_encryption,
+        check=_one_of(POD_ENCRYPTIONS),
         restarts=Restart.NODES,
     )
     shared_volumes: str = setting(
@@ -353,6 +370,22 @@ class Settings:
         "Comma-separated URLs of an etcd cluster to use instead of the built-in store.",
         metavar="URL,...",
         works_in_memory=False,
+    )
+    stand_ins: str = setting(
+        STAND_INS_FALLBACK,
+        Section.NETWORK,
+        "When a node without root runs a program of the machine for an official image such as "
+        "postgres: only if it cannot pull or run the image, or without trying to pull it.",
+        choices=STAND_INS,
+        check=_one_of(STAND_INS),
+        restarts=Restart.NODES,
+    )
+    sleep_ignores_sigterm: bool = setting(
+        True,
+        Section.NETWORK,
+        "Let `sleep` in the stand-ins for busybox and alpine use its whole grace period, as it "
+        "does in those images.",
+        restarts=Restart.NODES,
     )
 
 

@@ -179,19 +179,28 @@ def _subjects(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
     yield KUBELET_CLIENT, Subject("kube-apiserver-kubelet-client", [MASTERS])
     service = str(ipaddress.ip_network(cluster.service_network)[1])
     for replica in cluster.replicas:
-        addresses = [replica.address, cluster.api_address, "127.0.0.1", service]
+        addresses = [
+            *_addresses(cluster, replica.address),
+            cluster.api_address,
+            "127.0.0.1",
+            service,
+        ]
         names = [replica.name, *API_HOST_NAMES]
         yield replica.name, Subject(replica.name, [REPLICAS], addresses, names)
     if cluster.hollow_nodes:
         yield HOLLOW_NODES, Subject("podling:hollow-nodes")
     for node in cluster.nodes:
-        yield node.name, _node(node.name, node.address)
+        yield node.name, _node(node.name, *_addresses(cluster, node.address))
     if cluster.machine is not None:
         yield AGENT, _agent(cluster.machine, registrar=True)
 
 
-def _node(name: str, address: str) -> Subject:
-    return Subject(f"system:node:{name}", ["system:nodes"], [address], [name])
+def _addresses(cluster: Cluster, address: str) -> list[str]:
+    return [address, cluster.forwarded_address(address)] if cluster.rootless_network else [address]
+
+
+def _node(name: str, *addresses: str) -> Subject:
+    return Subject(f"system:node:{name}", ["system:nodes"], list(addresses), [name])
 
 
 def _agent(machine: Machine | MachineEntry, *, registrar: bool) -> Subject:

@@ -12,7 +12,8 @@ On Linux all of 127.0.0.0/8 is the machine's own, so each cluster gets a /16 of 
     127.x.255.n        replica n
 
 A private network (`cluster_network`) is divided in the same way. The API server's shared listener
-stays in 127.0.0.0/8 even then, where clients use no HTTP proxy.
+stays in 127.0.0.0/8 even then, where clients use no HTTP proxy. Without root, the rest of that
+127.x.0.0/16 is forwarded to the private network.
 """
 
 import random
@@ -25,6 +26,7 @@ from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from podling.cluster.errors import LauncherError
 from podling.cluster.network import recent_networks
 from podling.cluster.state.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
+from podling.node import rootless
 
 API_PORT = 6443
 PEER_PORT = 2380
@@ -64,13 +66,20 @@ def design(
         api_port=API_PORT,
         dns_address=f"{prefix}.0.10",
         timings=timings,
-        replicas=tuple(
-            _replica(f"replica-{n}", f"{prefix}.255.{n}", new_id()) for n in range(1, replicas + 1)
-        ),
-        nodes=tuple(_node(f"node-{n}", f"{prefix}.254.{n}") for n in range(1, nodes + 1)),
+        replicas=(),
+        nodes=(),
+        rootless_network=not prefix.startswith("127.") and not rootless.is_real_root(),
         enforces_admission=former is None or former.enforces_admission,
         enforces_network_policies=former is None or former.enforces_network_policies,
         default_ingress_class=former is None or former.default_ingress_class,
+    )
+    cluster = replace(
+        cluster,
+        replicas=tuple(
+            _replica(cluster, f"replica-{n}", f"{prefix}.255.{n}", new_id())
+            for n in range(1, replicas + 1)
+        ),
+        nodes=tuple(_node(cluster, f"node-{n}", f"{prefix}.254.{n}") for n in range(1, nodes + 1)),
     )
     return cluster, listener
 
@@ -80,12 +89,14 @@ def another_node(cluster: Cluster) -> NodeEntry:
     taken = {node.name for node in cluster.nodes}
     number = next(n for n in range(1, 255) if f"node-{n}" not in taken)
     address = f"{cluster.network.rpartition('.0.0/')[0]}.254.{number}"
-    return replace(_node(f"node-{number}", address), autoscaled=True)
+    return replace(_node(cluster, f"node-{number}", address), autoscaled=True)
 
 
 def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
     """Return the entry for a machine's only node, at the address that the machine advertises."""
-    return replace(_node(name, cluster.api_address), address=address, kubelet_port=KUBELET_PORT)
+    return replace(
+        _node(cluster, name, cluster.api_address), address=address, kubelet_port=KUBELET_PORT
+    )
 
 
 def grpc_target(cluster: Cluster) -> str:
@@ -115,23 +126,25 @@ def _listen_anywhere(rng: random.Random) -> socket.socket:
     )
 
 
-def _replica(name: str, address: str, member_id: int) -> ReplicaEntry:
+def _replica(cluster: Cluster, name: str, address: str, member_id: int) -> ReplicaEntry:
+    on_machine = cluster.forwarded_address(address)
     return ReplicaEntry(
         name=name,
         member_id=member_id,
         address=address,
-        api_port=_free_port(address, API_PORT),
-        peer_port=_free_port(address, PEER_PORT),
-        grpc_port=_free_port(address, GRPC_PORT),
+        api_port=_free_port(on_machine, API_PORT),
+        peer_port=_free_port(on_machine, PEER_PORT),
+        grpc_port=_free_port(on_machine, GRPC_PORT),
     )
 
 
-def _node(name: str, address: str) -> NodeEntry:
+def _node(cluster: Cluster, name: str, address: str) -> NodeEntry:
+    has_dns_port = cluster.rootless_network or is_free(address, DNS_PORT)
     return NodeEntry(
         name=name,
         address=address,
-        kubelet_port=_free_port(address, KUBELET_PORT),
-        dns_port=DNS_PORT if is_free(address, DNS_PORT) else DNS_PORT_UNPRIVILEGED,
+        kubelet_port=_free_port(cluster.forwarded_address(address), KUBELET_PORT),
+        dns_port=DNS_PORT if has_dns_port else DNS_PORT_UNPRIVILEGED,
     )
 
 

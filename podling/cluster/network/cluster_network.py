@@ -2,11 +2,11 @@
 
 The choice is made once, at creation, since objects and certificates contain addresses. A private
 network exists on the machine as long as `podling up` or any process of the cluster holds it.
+Without root, it is in a namespace that those processes enter, and `podling up` stays outside.
 """
 
 import contextlib
 import functools
-import os
 import random
 from collections.abc import Callable
 from ipaddress import IPv4Network
@@ -16,7 +16,9 @@ from podling.cluster.config.settings import AUTO_NETWORK
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.network import recent_networks
+from podling.cluster.user_ids import user_namespace
 from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.node import rootless
 from podling.node.network import preflight, shared_router
 from podling.node.network.router import Router
 
@@ -30,6 +32,7 @@ class ClusterNetwork:
     """Keeps a cluster's private network in existence, until `close`."""
 
     def __init__(self, layout: Layout, rng: random.Random, say: Callable[[str], None]) -> None:
+        self._layout = layout
         self._folder = _folder(layout)
         self._rng = rng
         self._say = say
@@ -40,8 +43,11 @@ class ClusterNetwork:
 
         `wanted`: AUTO, LOOPBACK or a private /16. Raises LauncherError if that one does not work.
         """
-        if wanted == LOOPBACK or (wanted == AUTO and os.geteuid() != 0):
+        if wanted == LOOPBACK or (wanted == AUTO and not rootless.is_real_root()):
             return ""
+        if is_rootless(wanted):
+            trial = functools.partial(_try_rootless, _parse_network(wanted), self._folder)
+            return user_namespace.call(self._layout, trial)
         try:
             return self._any() if wanted == AUTO else self._prove(_parse_network(wanted))
         except OSError as error:
@@ -53,10 +59,15 @@ class ClusterNetwork:
             return ""
 
     def prove(self, network: str) -> str:
-        """Like `choose`, but for the given network of a cluster that this machine joins or
-        restores.
-        """
-        return network if IPv4Network(network).is_loopback else self.choose(network)
+        """Like `choose`, but for the given network of a cluster that this machine joins."""
+        if IPv4Network(network).is_loopback:
+            return network
+        if is_rootless(network):
+            raise LauncherError(
+                f"`podling join` needs root for the cluster's private network {network}; "
+                f"run as root, or make the cluster with --network {LOOPBACK}"
+            )
+        return self.choose(network)
 
     def hold(self, network: str) -> None:
         """Set up the network that the cluster has, unless it is there. Raises LauncherError."""
@@ -99,9 +110,26 @@ class ClusterNetwork:
 def router(layout: Layout, network: str) -> Router | None:
     """Return the network's router, held until this process exits; None in loopback mode.
 
-    Raises LauncherError.
+    Without root, the calling thread leaves the machine's network. Raises LauncherError.
     """
     return _acquire_once(_folder(layout), network)
+
+
+def is_rootless(wanted: str) -> bool:
+    """Return whether an ordinary user asks for a private network. Raises LauncherError."""
+    if wanted in (AUTO, LOOPBACK):
+        return False
+    _parse_network(wanted)
+    return not rootless.is_real_root()
+
+
+def enter(layout: Layout) -> None:
+    """Move this process, which must have one thread, into the cluster's rootless network, if it
+    has one and is running. Raises LauncherError.
+    """
+    if user_namespace.is_outside(layout) and _folder(layout).exists():
+        user_namespace.enter(layout)
+        shared_router.enter_host(_folder(layout))
 
 
 def check_pool(text: str) -> None:
@@ -123,6 +151,17 @@ def _parse_network(text: str) -> IPv4Network:
     raise LauncherError(
         f"--network {text}: expected {AUTO}, {LOOPBACK} or a private /16, such as 10.44.0.0/16"
     )
+
+
+def _try_rootless(network: IPv4Network, folder: Path) -> str:
+    """Prove that the kernel lets a user set up the network. The caller cannot leave it."""
+    try:
+        with contextlib.closing(shared_router.acquire(network, folder)) as trial:
+            shared_router.check_sharing(folder)
+            preflight.check(trial)
+    except OSError as error:
+        raise _unavailable(str(network), error) from None
+    return str(network)
 
 
 def _folder(layout: Layout) -> Path:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import yaml
 
 from podling.cluster.config import image_policy_file, ingress_ports
-from podling.cluster.config.settings import HOLLOW_NODES_MAX, STORED, Settings
+from podling.cluster.config.settings import HOLLOW_NODES_MAX, IF_NOT_STORED, STORED, Settings
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
@@ -24,6 +24,7 @@ from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
+from podling.node import rootless
 from podling.node.images.registry_settings import RegistrySettings
 
 if TYPE_CHECKING:
@@ -37,6 +38,8 @@ HOLLOW_NODES = "hollow-nodes"
 HOLLOW_LABEL = "podling.io/hollow"
 AGENT = "machine"
 """The name of the machine agent's process, and of its certificate."""
+NETWORK = "network"
+"""The name of the process that connects an ordinary user's private network to the machine."""
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be divided among Services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
@@ -136,6 +139,8 @@ class Cluster(Settings):
     """False in a cluster of a version without an Ingress controller, where another controller may
     be serving the Ingresses that have no class.
     """
+    rootless_network: bool = False
+    """Whether the network is an ordinary user's private one, to which the machine has no route."""
 
     @property
     def api_url(self) -> str:
@@ -203,6 +208,7 @@ class Cluster(Settings):
     def process_names(self) -> tuple[str, ...]:
         """Every process of the cluster, in the order in which they are started."""
         return (
+            *([NETWORK] if self.rootless_network else []),
             *(store_of(replica.name) for replica in self.stores),
             *(replica.name for replica in self.replicas),
             *([AGENT] if self.machine else []),
@@ -224,6 +230,24 @@ class Cluster(Settings):
     @property
     def hollow_node_names(self) -> tuple[str, ...]:
         return tuple(f"hollow-{number}" for number in range(1, self.hollow_nodes + 1))
+
+    def forwarded_address(self, address: str) -> str:
+        """Return the address at which the machine reaches a server of the cluster.
+
+        That differs only in a rootless network, whose 10.44.a.b is forwarded from 127.x.a.b.
+        """
+        prefix = self.network.removesuffix("0.0/16")
+        if not self.rootless_network or not address.startswith(prefix):
+            return address
+        return self.api_address.removesuffix("0.1") + address.removeprefix(prefix)
+
+    def reachable_address(self, address: str) -> str:
+        """Like `forwarded_address`, but unchanged for a process in the cluster's namespaces."""
+        return address if rootless.is_active() else self.forwarded_address(address)
+
+    def reachable(self, entry: "Entry") -> "Entry":
+        """Return a replica or node with the address at which this process reaches it."""
+        return dataclasses.replace(entry, address=self.reachable_address(entry.address))
 
     def replica(self, name: str) -> ReplicaEntry:
         return _named(self.replicas, name)
@@ -328,7 +352,7 @@ def _cluster(content: dict[str, Any]) -> Cluster:
         if not isinstance(algorithms, list | tuple) or not isinstance(oidc.required_claims, dict):
             raise ValueError("oidc.signing_algs must be a list, and oidc.required_claims a map")
         parts["oidc"] = dataclasses.replace(oidc, signing_algs=tuple(algorithms))
-    return _build(Cluster, content | parts, "")
+    return _build(Cluster, IF_NOT_STORED | content | parts, "")
 
 
 def _build(part: type[Part], content: Any, prefix: str) -> Part:
@@ -385,5 +409,7 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
+    if not cluster.rootless_network:  # Running processes of an earlier version would refuse it.
+        del content["rootless_network"]
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     write_private(path, yaml.dump(content, Dumper=dumper, sort_keys=False), durable=True)

@@ -49,7 +49,8 @@ def _ask(
 ) -> list[Fault]:
     """The rules are in the store, so without a majority this warns and returns nothing."""
     hit = {member_of(fault.target) for fault in others}
-    running = [each for each in launcher.load().replicas if launcher.pid(each.name)]
+    cluster = launcher.load()
+    running = [cluster.reachable(each) for each in cluster.replicas if launcher.pid(each.name)]
     if not running:
         return []
     replica = min(running, key=lambda each: each.name in hit)

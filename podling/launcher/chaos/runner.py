@@ -106,7 +106,10 @@ class _Run:
         self._say("\n".join([f"the schedule of seed {self._seed}:", *map(str, episodes), ""]))
         self._warn_of_bare_pods()
         clients = workload.Workload(
-            self._probe, cluster.replicas, self._namespace, Random(self._seed)
+            self._probe,
+            tuple(map(cluster.reachable, cluster.replicas)),
+            self._namespace,
+            Random(self._seed),
         )
         with self._objects():
             with clients.running(self._service):
@@ -207,7 +210,7 @@ class _Run:
                     web = workload.deployment(IMAGE, self._pods)
                     self._request("POST", kinds.DEPLOYMENT.path(namespace), web)
                     made = self._request("POST", kinds.SERVICE.path(namespace), workload.service())
-                    self._service = made["spec"]["clusterIP"]
+                    self._service = self._cluster.reachable_address(made["spec"]["clusterIP"])
             except ProbeError as error:
                 raise ChaosError(f"cannot create the workload: {error.message}") from error
             if problem := self._wait_until_well(READY_SECONDS):

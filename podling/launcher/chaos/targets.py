@@ -170,8 +170,9 @@ class Targets:
         def ask(entry: ReplicaEntry) -> Any:
             if any(map(self._launcher.is_paused, (entry.name, store_of(entry.name)))):
                 return None
+            address = cluster.reachable(entry).address
             try:
-                return probe.get_json(entry.address, entry.api_port, path, REPLICA_SECONDS)
+                return probe.get_json(address, entry.api_port, path, REPLICA_SECONDS)
             except ProbeError:
                 return None
 

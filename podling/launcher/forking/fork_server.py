@@ -10,7 +10,7 @@ its start.
 
 Protocol: one request a connection, a line of JSON each way; `listen` answers with a descriptor,
 of which the fork server keeps a copy for the next client, until all its clients have sent
-`release` or have ended.
+`release` or have ended. A client in another network sends an unbound socket with its request.
 
     {"op": "start", "name": "replica-1"}                  {"pid": 4711}
     {"op": "listen", "address": "127.23.0.9", "port": 80} {} and a listening socket
@@ -206,16 +206,20 @@ class ForkServer:
 
     def _accept(self, server: socket.socket) -> None:
         connection, _ = server.accept()
-        with connection:
+        with connection, contextlib.ExitStack() as received:
             # Requests are served one at a time, so a silent client would block all others.
             connection.settimeout(REQUEST_SECONDS)
             try:
-                request = json.loads(_read_line(connection))
+                start, descriptors, _, _ = socket.recv_fds(connection, REQUEST_MAX, 1)
+                unbound = None
+                if descriptors:
+                    unbound = received.enter_context(socket.socket(fileno=descriptors[0]))
+                request = json.loads(_read_line(connection, start))
                 _check_protocol(request)
                 if request["op"] == "credentials":
                     self._ensure_credentials(connection)
                     return
-                answer, descriptor = self._handle(request, _peer(connection))
+                answer, descriptor = self._handle(request, _peer(connection), unbound)
             except OSError as error:
                 answer = {"error": error.strerror or str(error), "errno": error.errno}
                 descriptor = None
@@ -229,7 +233,9 @@ class ForkServer:
                 else:
                     socket.send_fds(connection, [data], [descriptor])
 
-    def _handle(self, request: dict[str, Any], client: int) -> tuple[dict[str, Any], int | None]:
+    def _handle(
+        self, request: dict[str, Any], client: int, unbound: socket.socket | None
+    ) -> tuple[dict[str, Any], int | None]:
         """Return the response to the process `client`, and the descriptor to send with it."""
         match request["op"]:
             case "start":
@@ -238,7 +244,7 @@ class ForkServer:
                 return {"protocol": PROTOCOL, "restarting": self._restarts.pending}, None
             case "listen":
                 address, port = str(request["address"]), int(request["port"])
-                return {}, self._lent.lend(address, port, client).fileno()
+                return {}, self._lent.lend(address, port, client, unbound).fileno()
             case "release":
                 self._lent.release(str(request["address"]), int(request["port"]), client)
                 return {}, None
@@ -424,8 +430,8 @@ def _peer(connection: socket.socket) -> int:
     return pid
 
 
-def _read_line(connection: socket.socket) -> bytes:
-    data = bytearray()
+def _read_line(connection: socket.socket, start: bytes) -> bytes:
+    data = bytearray(start)
     while not data.endswith(b"\n"):
         piece = connection.recv(4096)
         if not piece:

@@ -45,12 +45,18 @@ class LentListeners:
         self._listeners: dict[tuple[str, int], socket.socket] = {}
         self._borrowers: dict[tuple[str, int], set[int]] = {}
 
-    def lend(self, address: str, port: int, borrower: int) -> socket.socket:
-        """Return the shared listener of an address for the process `borrower`. Raises OSError."""
+    def lend(
+        self, address: str, port: int, borrower: int, unbound: socket.socket | None = None
+    ) -> socket.socket:
+        """Return the shared listener of an address for the process `borrower`. Raises OSError.
+
+        A new listener is a copy of `unbound` if that is given, and so is in the same network.
+        """
         listener = self._listeners.get((address, port))
         if listener is None:
             # Shared, as the proxies keep their listener when a fork server is replaced.
-            listener = self._listeners[address, port] = listen(address, port, "TCP", shared=True)
+            listener = listen(address, port, "TCP", shared=True, unbound=unbound)
+            self._listeners[address, port] = listener
         self._borrowers.setdefault((address, port), set()).add(borrower)
         return listener
 

@@ -17,6 +17,7 @@ from typing import Any
 
 from podling.aiokit import addresses
 from podling.aiokit.relay.destinations import PortMap, SourceSockets
+from podling.node import rootless
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
 from podling.proxy.services.routing_table import Frontend
 
@@ -69,11 +70,20 @@ class SharedListeners:
             connection.setblocking(False)
             async with asyncio.timeout(TIMEOUT):
                 await loop.sock_connect(connection, str(self._path))
-                await loop.sock_sendall(connection, json.dumps(request).encode() + b"\n")
+                _send(connection, json.dumps(request).encode() + b"\n", frontend)
                 await _readable(connection)
             data, descriptors, _, _ = socket.recv_fds(connection, ANSWER_MAX, 1)
         answer: dict[str, Any] = json.loads(data or b'{"error": "the fork server gave no answer"}')
         return answer, descriptors
+
+
+def _send(connection: socket.socket, line: bytes, frontend: Frontend) -> None:
+    """Send a request, which is too short to block a new connection."""
+    if rootless.is_active():  # The fork server may be in another network than this process.
+        with socket.socket(addresses.family_of(frontend.address)) as unbound:
+            socket.send_fds(connection, [line], [unbound.fileno()])
+    else:
+        connection.sendall(line)
 
 
 def _shared_memory(path: Path, size: int) -> memoryview:

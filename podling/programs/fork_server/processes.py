@@ -1,5 +1,6 @@
 """The program of the fork server: loads programs, and forks the cluster's processes from them."""
 
+import contextlib
 import logging
 import os
 import socket
@@ -14,6 +15,7 @@ from podling import version
 from podling.aiokit import logs
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
+from podling.cluster.errors import LauncherError
 from podling.cluster.identity import credentials
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.layout import Layout
@@ -23,6 +25,7 @@ from podling.cluster.state.cluster_file import (
     STORE_SUFFIX,
     Cluster,
 )
+from podling.cluster.user_ids import user_namespace
 from podling.launcher.forking import (
     fork_server,
     preloading,
@@ -141,8 +144,11 @@ def serve(load_command: LoadCommand, root: Path, descriptors: Descriptors) -> in
         api_servers=cluster_file.load(layout.cluster_file).api_processes,
         tether=descriptors.tether,
     )
-    if server.serve() and all(map(node_mounts.release_node, layout.kubelet_directories())):
-        remove_tree(layout.root)
+    if server.serve():
+        with contextlib.suppress(LauncherError):
+            user_namespace.enter(layout)
+        if all(map(node_mounts.release_node, layout.kubelet_directories())):
+            remove_tree(layout.root)
     listener.close()  # first: without the lock held the address counts as free
     os.close(descriptors.lock)
     return 0

@@ -11,10 +11,12 @@ from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import (
     AGENT,
     HOLLOW_NODES,
+    NETWORK,
     SHIM_SUFFIX,
     STORE_SUFFIX,
     Cluster,
 )
+from podling.cluster.user_ids import user_namespace
 from podling.launcher.forking.preloading import fast_imports, without_system_authorities
 
 COLLECT_AFTER = (50_000, 20, 50)
@@ -31,10 +33,12 @@ Program = Callable[[Layout, Cluster, str, int | None], int]
 def run(layout: Layout, name: str, listener: socket.socket | None) -> int:
     """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
     cluster = cluster_file.load(layout.cluster_file)
+    user_namespace.enter(layout)
     program = load(cluster, name)
     gc.set_threshold(*COLLECT_AFTER)
     os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
-    cluster_network.router(layout, cluster.network)  # It lasts while any process does.
+    if name != NETWORK:  # That one first leaves a thread in the machine's network.
+        cluster_network.router(layout, cluster.network)  # It lasts while any process does.
     descriptor = listener.fileno() if listener and name in cluster.api_processes else None
     return program(layout, cluster, name, descriptor)
 
@@ -53,6 +57,9 @@ def load(cluster: Cluster, name: str) -> Program:
     elif name == AGENT:
         with fast_imports("machine"):
             from podling.programs.machine.process import run as program
+    elif name == NETWORK and cluster.rootless_network:
+        with fast_imports("network"):
+            from podling.programs.network.process import run as program
     elif name == HOLLOW_NODES:
         with fast_imports("hollow-nodes"):
             from podling.programs.node.hollow_nodes import run as program

@@ -4,6 +4,7 @@ separately.
 
 import os
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from prometheus_client import CollectorRegistry, ProcessCollector
@@ -14,6 +15,7 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.low_ports import actual_port
+from podling.cluster.config.settings import STAND_INS_FIRST
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
@@ -35,7 +37,9 @@ from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.restart_policy import DelayRange
 from podling.node.kubelet.shutdown.power_signal import PowerSignal
 from podling.node.network.pod_network import PodNetwork
+from podling.node.runtime.cri.container_images import StandInRules
 from podling.node.runtime.cri.runtime_server import RuntimeConfig, RuntimeServer
+from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from podling.programs.adapters.local_cloud_provider import ThisMachine
 from podling.programs.node.halt_server import HaltServer
 from podling.programs.node.network import NodeNetwork, internal_address, machine_address
@@ -83,11 +87,11 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     network = NodeNetwork(layout, cluster, node, machines, informers, events, stop.fail)
     metrics = CollectorRegistry()
     ProcessCollector(registry=metrics)
-    runtime = _runtime(layout, cluster, node, network.pods, clock)
+    runtime = _runtime(layout, cluster, node, network.pods, clock, lambda: kubelet.halt.is_held)
     watches = SharedWatches(
         transport, channel, user_agent=agent, request_timeout=timeout, links=faults.links
     )
-    kubelet = Kubelet(
+    kubelet: Kubelet = Kubelet(
         _kubelet_config(layout, cluster, node, runtime, machines),
         client,
         informers,
@@ -121,7 +125,12 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
 
 
 def _runtime(
-    layout: Layout, cluster: Cluster, node: NodeEntry, network: PodNetwork, clock: WallClock
+    layout: Layout,
+    cluster: Cluster,
+    node: NodeEntry,
+    network: PodNetwork,
+    clock: WallClock,
+    is_halting: Callable[[], bool],
 ) -> RuntimeServer:
     return RuntimeServer(
         RuntimeConfig(
@@ -133,6 +142,12 @@ def _runtime(
             images=ImageTable(layout),
             environment={"PATH": _search_path()},
             registries=cluster.registries,
+            stand_ins=StandInRules(
+                cluster.stand_ins == STAND_INS_FIRST,
+                WrittenVolumes(layout.volumes),
+                # `podling down` gains nothing by waiting for a `sleep`.
+                lambda: cluster.sleep_ignores_sigterm and not is_halting(),
+            ),
         ),
         network,
         clock,

@@ -7,8 +7,10 @@ from pathlib import Path
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.official_images import sleeping, versions
 from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
+from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 
 
 def stand_in(
@@ -51,3 +53,36 @@ def test_without_namespaces_paths_are_relocated_and_volumes_left_untouched(tmp_p
     assert (root / "etc/nginx/conf.d/a.conf").read_text() == f"root {root}/www;"
     assert (root / "www/a.conf").read_text() == "root /www;"
     assert [mount.container_path for mount in config.mounts] == ["/www/a.conf", "/unnamed"]
+
+
+@pytest.mark.parametrize(
+    ("tag", "differs"),
+    [("3", False), ("3.12-slim", False), ("latest", False), ("3.1", True), ("3.12.5", True)],
+)
+def test_a_version_is_compared_as_far_as_the_tag_gives_it(
+    tmp_path: Path, tag: str, differs: bool
+) -> None:
+    (tmp_path / "python3").write_text("#!/bin/sh\necho Python 3.12.4")
+    (tmp_path / "python3").chmod(0o755)
+    expected = f"{tmp_path}/python3 of this node has version 3.12.4, not {tag}" if differs else ""
+    assert versions.mismatch(IMAGES["python"], f"python:{tag}", str(tmp_path)) == expected
+
+
+def test_a_stand_in_s_data_counts_while_its_persistent_volume_exists(tmp_path: Path) -> None:
+    written, redis = WrittenVolumes(tmp_path), IMAGES["redis"]
+    scratch, volume = tmp_path / "kubelet/pods/1/volumes/scratch", tmp_path / "pvc-1"
+    scratch.mkdir(parents=True)
+    volume.mkdir()
+    written.add(redis, stand_in("redis", tmp_path, {"/data": scratch, "/logs": volume})[1])
+    assert not written.exist(redis)
+    written.add(redis, stand_in("redis", tmp_path, {"/data": volume})[1])
+    assert written.exist(redis) and not written.exist(IMAGES["postgres"])
+    volume.rmdir()
+    assert not written.exist(redis)
+
+
+def test_only_a_command_that_becomes_sleep_ignores_sigterm() -> None:
+    assert sleeping.is_sleep(["/bin/sleep", "600"])
+    assert sleeping.is_sleep(["sh", "-c", "echo up && sleep 600\n"])
+    assert not sleeping.is_sleep(["sh", "-c", "trap exit TERM; sleep 600"])
+    assert not sleeping.is_sleep(["sh", "-c", "sleep 1; exec httpd -f"])

@@ -69,10 +69,24 @@ def test_version_2_has_users_and_paths(layout: Layout) -> None:
     assert controller.paths == {"/manager": ("/src/bin/manager",)}
 
 
+def test_version_3_has_projects_and_is_written_only_for_them(layout: Layout) -> None:
+    saved = Path(__file__).with_name("images_version_3.yaml").read_text()
+    layout.images.write_text(saved)
+    table = ImageTable(layout)
+    shop = table["shop"]
+    assert (shop.project, shop.venv, shop.env) == ("/src/shop", "/src/shop/.venv", {"DEBUG": "1"})
+    table.add("shop", shop)
+    assert layout.images.read_text() == saved
+    table.remove("dask")
+    table.add("shop", MappedImage(["serve"], "7"))
+    assert "version: 2" in layout.images.read_text()
+
+
 @pytest.mark.parametrize(
     ("content", "cause"),
     [
-        ("version: 3", "it has version 3"),
+        ("version: 4", "it has version 4"),
+        ("version: 3\nimages: {web: {project: src}}", "web: .* must be an absolute path"),
         ("version: 2\nimages: {web: {command: [a], usr: 1}}", "web: unknown field `usr`"),
         ("version: 2\nimages: {web: {command: [a], user: www}}", "web: the user must be UID"),
     ],

@@ -5,10 +5,12 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Literal, NoReturn
 
+from podling.node import rootless
 from podling.node.runtime.shim import linux
 
-#: How namespaces can be created: as root, inside a user namespace, or not at all.
-Way = Literal["root", "user", "none"]
+#: How namespaces can be created: as root, as root of a cluster's user namespace with subordinate
+#: IDs, inside a new user namespace, or not at all.
+Way = Literal["root", "subordinate", "user", "none"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,7 +18,7 @@ class Capabilities:
     """The isolation that the shim can provide, probed once when it starts."""
 
     mount_namespace: Way
-    """The way in which pods get a mount namespace: as `root`, by a `user` namespace, or `none`."""
+    """The way in which pods get a mount namespace."""
     mount_namespace_reason: str
     """The reason why no mount namespace can be created; empty if one can."""
 
@@ -25,7 +27,7 @@ class Capabilities:
         rows = map(bytes.split, Path("/proc/self/mountinfo").read_bytes().splitlines())
         shared = any(row[4] == b"/" and row[6].startswith(b"shared:") for row in rows)
         propagation = "shared" if shared else "private"
-        return {**asdict(self), "uid": str(os.getuid()), "propagation": propagation}
+        return {**asdict(self), "uid": str(rootless.machine_uid()), "propagation": propagation}
 
 
 SWITCHED_OFF = Capabilities("none", "switched off by configuration")
@@ -36,6 +38,8 @@ def probe() -> Capabilities:
     SIGCHLD.
     """
     ways: tuple[Way, ...] = ("root", "user") if os.getuid() == 0 else ("user",)
+    if rootless.is_active():
+        ways = ("subordinate",)
     reasons = []
     for way in ways:
         reason = _try(way)

@@ -38,7 +38,7 @@ def mount(root: str, spec: ProcessSpec, sandbox: Sandbox) -> None:
     _mount_sys(f"{root}/sys", spec, sandbox)
     _mount_dev(f"{root}/dev", spec)
     _mount_ipc(f"{root}/dev", sandbox)
-    if spec.root.privileged and "user" not in sandbox.namespaces:
+    if spec.root.privileged and not sandbox.rootless and not sandbox.spec.mapped_ids:
         for path, status in _node_devices():
             if not os.path.lexists(root + path):
                 os.makedirs(os.path.dirname(root + path), exist_ok=True)

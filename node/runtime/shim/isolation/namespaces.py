@@ -6,10 +6,11 @@
 | PID | its own, the pod's, the node's, or another container's | joins the container's |
 | mount | its own | joins the container's |
 | user, nested | its own, if it wants other ids and the node is not root | joins the container's |
+| user, with subordinate IDs | joins one of the sandbox's, once its mounts are made | the same |
 """
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import root_filesystem, user_namespaces
@@ -20,7 +21,7 @@ from podling.node.runtime.shim.protocol import ProcessSpec
 
 @dataclass(frozen=True, slots=True)
 class Namespaces:
-    """The namespaces of one new process. Its methods run in a forked child, and raise OSError."""
+    """The namespaces of one new process. The forked child enters them. Methods raise OSError."""
 
     spec: ProcessSpec
     sandbox: Sandbox
@@ -30,13 +31,20 @@ class Namespaces:
     target: int = 0
     """The pid of the container that `spec.pid_target` names."""
 
+    def prepare(self) -> ProcessSpec:
+        """In the shim, create what the child will join, and return the spec that it can apply."""
+        if self.sandbox.way != "subordinate":
+            return self.spec
+        self.sandbox.users(user_namespaces.own_ids(self.spec))
+        return replace(self.spec, groups=user_namespaces.mapped_groups(self.spec))
+
     def fork(self) -> int:
         """Fork a sibling process inside the sandbox. Returns its PID in the caller, and 0 in the
         sibling.
 
         A process cannot change its own PID namespace, only that of its children.
         """
-        user = ["user"] if self.sandbox.rootless else []
+        user = ["user"] if self.sandbox.way == "user" else []
         shared = self.sandbox.paths("net", *user, "ipc", "uts")
         linux.join_namespaces([*shared, *self._pid_namespace()])
         own_pids = linux.CLONE_NEWPID if self.spec.pids == "container" else 0
@@ -50,7 +58,10 @@ class Namespaces:
             linux.join_namespaces([f"/proc/{self.container}/ns/{name}" for name in names])
         else:
             root_filesystem.enter(self.spec, self.sandbox, self.node)
-        if self.sandbox.spec.mapped_ids:
+        if self.sandbox.way == "subordinate":
+            users = self.sandbox.users(user_namespaces.own_ids(self.spec))
+            linux.set_namespace(users, linux.CLONE_NEWUSER)
+        elif self.sandbox.spec.mapped_ids:
             user_namespaces.enter_as_root(self.sandbox.namespaces["user"])
         elif ids and not self.container:
             linux.unshare_user(*ids)

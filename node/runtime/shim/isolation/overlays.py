@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from podling.node import rootless
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.isolation import mount_plan
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles, NodeTree, Step
@@ -20,6 +21,7 @@ from podling.node.runtime.shim.protocol import ProcessSpec
 
 WRITABLE: Final = ("/var/cache", "/var/lib", "/var/log", "/var/tmp")
 """The directories in which programs expect to create files, even on a node without root."""
+NOBODY: Final = 65534
 
 
 class Overlays:
@@ -59,7 +61,7 @@ class Overlays:
         mounts = process_table.mounts()
         tree = NodeTree(mounts, partial(_kind, mounts), _entries, self._sandbox.rootless)
         steps = mount_plan.plan(tree, replace(node, shown=(*node.shown, *programs)))
-        needed = self._needed_directories() if os.getuid() else ()
+        needed = () if rootless.is_real_root() else self._needed_directories()
         places = {path: mount_plan.nearest(steps, path) for path in needed}
         for step in steps:
             self._apply(step, [path for path in places if places[path] is step])
@@ -106,7 +108,8 @@ class Overlays:
         options += ",userxattr" if self._sandbox.rootless else ",index=off"
         linux.mount("overlay", target, "overlay", linux.MS_NODEV, options)
         self.writable.append(os.open(target, os.O_PATH))
-        if os.getuid():  # The kernel leaves them with mode 0, and `rm -r` would fail.
+        if not rootless.is_real_root():
+            # The kernel leaves them with mode 0, and `rm -r` would fail.
             for name in ("work", "work/incompat", "work/incompat/volatile"):
                 os.chmod(f"{work}/{name}", 0o700)
 
@@ -145,7 +148,9 @@ def _make_like(path: str, original: str) -> None:
     with contextlib.suppress(FileNotFoundError):
         status = os.stat(original)
         os.chmod(path, stat.S_IMODE(status.st_mode) | stat.S_IRWXU)
-        if os.stat(path).st_uid == 0:
+        # In a cluster's user namespace, the files of other users only seem to be `nobody`'s.
+        is_unmapped = rootless.is_active() and status.st_uid == NOBODY
+        if os.stat(path).st_uid == 0 and not is_unmapped:
             with contextlib.suppress(OSError):  # The owner has no id in this user namespace.
                 os.chown(path, status.st_uid, status.st_gid)
 

@@ -19,15 +19,11 @@ from pathlib import Path
 from podling.aiokit.file_trees import is_mount_point
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import kernel_files, mount_plan, overlays
+from podling.node.runtime.shim.isolation.credentials import CREDENTIALS
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
 
-_CREDENTIALS = tuple(map(os.path.expanduser, (
-    "/etc/shadow", "/etc/shadow-", "/etc/ssh", "/etc/ssl/private", "~/.aws", "~/.azure",
-    "~/.config/gcloud", "~/.docker", "~/.git-credentials", "~/.gnupg", "~/.kube", "~/.netrc",
-    "~/.ssh",
-)))  # fmt: skip
 _PROPAGATION = {"private": linux.MS_PRIVATE, "slave": linux.MS_SLAVE, "shared": linux.MS_SHARED}
 
 
@@ -52,7 +48,9 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     volumes = [_node_volume(bind, spec, sandbox, node) for bind in spec.binds if not bind.layers]
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
     layers = overlays.Overlays(spec, sandbox)
-    layers.mount(node)
+    credentials = _node_credentials(spec)
+    files = map(os.path.realpath, filter(os.path.isfile, credentials))
+    layers.mount(replace(node, masked=tuple(files)))
     for number, bind in enumerate(spec.binds):
         if bind.layers:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
@@ -69,7 +67,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     _make_home_and_cwd(spec, sandbox)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
-    for path in (*spec.root.masked_paths, *_node_credentials(spec)):
+    for path in (*spec.root.masked_paths, *credentials):
         _mask(path)
     # This comes last, since the steps above create mount points. It is not recursive, so that
     # volumes stay writable.
@@ -83,7 +81,7 @@ def _make_home_and_cwd(spec: ProcessSpec, sandbox: Sandbox) -> None:
         os.makedirs(os.path.realpath(directory), exist_ok=True)
     # A volume that is mounted as the home directory keeps its owner.
     if spec.root.home and spec.user and os.getuid() == 0 and not os.path.ismount(spec.root.home):
-        os.chown(spec.root.home, sandbox.spec.host_uid + spec.user, -1)
+        os.chown(spec.root.home, sandbox.node_uid(spec), -1)
 
 
 def _node_credentials(spec: ProcessSpec) -> list[str]:
@@ -95,7 +93,7 @@ def _node_credentials(spec: ProcessSpec) -> list[str]:
     targets = [bind.target for bind in spec.binds]
     return [
         path
-        for path in _CREDENTIALS
+        for path in CREDENTIALS
         if not any(mount_plan.is_in(path, each) or mount_plan.is_in(each, path) for each in targets)
     ]
 

@@ -14,7 +14,8 @@ The shim (`_create`) and the child (`_build`) take turns over a socket pair:
 
 A user namespace has one of two purposes. Without root it comes first, because it grants the right
 to create the others. One that the pod asked for (`mapped_ids`) comes last, so the others belong to
-the node, and the pod's root has no privileges over them.
+the node, and the pod's root has no privileges over them. With subordinate IDs, every container ends
+up in one of that second kind (`Sandbox.users`), so that none can unmount what hides the keys.
 
 Containers do not run in the sandbox's mount namespace. It only keeps their shared /dev/shm alive
 without a mount on the node, which would need cleaning up.
@@ -32,7 +33,8 @@ from typing import Final, NoReturn
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.isolation import privileges, user_namespaces
 from podling.node.runtime.shim.isolation.capabilities import Way
-from podling.node.runtime.shim.protocol import SandboxSpec, ShimError
+from podling.node.runtime.shim.isolation.user_namespaces import OwnIds
+from podling.node.runtime.shim.protocol import ProcessSpec, SandboxSpec, ShimError
 
 SHARED_MEMORY: Final = "mode=1777,size=65536k"
 """Mount options of a pod's /dev/shm; the size is that of other runtimes."""
@@ -46,6 +48,7 @@ class Sandbox:
     """The namespaces of one pod."""
 
     spec: SandboxSpec
+    way: Way
     namespaces: dict[str, int]
     """Descriptors by their names in /proc/PID/ns. The root of `mnt` is the pod's /dev/shm."""
     init: socket.socket | None
@@ -53,8 +56,24 @@ class Sandbox:
 
     @property
     def rootless(self) -> bool:
-        """Whether a user namespace replaces the node's missing privileges; it is entered first."""
-        return "user" in self.namespaces and not self.spec.mapped_ids
+        """Whether mounts are made in a user namespace, where the kernel restricts overlays."""
+        return self.way != "root"
+
+    def users(self, own: OwnIds) -> int:
+        """Return the pod's user namespace in which the node's user has these IDs. Raises OSError.
+
+        It is for a node with subordinate IDs, and is created when a container first needs it.
+        """
+        name = f"user as {own.uid}:{own.gid}"
+        if name not in self.namespaces:
+            self.namespaces[name] = user_namespaces.create_nested(own)
+        return self.namespaces[name]
+
+    def node_uid(self, spec: ProcessSpec) -> int:
+        """Return the user of a container as the shim sees it."""
+        if self.way == "subordinate" and user_namespaces.own_ids(spec).uid:
+            return 0
+        return self.spec.host_uid + (spec.user or 0)
 
     def clone_tree(self, path: str) -> int:
         """Like `linux.clone_tree`, with IDs mapped so that the pod sees the same owners as the
@@ -128,7 +147,7 @@ def _create(spec: SandboxSpec, way: Way) -> Sandbox:
     }
     channel, remote = socket.socketpair()
     init = socket.socketpair() if spec.shares_pids else None
-    sandbox = Sandbox(spec, {}, init[0] if init else None)
+    sandbox = Sandbox(spec, way, {}, init[0] if init else None)
     try:
         with remote:
             pid = linux.fork()

@@ -1,0 +1,25 @@
+"""Tells the machine's root from an ordinary user who is root only in a cluster's user namespace.
+
+Both have the UID 0, and may give files and processes any ID. Only the first may mount, create
+devices or change the machine's network. The environment holds the answer, so that it survives an
+exec, as the namespace does.
+"""
+
+import os
+from typing import Final
+
+VARIABLE: Final = "PODLING_ROOTLESS_UID"
+
+
+def is_active() -> bool:
+    """Return whether this process is in a cluster's user namespace."""
+    return os.geteuid() == 0 and VARIABLE in os.environ
+
+
+def is_real_root() -> bool:
+    return machine_uid() == 0
+
+
+def machine_uid() -> int:
+    """Return this process's UID outside of a cluster's user namespace."""
+    return int(os.environ[VARIABLE]) if is_active() else os.geteuid()

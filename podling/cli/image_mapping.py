@@ -1,0 +1,188 @@
+"""The commands `podling image map` and `watch`, which run programs of this machine as images."""
+
+import asyncio
+import contextlib
+import os
+import shlex
+from pathlib import Path
+
+import click
+
+from podling.admin.projects import mapping_checks
+from podling.cli.image_context import registries, reported, say_where
+from podling.cli.options import directory
+from podling.cli.value_types import UserPath
+from podling.cluster.images import ImageTable
+from podling.cluster.layout import Layout
+from podling.node.images.image_store import ImageStore
+from podling.node.images.mapped_images import MappedImage
+from podling.node.runtime import project_files
+
+_OPTIONS = ("--user", "--path", "--project", "--venv", "--env")
+_DIRECTORY = UserPath(exists=True, file_okay=False, path_type=Path)
+
+
+class _MapCommand(click.Command):
+    """Passes the options of a mapping on to COMMAND once that has begun, even without `--`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        at, words = 0, 0
+        while at < len(args) and args[at] != "--":
+            if words > 1 and args[at].partition("=")[0] in _OPTIONS:
+                args = [*args[:at], "--", *args[at:]]
+                break
+            words += not args[at].startswith("-")
+            at += 2 if args[at] in (*_OPTIONS, "--dir") else 1
+        return super().parse_args(ctx, args)
+
+
+@click.command("map", cls=_MapCommand, context_settings={"ignore_unknown_options": True})
+@directory
+@click.argument("name")
+@click.argument("command", nargs=-1, type=click.UNPROCESSED)
+@click.option(
+    "--project",
+    type=_DIRECTORY,
+    metavar="DIR",
+    help="Working directory of the containers, which they see live and cannot change.",
+)
+@click.option(
+    "--venv",
+    type=_DIRECTORY,
+    metavar="DIR",
+    help="Virtual environment to put first on PATH "
+    "(default with --project: its .venv, else the active one).",
+)
+@click.option(
+    "--env",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a variable unless the container sets it, like ENV in a Dockerfile. Repeatable.",
+)
+@click.option(
+    "--user",
+    default="",
+    metavar="UID[:GID]",
+    help="Run containers as this user unless they name one, like USER in a Dockerfile "
+    "(default: the user that runs the node).",
+)
+@click.option(
+    "--path",
+    "paths",
+    multiple=True,
+    metavar="PATH[=PROGRAM]",
+    help="Run PROGRAM (default: COMMAND) where a manifest, probe or exec names PATH. Repeatable.",
+)
+@click.pass_obj
+def map_image(
+    layout: Layout,
+    name: str,
+    command: tuple[str, ...],
+    user: str = "",
+    paths: tuple[str, ...] = (),
+    project: Path | None = None,
+    venv: Path | None = None,
+    env: tuple[str, ...] = (),
+) -> None:
+    """Make image NAME run COMMAND, a program of this machine.
+
+    With --project or --venv, COMMAND may be left out if the pods have a `command` or `args`.
+
+    \b
+    podling image map shop --project . -- uvicorn shop.main:app
+    podling image map web:1 -- python3 -m http.server
+    podling image map controller --user 65532 --path /manager -- bin/manager
+    """
+    if not (command or project or venv):
+        raise click.UsageError("Missing argument 'COMMAND...'.")
+    if command:
+        command = (_located(command[0], project), *command[1:])
+    if project and not venv:
+        venv = mapping_checks.default_venv(project)
+    programs = {
+        path: (_located(program, project),) if equals else command
+        for path, equals, program in (each.partition("=") for each in paths)
+    }
+    try:
+        mapped = MappedImage(
+            command,
+            user,
+            programs,
+            project=str(project.resolve()) if project else "",
+            venv=str(venv.resolve()) if venv else "",
+            env=_variables(env),
+        )
+        mapping_checks.check_directories(mapped, layout)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    with reported():
+        ImageTable(layout).add(name, mapped)
+        shadowed = ImageStore(layout.image_store).find(name)
+    click.echo(f"{name} runs: {describe(mapped)}")
+    for warning in mapping_checks.warnings(name, mapped, layout):
+        click.echo(f"warning: {warning}", err=True)
+    if not registries(layout).policy.is_local(name):
+        click.echo("warning: the image policy has no rule with `local: true` for it", err=True)
+    if shadowed:
+        remedy = f"podling image remove {name}"
+        click.echo(
+            f"warning: a stored image of that name takes precedence; see: {remedy}", err=True
+        )
+    say_where(layout)
+
+
+@click.command()
+@directory
+@click.argument("names", nargs=-1)
+@click.option(
+    "--grace-period",
+    type=click.FloatRange(0, 3600),
+    default=0.1,
+    show_default=True,
+    metavar="SECONDS",
+    help="Time that a project's old containers get to exit before they are killed.",
+)
+@click.pass_obj
+def watch(layout: Layout, names: tuple[str, ...], grace_period: float) -> None:
+    """Restart the pods of a project when its files change, and follow their logs.
+
+    NAMES are images that were mapped with --project (default: all of them). Files that git ignores
+    cause no restart. Press Ctrl-C to stop watching; the pods keep running.
+    """
+    # The other subcommands need neither an API client nor a file watcher.
+    from podling.admin.projects import watching
+
+    with reported(), contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
+        asyncio.run(watching.run(layout, names, grace_period, click.echo))
+
+
+def _variables(assignments: tuple[str, ...]) -> dict[str, str]:
+    for each in assignments:
+        if "=" not in each:
+            raise ValueError(f'--env takes NAME=VALUE, not "{each}"')
+    return dict(each.split("=", 1) for each in assignments)
+
+
+def _located(program: str, project: Path | None) -> str:
+    """Make a path such as `bin/manager` absolute, since a container has another working
+    directory.
+    """
+    places = (os.path.join(project or "", program), program, os.path.expanduser(program))
+    found = filter(os.path.isfile, places)
+    return next(map(os.path.abspath, found), program) if "/" in program else program
+
+
+def describe(mapped: MappedImage) -> str:
+    settings = {
+        "project": mapped.project,
+        "venv": mapped.venv,
+        "env": ", ".join(mapped.env),
+        "user": mapped.user,
+    }
+    notes = [f"{name} {value}" for name, value in settings.items() if value]
+    notes += [f"{path} was moved or deleted" for path in project_files.missing(mapped)]
+    notes += [f"{path} is {shlex.join(command)}" for path, command in mapped.paths.items()]
+    return (shlex.join(mapped) or "the pod's command") + (f" ({'; '.join(notes)})" if notes else "")
+
+
+COMMANDS = [map_image, watch]

@@ -1,0 +1,62 @@
+"""Removes the files of a cluster that has stopped, including those of its subordinate IDs."""
+
+import contextlib
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from podling.aiokit.durable_files import UNFINISHED
+from podling.aiokit.file_trees import remove_tree
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import RESTORING, Layout
+from podling.cluster.state import clock_file
+from podling.cluster.user_ids import user_namespace
+from podling.node.kubelet.volumes import node_mounts
+
+
+def release_node(layout: Layout, kubelet: Path) -> bool:
+    """Unmount a node's volumes and free those in memory. Returns whether nothing is mounted."""
+    released = node_mounts.release_node(kubelet)
+    if user_namespace.is_outside(layout) and any(
+        link.exists() for link in kubelet.glob(f"pods/*/{node_mounts.MEMORY}")
+    ):
+        with contextlib.suppress(LauncherError):  # A cluster without its IDs must still stop.
+            user_namespace.call(layout, partial(node_mounts.release_node, kubelet))
+    return released
+
+
+def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> None:
+    """Remove all that is the cluster's, and say what has to stay."""
+    root = layout.root
+    data = set(root.glob("data/*")) - {layout.volumes} if keep_volumes else {root / "data"}
+    needs_ids = keep_volumes
+    # The keys come last: a store that outlived them could never be opened again.
+    for folder in (*data, root / "images", root / "logs", root / "pki"):
+        if reason := _remove(layout, folder):
+            say(f"kept in {folder}: {reason}")
+            needs_ids = True
+    files = [layout.kubeconfig, layout.images, layout.roster]
+    files += [root / clock_file.NAME, root / RESTORING]
+    files += [layout.backup_schedule, layout.service, layout.service_environment]
+    files += [layout.cluster_file, *(() if needs_ids else [layout.user_ids])]
+    for file in (*files, *root.glob(f".*{UNFINISHED}")):
+        file.unlink(missing_ok=True)
+    # Last and in one step, because the lock is there, and another `up` may be waiting for it.
+    removed = root / "removed"
+    remove_tree(removed)
+    (root / "run").rename(removed)
+    remove_tree(removed)
+    with contextlib.suppress(OSError):  # It may hold the user's own files.
+        root.rmdir()
+
+
+def _remove(layout: Layout, folder: Path) -> str:
+    """Remove a directory, and return why some of it is left, or "" if nothing is."""
+    remove = partial(remove_tree, folder, own_disk=folder.parent == layout.root)
+    try:
+        # Most directories have only the user's own files, and need no further process.
+        if remove() or user_namespace.call(layout, remove):
+            return ""
+    except LauncherError as error:
+        return str(error)
+    return "mounts, and what this user may not remove"

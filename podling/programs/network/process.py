@@ -1,0 +1,28 @@
+"""The process `network`, which has one thread in the private network and one in the machine's."""
+
+from concurrent.futures import Executor, ThreadPoolExecutor
+
+from podling.aiokit import components
+from podling.aiokit.components import Shutdown
+from podling.cluster.layout import Layout
+from podling.cluster.network import cluster_network
+from podling.cluster.state.cluster_file import Cluster
+from podling.programs.network.egress import Egress
+from podling.programs.network.forwarder import Forwarder
+
+
+def run(layout: Layout, cluster: Cluster, _name: str, _listener: int | None) -> int:
+    """Run until shutdown. The process must still be in the machine's network."""
+    with ThreadPoolExecutor(1, "machine") as machine:
+        # This starts the thread now, because there is no way back from the private network.
+        machine.submit(lambda: None).result()
+        cluster_network.router(layout, cluster.network)
+        return components.run_process(_serve(cluster, machine))
+
+
+async def _serve(cluster: Cluster, machine: Executor) -> int:
+    stop = Shutdown()
+    # `up` reaches the replicas through the forwarder, and so also waits for the helper.
+    return await components.run(
+        [Egress(machine, stop.fail), Forwarder(cluster, machine, stop.fail)], stop
+    )

@@ -1,0 +1,150 @@
+"""Mapped projects and `podling image watch`, for each kind of user."""
+
+import shlex
+
+import pytest
+
+from tests.machines.lan import ROOTLESS, USER
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.slow
+every_user = pytest.mark.parametrize("lan", [0, USER, ROOTLESS], indirect=True)
+
+SECONDS = 90
+LONG_GRACE = {"terminationGracePeriodSeconds": 600}
+
+
+@pytest.fixture
+def machine(lan):
+    machine = lan[1]
+    machine("chmod 700 .; podling up --replicas 1 --nodes 1")
+    yield machine
+    machine("podling kubectl delete deploy,sts,job,pod --all --grace-period=1 --wait=false")
+
+
+def pod(name, spec=None, **container):
+    spec = {
+        "containers": [{"name": "app", "image": "shop:1", **container}],
+        "terminationGracePeriodSeconds": 1,
+        **(spec or {}),
+    }
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+
+
+def workload(kind, name):
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod(name, LONG_GRACE)["spec"]}
+    spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
+    return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def start(machine, manifest):
+    """Start a pod, and return a function that gives the output of a script in it."""
+    name = manifest["metadata"]["name"]
+    machine.apply(manifest)
+    wait_for(machine, f"podling kubectl describe pod {name}", "^ *Ready  *True")
+    return lambda script: machine.run(
+        f"kubectl --kubeconfig .podling/kubeconfig exec {name} -- sh -c {shlex.quote(script)}"
+    ).stdout.strip()
+
+
+def wait_for(machine, command, pattern):
+    line = f"{command} | grep -q {shlex.quote(pattern)}"
+    eventually(lambda: not machine.run(line).returncode, SECONDS, lambda: machine(command))
+
+
+@every_user
+def test_a_project_is_live_and_read_only_and_its_venv_comes_first(machine):
+    private = machine("mktemp -d").strip()
+    try:
+        check_project(machine, "in-home", "/mnt/shop", f"{private}/venv")
+        check_project(machine, "in-tmp", f"{private}/shop", "/mnt/venv")
+    finally:
+        machine(f"rm -r {private}")
+
+
+def check_project(machine, name, project, venv):
+    machine(f"mkdir {project}; echo old >{project}/page; python -m venv --without-pip {venv}")
+    machine(f"podling image map shop --project {project} --venv {venv} --env A=1 --env B=1")
+    in_venv = ["python", "-c", f"import sys; assert sys.prefix == '{venv}'"]
+    manifest = pod(
+        name,
+        args=["sleep", "600"],
+        workingDir="/only/in/the/image",
+        env=[{"name": "B", "value": "2"}],
+        securityContext={"runAsUser": 1000, "readOnlyRootFilesystem": True},
+        readinessProbe={"exec": {"command": in_venv}, "periodSeconds": 1, "timeoutSeconds": 30},
+    )
+    inside = start(machine, manifest)
+    assert (
+        inside("echo $PWD $A $B $(cat page) $(which python)")
+        == f"{project} 1 2 old {venv}/bin/python"
+    )
+    machine(f"cd {project}; echo new >saved; mv saved page")
+    assert inside("cat page") == "new"
+    assert inside(f"touch file {venv}/file").count("Read-only file system") == 2
+
+
+@every_user
+def test_credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home(machine):
+    machine("mkdir .ssh src; echo secret | tee .ssh/key .netrc; echo old | tee page src/page")
+    assert "only its subdirectories" in machine("podling image map shop --project . -- sleep 600")
+    inside = start(machine, pod("home"))
+    assert inside("cat page src/page") == "old\nold"
+    inside("echo changed >page")
+    machine("sed -i s/old/new/ src/page; sed -i s/secret/renewed/ .netrc")
+    assert inside("cat src/page; grep -rs . .netrc .ssh .podling; true") == "new"
+    assert machine("cat page") == "old\n"
+
+
+@every_user
+def test_a_cluster_inside_the_project_is_hidden(lan):
+    machine = lan[1]
+    machine("mkdir -p shop/cluster; ln -s shop/cluster .podling; podling up --replicas 1 --nodes 1")
+    machine("podling image map shop --project shop -- sleep 600")
+    assert start(machine, pod("app"))("find .") == ".\n./cluster"
+
+
+def test_without_namespaces_a_project_runs_and_a_warning_says_what_is_not_enforced(lan):
+    machine = lan[1]
+    # This limit applies only inside the new user namespace.
+    limit = "echo 0 >/proc/sys/user/max_mnt_namespaces"
+    up = f"{limit}; podling up --replicas 1 --nodes 1 --network loopback"
+    machine(f"unshare --map-root-user sh -ec '{up}'; python -m venv --without-pip shop/.venv")
+    assert "pods can change the project" in machine("podling image map shop --project shop")
+    inside = start(machine, pod("plain", command=["sleep", "600"]))
+    assert inside("pwd; which python") == "/mnt/shop\n/mnt/shop/.venv/bin/python"
+
+
+@pytest.mark.parametrize("lan", [ROOTLESS], indirect=True)
+def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
+    def edit(script, expected):
+        machine(f"echo {shlex.quote(script)} >saved; mv saved shop/app.sh")
+        for name in ("bare", "web", "db"):
+            wait_for(machine, "cat log", rf"^\[{name}.*/app] {expected}")
+
+    machine("mkdir shop; echo 'exec sleep 600' >shop/app.sh; echo '*.out' >shop/.gitignore")
+    machine("podling image map shop --project shop -- sh app.sh")
+    machine.apply(
+        pod("bare", LONG_GRACE), workload("Deployment", "web"), workload("StatefulSet", "db")
+    )
+    machine("podling kubectl create job once --image=shop")
+    wait_for(machine, "podling kubectl get pods | grep -c Running", "4")
+    machine("podling image watch shop:1 >log 2>&1 &")
+    wait_for(machine, "cat log", "shop: watching /mnt/shop")
+
+    machine("touch shop/a.out")
+    edit("exit 3", "exited with code 3")
+    edit("echo fixed; exec sleep 600", "fixed")
+    assert "a.out" not in machine("cat log")
+    assert "once" not in machine("cat log")
+
+    machine("mv shop elsewhere")
+    machine.apply(pod("late"))
+    wait_for(machine, "cat log", "^shop: /mnt/shop was moved or deleted")
+    wait_for(
+        machine, "cat log", "late/app] CreateContainerError: .*/mnt/shop, was moved or deleted"
+    )
+    assert "was moved or deleted" in machine("podling image list")
+    machine("mv elsewhere shop")
+    wait_for(machine, "cat log", "late/app] fixed")
+    edit("echo back; exec sleep 600", "back")

@@ -1,0 +1,152 @@
+"""The user and group IDs of an ordinary user's pods."""
+
+import json
+import tarfile
+
+import pytest
+
+from tests.machines.lan import ROOTLESS
+from tests.manifests import pod
+from tests.node.images import made_images
+from tests.waiting import eventually
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.parametrize("lan", [ROOTLESS], indirect=True),
+]
+
+UP = "podling up --replicas 1 --nodes 1 --timings machines"
+TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+CLAIM = {
+    "apiVersion": "v1",
+    "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+}
+CLAIMED = {"persistentVolumeClaim": {"claimName": "data"}}
+CLOSE = "mkdir -m 700 /data/d; echo kept >/data/d/f; chown -R 999 /data/d"
+
+
+def write_image(machine, owner=101):
+    """Write the image `tools`, whose directory /own is closed to all but its owner."""
+    own = tarfile.TarInfo("own")
+    own.type, own.mode, own.uid, own.gid = tarfile.DIRTYPE, 0o700, owner, owner
+    layers = [
+        made_images.programs("sh", "id", "stat", "cat"),
+        made_images.layer({"own": own, "own/file": b"text"}),
+    ]
+    made_images.write_layout(machine.home / "tools", {"tools:1": made_images.image(layers)})
+
+
+def output(machine, image, script, volume=None, container=None, **spec):
+    """Run a script in a pod that has a volume at /data, and return what it prints."""
+    main = {
+        "name": "main",
+        "image": image,
+        "command": ["sh", "-c", f"({script}) >/dev/termination-log 2>&1"],
+        "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+        "securityContext": container,
+    }
+    volumes = [{"name": "data", **(volume or {"emptyDir": {}})}]
+    machine.apply(pod("once", main, restartPolicy="Never", volumes=volumes, **spec))
+    get = "podling kubectl get pod once -o jsonpath={..state.terminated}"
+    eventually(lambda: bool(machine(get)), 90, lambda: machine("podling kubectl describe pod once"))
+    return json.loads(machine(f"{get}; podling kubectl delete pod once >/dev/null")).get(
+        "message", ""
+    )
+
+
+def test_users_groups_and_owners_are_as_under_root(lan):
+    machine = lan[1]
+    write_image(machine)
+    machine(f"podling image load tools && {UP}")
+    ids = {"runAsUser": 1000, "runAsGroup": 3000, "fsGroup": 2000, "supplementalGroups": [4000]}
+    script = f"id -u; id -G; cat {TOKEN} >/data/f; stat -c %u:%g /data/f"
+    for image in ("tools:1", "busybox", "python"):
+        assert (
+            output(machine, image, script, securityContext=ids)
+            == "1000\n3000 2000 4000\n1000:2000\n"
+        )
+    said = output(machine, "tools:1", "stat -c %u:%g /own; cat /own/file", securityContext=ids)
+    assert said == "101:101\ncat: /own/file: Permission denied\n"
+    assert "FieldsNotApplied" not in machine("podling kubectl events")
+    beyond = dict.fromkeys(("runAsUser", "runAsGroup", "fsGroup"), 1000660000)
+    assert output(machine, "tools:1", script, securityContext=beyond).count("1000660000") == 4
+
+    machine.apply(CLAIM)
+    assert output(machine, "busybox", CLOSE, CLAIMED) == ""
+    assert machine("podling unshare find .podling/data/volumes -name f -printf %U") == "999"
+    assert not machine.status()["problems"]
+    machine("podling kubectl delete pvc data && podling image remove tools:1")
+    left = "find /mnt/.podling -uid +65535 2>&1 || true"
+    eventually(lambda: not machine.root(left), 60, lambda: machine.root(left))
+
+
+def test_a_mapped_command_reads_a_closed_home_as_any_user(lan):
+    machine = lan[1]
+    machine(f"chmod 700 .; umask 77; echo mine >note; podling image map app -- sh; {UP}")
+    script = f"id -u; cat /mnt/note; cat {TOKEN} >~/copy"
+    assert output(machine, "app", script, container={"runAsUser": 65532}) == "65532\nmine\n"
+    assert output(machine, "app", script, container={"runAsNonRoot": True}) == f"{ROOTLESS}\nmine\n"
+
+
+def test_a_privileged_pod_sees_neither_keys_nor_credentials(lan):
+    machine = lan[1]
+    machine(f"mkdir .ssh; echo PRIVATE KEY >.ssh/key; {UP}")
+    script = """umount -l /mnt/.podling /data/.podling /mnt/.ssh 2>/dev/null; echo tried
+        for top in /mnt /data /proc/*/root/mnt; do cat $top/.podling/pki/ca.key 2>/dev/null; done"""
+    home = {"hostPath": {"path": "/mnt"}}
+    assert output(machine, "busybox", script, home, {"privileged": True}, hostPID=True) == "tried\n"
+    script += "; cat /mnt/.ssh/key 2>/dev/null"
+    assert output(machine, "busybox", script, None, {"capabilities": {"add": ["ALL"]}}) == "tried\n"
+
+
+def test_an_existing_cluster_keeps_its_one_id_until_it_is_switched(lan):
+    machine = lan[1]
+    write_image(machine)
+    machine(f"{UP} --user-ids single && podling image load tools && podling down && podling up")
+    machine.apply(CLAIM)
+    assert output(machine, "tools:1", "stat -c %u /own; echo kept >/data/f", CLAIMED) == "0\n"
+    assert "podling down" in machine.refuses("podling up --user-ids subordinate")
+    machine("podling down && podling up --user-ids subordinate")
+    assert output(machine, "tools:1", "stat -c %u /own; cat /data/f", CLAIMED) == "101\nkept\n"
+    assert "belong to subordinate IDs" in machine.refuses("podling up --user-ids single")
+
+
+def test_a_cluster_whose_ranges_were_taken_away_says_so_and_keeps_its_volumes(lan):
+    machine = lan[1]
+    machine(UP)
+    machine.apply(CLAIM)
+    output(machine, "busybox", CLOSE, CLAIMED)
+    machine.root("echo tester:900000:65536 | tee /etc/subuid /etc/subgid")
+    machine("podling down")
+    machine.root(machine.refuses("podling up").partition("sudo ")[2])
+    machine("podling up")
+    assert output(machine, "busybox", "stat -c %u /data/d; cat /data/d/f", CLAIMED) == "999\nkept\n"
+    machine(f"podling down --purge --keep-volumes && {UP} && podling down --purge")
+    assert not machine.layout.root.exists()
+
+
+def test_a_layer_beyond_the_ranges_loads_once_they_are_longer(lan):
+    machine = lan[1]
+    write_image(machine, owner=70000)
+    machine(UP)
+    assert "70000:70000, which is beyond" in machine.refuses("podling image load tools")
+    machine.root("usermod --add-subuids 900000-909999 --add-subgids 900000-909999 tester")
+    machine("podling down && podling up && podling image load tools")
+    assert output(machine, "tools:1", "stat -c %u /own") == "70000\n"
+
+
+@pytest.mark.parametrize(
+    ("damage", "cause"),
+    [
+        ("echo tester:100000:1000 >/etc/subuid", "only 1000 IDs"),
+        ("echo other:1300:9000000 >>/etc/subgid", "overlaps 1300-9001299 of other"),
+        ("install /usr/bin/newuidmap /run; mount -B /run/newuidmap /usr/bin/newuidmap", "setuid"),
+    ],
+)
+def test_ids_that_cannot_be_used_are_refused_with_the_cause(lan, damage, cause):
+    machine = lan[1]
+    machine.root(damage)
+    assert cause in machine.refuses(f"{UP} --user-ids subordinate")
+    assert not machine.layout.cluster_file.exists()

@@ -1,0 +1,70 @@
+"""`podling image load` from pipes and container engines."""
+
+import io
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from podling.node.images.image_store import ImageStore
+from tests.node.images import made_images
+
+SHOP, CART = (made_images.image([made_images.layer({name: b"x"})]) for name in ("shop", "cart"))
+
+
+@pytest.fixture
+def load(tmp_path: Path):
+    def load(source: str, stdin: bytes = b"") -> tuple[str, list[str]]:
+        """Return the error, if the command fails, and the names in the store."""
+        done = subprocess.run(
+            [sys.executable, "-m", "podling", "--dir", "c", "image", "load", source],
+            input=stdin,
+            cwd=tmp_path,
+            env={"PATH": str(tmp_path)},
+            capture_output=True,
+            check=False,
+        )
+        names = [name for each in ImageStore(tmp_path / "c/images").images() for name in each.names]
+        return done.stderr.decode() if done.returncode else "", names
+
+    return load
+
+
+def archive(folder: Path, images: dict[str, made_images.MadeImage]) -> bytes:
+    made_images.write_layout(folder / "layout", images)
+    with tarfile.open(fileobj=(buffer := io.BytesIO()), mode="w:gz") as file:
+        file.add(folder / "layout", ".")
+    return buffer.getvalue()
+
+
+def install(path: Path, script: str) -> None:
+    path.write_text(f"#!/bin/sh\n{script}")
+    path.chmod(0o755)
+
+
+@pytest.mark.parametrize("source", ["-", "/dev/fd/0"])
+def test_an_archive_comes_through_a_pipe(load, tmp_path: Path, source: str) -> None:
+    assert load(source, archive(tmp_path, {"shop:1": SHOP})) == ("", ["docker.io/library/shop:1"])
+
+
+def test_a_truncated_archive_creates_nothing(load, tmp_path: Path) -> None:
+    error, _ = load("/dev/stdin", archive(tmp_path, {"shop:1": SHOP})[:300])
+    assert "standard input is not an image archive" in error
+    assert not (tmp_path / "c").exists()
+
+
+def test_one_broken_image_keeps_all_of_an_archive_out(load, tmp_path: Path) -> None:
+    broken = made_images.MadeImage(CART.manifest, {})
+    error, names = load("-", archive(tmp_path, {"shop:1": SHOP, "cart:1": broken}))
+    assert "the archive is incomplete" in error
+    assert names == [*tmp_path.glob("c/images/blobs/*/*")] == []
+
+
+def test_an_image_comes_from_the_engine_that_has_it(load, tmp_path: Path) -> None:
+    (tmp_path / "saved").write_bytes(archive(tmp_path, {"localhost/shop:latest": SHOP}))
+    install(tmp_path / "docker", "echo no such image >&2; exit 1")
+    install(tmp_path / "podman", '[ "$*" = "save shop:latest" ] && /bin/cat saved')
+    assert "docker: no such image; podman: exit code 1" in load("cart")[0]
+    assert load("shop") == ("", ["docker.io/library/shop:latest"])
