@@ -29,6 +29,8 @@ def unshare(layout: Layout, command: tuple[str, ...]) -> None:
     command = command or (os.environ.get("SHELL") or "sh",)
     cluster_network.enter(layout)
     user_namespace.enter(layout)
+    if os.geteuid() != 0 and not layout.cluster_file.exists():  # `rm -r` may have left volumes.
+        user_namespace.enter_without_cluster()
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and an exec keeps that.
     try:
         os.execvp(command[0], command)

@@ -150,3 +150,25 @@ def test_ids_that_cannot_be_used_are_refused_with_the_cause(lan, damage, cause):
     machine.root(damage)
     assert cause in machine.refuses(f"{UP} --user-ids subordinate")
     assert not machine.layout.cluster_file.exists()
+
+
+def test_unshare_removes_what_a_plain_rm_has_left(lan):
+    machine = lan[1]
+    machine(UP)
+    machine.apply(CLAIM)
+    output(machine, "busybox", CLOSE, CLAIMED)
+    assert "Permission denied" in machine.run("podling down; rm -r .podling").stdout
+    machine("podling unshare rm -r .podling")
+    assert not machine.layout.root.exists()
+
+
+@pytest.mark.parametrize("mounted", ["true", "mount --bind /etc/hostname /etc/hostname"])
+def test_a_pod_keeps_its_resolver_when_the_machine_replaces_its_own(lan, mounted):
+    machine = lan[1]
+    replace = "echo nameserver 127.0.0.53 >/etc/new; mv /etc/new /etc/resolv.conf"
+    machine.root(f"touch /etc/hostname; {mounted}; {replace}")
+    machine(UP)
+    machine("podling kubectl run app --image=python -- sleep 600")
+    machine("podling kubectl wait --for=condition=Ready pod/app --timeout=90s")
+    machine.root(replace)
+    assert "svc.cluster.local" in machine("podling kubectl exec app -- cat /etc/resolv.conf")

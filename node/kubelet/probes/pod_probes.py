@@ -204,8 +204,12 @@ class _ContainerProbes:
         while not state.over:
             await asyncio.sleep(max(0.0, state.next_at - loop.time()))
             answer = await self._prober.ask(probe, self._target, state.times.timeout)
-            if answer.warning or not answer.success:
+            is_reported = state.was_refused
+            is_retried = answer.refused and state.retries_refusal(loop.time())
+            if (answer.warning or not answer.success) and not (is_retried and is_reported):
                 self._failed(self._target.spec["name"], state.kind, answer)
+            if is_retried:
+                continue
             if answer.errored:
                 state.postpone(loop.time() + state.times.period)
             elif state.result(answer.success, loop.time()):

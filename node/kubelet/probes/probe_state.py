@@ -16,6 +16,8 @@ from podling.kube.objects.meta import Object
 
 SECOND_LOOK = 1.0
 """The most seconds from a readiness probe's first failure to its next run."""
+REFUSAL_RETRY = 0.05
+"""The least seconds between the runs of a readiness probe whose server is not listening yet."""
 
 
 class ProbeKind(enum.Enum):
@@ -60,6 +62,7 @@ class ProbeState:
         self.next_at = started_at + times.initial_delay
         self._row = 0
         self._last: bool | None = None
+        self._refused_at: float | None = None
 
     @property
     def over(self) -> bool:
@@ -69,6 +72,27 @@ class ProbeState:
     def postpone(self, now: float) -> None:
         """Delay the next run of the probe until at least `now`."""
         self.next_at = max(self.next_at, now)
+
+    @property
+    def was_refused(self) -> bool:
+        """Whether `retries_refusal` has accepted a refused connection."""
+        return self._refused_at is not None
+
+    def retries_refusal(self, now: float) -> bool:
+        """Take a refused connection; return whether it is retried soon, instead of being a result.
+
+        That holds for the first period of a new container's readiness probe. The program cannot
+        notice those attempts, and its pod is ready as soon as it listens.
+        """
+        if self.kind is not ProbeKind.READINESS or self.succeeding or self._last is not None:
+            return False
+        if self._refused_at is None:
+            self._refused_at = now
+        waited = now - self._refused_at
+        if waited >= self.times.period:
+            return False
+        self.next_at = now + max(REFUSAL_RETRY, waited / 10)
+        return True
 
     def result(self, success: bool, now: float) -> bool:
         """Take one result; return whether the verdict (or `condemned`) changed."""

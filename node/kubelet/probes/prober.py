@@ -5,6 +5,7 @@ success or failure, with a message.
 """
 
 import asyncio
+import errno
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -42,6 +43,8 @@ class Answer:
     """Whether an HTTP server responded with an error status, which is enough for a hook."""
     warning: bool = False
     """Whether the success is doubtful, because the response was a redirect to another host."""
+    refused: bool = False
+    """Whether nothing listens on the port."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,7 +179,8 @@ def _refused(host: str, port: int | None, error: OSError) -> Answer:
     """Return a failed result with the operating system's error text, which people search for."""
     known = error.errno is not None and error.errno > 0
     reason = os.strerror(error.errno or 0).lower() if known else str(error)
-    return Answer(False, f"dial tcp {host}:{port}: connect: {reason}")
+    refused = error.errno == errno.ECONNREFUSED
+    return Answer(False, f"dial tcp {host}:{port}: connect: {reason}", refused=refused)
 
 
 async def _grpc(action: Object, target: Target) -> Answer:

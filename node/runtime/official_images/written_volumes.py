@@ -3,7 +3,7 @@
 The real image may have another version and user. It could refuse that data, convert it, or start
 with an empty database beside it, so a node does not change over to it unasked.
 
-    VOLUMES/.stand-ins/IMAGE-HASH    a symlink to one such volume, which counts while it exists
+    VOLUMES/.stand-ins-1/IMAGE-HASH    a symlink to one such volume, which counts while it exists
 
 The links are among the volumes, so that they are kept and removed with them.
 """
@@ -19,6 +19,7 @@ from podling.aiokit.durable_files import sync_folder
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.official_images.catalogue import OfficialImage
 
+VERSION: Final = 1
 _EPHEMERAL: Final = re.compile(r"/kubelet/pods/[^/]+/volumes/[^/~]+(/|$)")
 
 
@@ -26,7 +27,7 @@ class WrittenVolumes:
     """The volumes that stand-ins have written to on one machine."""
 
     def __init__(self, volumes: Path) -> None:
-        self._folder = volumes / ".stand-ins"
+        self._folder = volumes / f".stand-ins-{VERSION}"
 
     def add(self, image: OfficialImage, config: cri.ContainerConfig) -> None:
         """Remember the data volume of a stand-in's container, if it has one. Raises OSError."""

@@ -62,11 +62,15 @@ def enter(layout: Layout) -> None:
     except IdsUnavailable as error:
         os.close(lock)
         raise lost_ids(layout, ids, error) from None
-    os.environ[rootless.VARIABLE] = str(os.getuid())
-    linux.set_namespace(namespace, linux.CLONE_NEWUSER)
-    os.close(namespace)
+    _join(namespace)
     fcntl.lockf(lock, fcntl.LOCK_SH, 1, _MEMBER)
     fcntl.lockf(lock, fcntl.LOCK_UN, 1, _ENTERING)
+
+
+def enter_without_cluster() -> None:
+    """Move this process into a new namespace with the user's subordinate IDs, if there are any."""
+    with contextlib.suppress(IdsUnavailable):
+        _join(subordinate_ids.granted().create_namespace())
 
 
 def call(layout: Layout, function: Callable[[], T]) -> T:
@@ -98,6 +102,13 @@ def lost_ids(
         f"now: {cause}. See `podling doctor`; if the ranges were taken away, restore them with: "
         f"{subordinate_ids.usermod_command(ids)}"
     )
+
+
+def _join(namespace: int) -> None:
+    os.environ[rootless.VARIABLE] = str(os.getuid())
+    os.environ.setdefault("HOME", os.path.expanduser("~"))  # In there, `~` would be root's.
+    linux.set_namespace(namespace, linux.CLONE_NEWUSER)
+    os.close(namespace)
 
 
 def _member(lock: int) -> int | None:

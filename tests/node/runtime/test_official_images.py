@@ -1,6 +1,7 @@
 """Stand-ins without a runtime; tests/machines/test_servers.py runs the real servers."""
 
 import os
+import tarfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -79,6 +80,12 @@ def test_a_stand_in_s_data_counts_while_its_persistent_volume_exists(tmp_path: P
     assert written.exist(redis) and not written.exist(IMAGES["postgres"])
     volume.rmdir()
     assert not written.exist(redis)
+
+
+def test_version_1_of_the_record_of_written_volumes_is_read(tmp_path: Path) -> None:
+    with tarfile.open(Path(__file__).parents[2] / "releases/formats/stand-ins-1.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    assert WrittenVolumes(tmp_path).exist(IMAGES["postgres"])
 
 
 def test_only_a_command_that_becomes_sleep_ignores_sigterm() -> None:

@@ -42,8 +42,10 @@ class NodeFiles:
     """A directory that no container sees, not even through a volume."""
     shown: tuple[str, ...] = ()
     """Paths that containers see even though they are in `hidden` or in /tmp."""
-    masked: tuple[str, ...] = ()
-    """Files that must get no mount of their own: a mask on that ends when the file is replaced."""
+    covered: tuple[str, ...] = ()
+    """Files that a mask or a volume will cover. They must get no mount of their own, since what
+    is mounted on top of that is detached when the node replaces the file.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +79,7 @@ def plan(tree: NodeTree, files: NodeFiles) -> list[Step]:
             steps += [] if covered else [Step("empty", path)]
         elif covered and path not in empty:
             steps += _show(tree, path, () if is_in(path, files.hidden) else (files.hidden,))
-    return [step for step in steps if step.path not in files.masked]
+    return [step for step in steps if step.path not in files.covered]
 
 
 def nearest(steps: Sequence[Step], path: str) -> Step:

@@ -49,8 +49,8 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
     layers = overlays.Overlays(spec, sandbox)
     credentials = _node_credentials(spec)
-    files = map(os.path.realpath, filter(os.path.isfile, credentials))
-    layers.mount(replace(node, masked=tuple(files)))
+    covered = filter(os.path.isfile, (*credentials, *(bind.target for bind in spec.binds)))
+    layers.mount(replace(node, covered=tuple(map(os.path.realpath, covered))))
     for number, bind in enumerate(spec.binds):
         if bind.layers:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))

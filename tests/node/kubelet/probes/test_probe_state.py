@@ -55,3 +55,20 @@ def test_a_startup_probe_is_over_when_it_succeeded() -> None:
     assert not probe.over
     assert probe.result(True, 0)
     assert probe.over
+
+
+def test_a_new_server_is_asked_again_soon_for_one_period_while_it_refuses_connections() -> None:
+    probe, times = state(), [100.0]
+    while probe.retries_refusal(times[-1]):
+        times.append(probe.next_at)
+    assert times[1] == 100.05
+    assert 110 <= times[-1] < 111
+    assert len(times) < 50
+
+
+def test_no_other_refusal_is_retried_early() -> None:
+    answered, restored = state(), state()
+    answered.result(False, 100.0)
+    restored.succeeding = True
+    for probe in (answered, restored, state(ProbeKind.LIVENESS), state(ProbeKind.STARTUP)):
+        assert not probe.retries_refusal(100.0)

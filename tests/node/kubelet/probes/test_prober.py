@@ -97,7 +97,7 @@ async def test_where_nobody_listens_a_probe_fails_and_says_so(
     refused = "dial tcp 127.0.0.1:1: connect: connection refused"
     for question in ({"tcpSocket": {"port": 1}}, {"httpGet": {"port": 1}}):
         answer = await prober.ask(question, target(), LIMIT)
-        assert (answer.success, answer.output) == (False, refused)
+        assert (answer.success, answer.output, answer.refused) == (False, refused, True)
 
 
 async def test_grpc_asks_the_health_service(prober: Prober) -> None:
