@@ -34,6 +34,11 @@ machines/test_rootless_images.py
 machines/test_subordinate_ids.py::users_groups_and_owners
 machines/test_subordinate_ids.py::a_mapped_command_reads
 machines/test_subordinate_ids.py::a_privileged_pod
+machines/test_develop_guide.py::an_app_is_edited_debugged_and_then_run_as_an_image[1235]
+machines/test_projects.py::credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home[1235]
+machines/test_rootless_network.py::the_user_reaches_workloads
+machines/test_images_and_stand_ins.py::an_existing_cluster_keeps
+machines/test_images_and_stand_ins.py::without_namespaces
 
 # Power cuts and storage
 e2e/test_power_cuts.py

@@ -45,6 +45,18 @@ import sys, urllib.request
 request = urllib.request.Request(sys.argv[1], headers={"Host": "shop.test"})
 print("status", urllib.request.urlopen(request, timeout=10).status)
 """
+TEST_CLUSTER = """
+import asyncio
+from podling.kube import kinds
+from podling.testing.clusters import Clusters
+
+async def show(cluster):
+    async with cluster.client() as client:
+        print(await client.list(kinds.NAMESPACE))
+
+with Clusters().fresh(1, 1, network="10.44.0.0/16") as cluster:
+    asyncio.run(show(cluster))
+"""
 
 
 def python(script: str, *arguments: str) -> str:
@@ -162,6 +174,10 @@ def test_it_survives_kills_and_leaves_nothing(lan: Lan) -> None:
     here("podling down --purge")
     wait_for_no_sockets(here)
     assert not here.layout.root.exists()
+
+
+def test_the_client_of_a_test_cluster_reaches_its_replicas(lan: Lan) -> None:
+    assert "kube-system" in lan[1](shlex.join([sys.executable, "-c", TEST_CLUSTER]))
 
 
 def test_what_is_missing_is_named_and_nothing_is_created(lan: Lan) -> None:

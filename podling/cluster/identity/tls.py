@@ -38,7 +38,7 @@ def api_servers(layout: Layout, cluster: Cluster, first: int) -> list[ReplicaEnt
     With several machines, all begin at the local forwarder, which also knows replicas that join
     later.
     """
-    replicas = roster.all_replicas(layout, cluster)
+    replicas = [cluster.reachable(each) for each in roster.all_replicas(layout, cluster)]
     if cluster.machine is not None:
         return [replace(replicas[0], address=cluster.api_address), *replicas]
     start = first % len(replicas)
