@@ -12,6 +12,7 @@ from podling.cli.options import directory
 from podling.cli.value_types import UserPath
 from podling.cluster.clients import kubectl_program
 from podling.cluster.layout import Layout
+from podling.cluster.network import cluster_network
 
 TEST_SECONDS = 300
 """The timeout of one test, as in the tests' pytest.ini."""
@@ -82,6 +83,10 @@ def conformance(
         os.environ.setdefault("KUBECTL", kubectl)
     if kubeconfig is None and layout.kubeconfig.exists():
         kubeconfig = layout.kubeconfig
+        # The tests call their webhooks before a rootless network would have forwarded the ports.
+        # In there the user is root, and pytest would claim root's temporary directory.
+        os.environ.setdefault("LOGNAME", str(os.getuid()))
+        cluster_network.enter(layout)
     if kubeconfig is not None:
         os.environ["KUBECONFIG"] = str(kubeconfig.absolute())
     os.environ["CONFORMANCE_PATIENCE"] = str(patience)
