@@ -11,7 +11,7 @@ import click
 from podling.admin.projects import mapping_checks
 from podling.cli.image_context import registries, reported, say_where
 from podling.cli.options import directory
-from podling.cli.value_types import UserPath
+from podling.cli.value_types import Duration, UserPath
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.node.images.image_store import ImageStore
@@ -136,10 +136,10 @@ def map_image(
 @click.argument("names", nargs=-1)
 @click.option(
     "--grace-period",
-    type=click.FloatRange(0, 3600),
+    type=Duration(),
     default=0.1,
     show_default=True,
-    metavar="SECONDS",
+    metavar="DURATION",
     help="Time that a project's old containers get to exit before they are killed.",
 )
 @click.pass_obj
