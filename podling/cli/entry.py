@@ -9,7 +9,9 @@ def main() -> None:
     """Run the command in `sys.argv`, and exit."""
     arguments = sys.argv[1:]
     # A restore may prompt, and only a process of the terminal's own session obeys job control.
-    if _command(arguments) == "up" and not any(each.startswith("--restore") for each in arguments):
+    command = _command(arguments)
+    starts = command == "up" or (command == "kind" and "create" in arguments)
+    if starts and not any(each.startswith("--restore") for each in arguments):
         from podling.launcher.forking import warm_client
 
         if address := warm_client.address():

@@ -6,7 +6,7 @@ from typing import Any
 import click
 
 import podling
-from podling.cli.commands import COMMANDS, SECTIONS
+from podling.cli.commands import COMMANDS, INSTEAD, SECTIONS
 from podling.cli.lazy_group import LazyGroup
 from podling.cli.value_types import UserPath
 from podling.cluster.errors import LauncherError
@@ -24,6 +24,11 @@ class MainGroup(LazyGroup):
         command = super().get_command(ctx, cmd_name)
         if command is not None:
             old_commands.restore(cmd_name, command)
+        elif cmd_name in INSTEAD and not ctx.resilient_parsing:
+            ctx.fail(
+                f"No such command '{cmd_name}'. Did you mean: {INSTEAD[cmd_name]}\n"
+                'For kind\'s own commands, run: eval "$(podling kind)"'
+            )
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

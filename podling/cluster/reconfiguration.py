@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from podling.cluster.cluster_spec import ClusterSpec, etcd_files
-from podling.cluster.config import admission_flags, settings
+from podling.cluster.config import admission_flags, published_ports, settings
 from podling.cluster.config.setting_rows import Restart
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
@@ -44,6 +45,10 @@ def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str
     admission_flags.check_overlap(
         planned.enable_admission_plugins, planned.disable_admission_plugins
     )
+    nodes = [node.name for node in planned.nodes]
+    for entry in published_ports.parse(planned.publish):
+        if not nodes or entry.node not in ("", *nodes):
+            raise LauncherError(f"--publish {entry}: the nodes are: {', '.join(nodes) or 'none'}")
     return planned, names
 
 

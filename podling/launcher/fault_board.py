@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import locked
 from podling.cluster.state import faults
@@ -93,7 +94,8 @@ class FaultBoard:
         names = [
             name
             for name in self._processes.running()
-            if name.startswith(("replica-", "node-", HOLLOW_NODES)) and not self._is_deaf_shim(name)
+            if (is_node_process(name) or name.startswith(("replica-", HOLLOW_NODES)))
+            and not self._is_deaf_shim(name)
         ]
         for pid in filter(None, map(self._processes.pid, names)):
             with contextlib.suppress(ProcessLookupError):

@@ -18,6 +18,7 @@ from podling.aiokit.pidfds import copy_descriptor
 from podling.cluster import cluster_spec, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import in_memory
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
 from podling.cluster.machines import membership
@@ -267,11 +268,11 @@ class LocalCluster:
         pods.
         """
         with self._pods.stopped(grace_period):
-            nodes = [name for name in self.running() if name.startswith("node-")]
+            nodes = [name for name in self.running() if is_node_process(name)]
             self.stop([name for name in nodes if not name.endswith(SHIM_SUFFIX)])
 
     def _stop_in_order(self, running: Sequence[str]) -> None:
-        nodes = [name for name in running if name.startswith(("node-", HOLLOW_NODES))]
+        nodes = [name for name in running if is_node_process(name) or name == HOLLOW_NODES]
         self._say("stopping the nodes")
         self.stop(nodes)
         self._say("stopping the replicas")

@@ -22,6 +22,8 @@ def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
     if not spec.advertise and not former.machine:
         nodes = sum(not node.autoscaled for node in former.nodes)
         inherited |= {"replicas": len(former.replicas), "nodes": nodes}
+        if nodes and "nodes" not in given and not former.nodes[0].name.startswith("node-"):
+            inherited["node_names"] = ",".join(node.name for node in former.nodes)
     if former.timings != ("machines" if former.machine else "local"):
         inherited["timings"] = former.timings
     return dataclasses.replace(spec, **{key: inherited[key] for key in inherited.keys() - given})

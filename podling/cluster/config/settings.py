@@ -12,8 +12,10 @@ from pathlib import Path
 from podling.cluster.config import (
     admission_flags,
     allowed_clients,
+    host_names,
     image_policy_file,
     optional_parts,
+    published_ports,
     security_files,
     user_flags,
 )
@@ -66,6 +68,16 @@ class CreationSettings:
         "Number of nodes, which run the pods.",
         limits=(0, 64),
         current=lambda cluster: cluster.hollow_nodes if cluster.in_memory else len(cluster.nodes),
+    )
+    node_names: str = setting(
+        "",
+        Section.CAPACITY,
+        "Comma-separated names of the nodes, in place of --nodes. As in kind, each ends in "
+        "-control-plane or -worker, and optionally a number (default: node-1, node-2 and so on).",
+        metavar="LIST",
+        check=host_names.nodes,
+        current=lambda cluster: ",".join(node.name for node in cluster.nodes),
+        works_in_memory=False,
     )
     timings: str = setting(
         "local",
@@ -246,6 +258,17 @@ class Settings:
         restarts=Restart.NODES,
         works_in_memory=False,
     )
+    publish: str = setting(
+        "",
+        Section.NETWORK,
+        "Port of this machine that leads to a node's port, as in 8080=node-1:30080 or "
+        "5353=node-1:30053/udp, or to the API, as in 16443=api. ADDRESS is 127.0.0.1 if omitted.",
+        metavar="[ADDRESS:]PORT=TARGET",
+        repeatable=True,
+        check=published_ports.parse,
+        restarts=Restart.NODES,
+        works_in_memory=False,
+    )
     disable: str = setting(
         "",
         Section.NETWORK,
@@ -336,6 +359,14 @@ class Settings:
         repeatable=True,
         check=allowed_clients.parse,
         restarts=Restart.REPLICAS,
+    )
+    tls_san: str = setting(
+        "",
+        Section.SECURITY,
+        "Further host name or IP address for the API's certificate (default: none).",
+        metavar="NAME",
+        repeatable=True,
+        check=host_names.of_api,
     )
     audit_log: bool = setting(
         True,

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.machines import machine_reports
 from podling.cluster.state.cluster_file import (
     AGENT,
@@ -78,7 +79,7 @@ class Targets:
 
     def resolve(self, target: str, namespace: str = "default") -> Target:
         cluster = self.load()
-        if target.startswith(("pod/", "node-")):
+        if target.startswith("pod/") or is_node_process(target):
             self._check_pods_can_be_found(cluster)
         if target in ROLES:
             return self._by_role(cluster, target, ())
