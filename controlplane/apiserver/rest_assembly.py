@@ -36,7 +36,7 @@ from podling.controlplane.apiserver.rest.handlers.token_requests import TokenReq
 from podling.controlplane.apiserver.rest.handlers.unstored import Handler, creation
 from podling.controlplane.apiserver.rest.in_flight import InFlight
 from podling.controlplane.apiserver.rest.objects import RestObjects
-from podling.controlplane.apiserver.rest.paths import RestPaths
+from podling.controlplane.apiserver.rest.paths import RestPaths, version_info
 from podling.controlplane.apiserver.rest.request_handler import Handlers, RequestHandler
 from podling.controlplane.apiserver.rest.responses import Responses
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
@@ -98,7 +98,7 @@ class RestAssembly:
             self.readiness,
             self._metrics_text,
             dependencies.store,
-            self.config.podling_version,
+            version_info(self.config.kubernetes, self.config.podling_version),
         )
         subresources = self._subresources(objects)
         answers = {

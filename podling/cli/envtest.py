@@ -11,6 +11,7 @@ import click
 import podling
 from podling.aiokit.durable_files import UNFINISHED
 from podling.cluster.clients import kubectl_program
+from podling.cluster.config.flag_values import SettingsError
 from podling.programs.standalone.envtest import etcd, flags
 
 VERSION = "podling"
@@ -20,7 +21,7 @@ VERSION = "podling"
 SCRIPT = """\
 #!/bin/sh
 case $1 in -h | --help) echo "A stand-in for {name}; see: podling envtest --help"; exit; esac
-exec {command} "$PPID" "$@"
+{setting}exec {command} "$PPID" "$@"
 """
 
 
@@ -37,9 +38,16 @@ exec {command} "$PPID" "$@"
     f"{flags.CONTROLLERS}=true.",
 )
 @click.option(
+    "--kubernetes-version",
+    default="",
+    metavar="VERSION",
+    help="Version of Kubernetes that the API reports (default: the newest). The API still behaves "
+    "as the newest.",
+)
+@click.option(
     "--path", "only_path", is_flag=True, help="Print only the directory, for KUBEBUILDER_ASSETS."
 )
-def envtest(gc: bool, controllers: bool, only_path: bool) -> None:
+def envtest(gc: bool, controllers: bool, kubernetes_version: str, only_path: bool) -> None:
     """Run controller-runtime and kubebuilder test suites on Podling, unchanged.
 
     This prints the shell variables that make envtest start Podling in place of etcd and
@@ -51,7 +59,11 @@ def envtest(gc: bool, controllers: bool, only_path: bool) -> None:
     """
     if only_path and (gc or controllers):
         raise click.UsageError(f"--path sets no variables: set {flags.GC} or {flags.CONTROLLERS}")
-    folder = _install()
+    try:
+        flags.version({flags.VERSION: kubernetes_version})
+    except SettingsError as error:
+        raise click.BadParameter(str(error), param_hint="--kubernetes-version") from None
+    folder = _install(kubernetes_version)
     if only_path:
         click.echo(folder)
         return
@@ -69,11 +81,15 @@ def envtest(gc: bool, controllers: bool, only_path: bool) -> None:
         click.echo(f"export {name}={shlex.quote(str(value))}")
 
 
-def _install() -> Path:
+def _install(kubernetes_version: str) -> Path:
     """Write the programs for this installation into the user's cache, and return where."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
     own = hashlib.sha256(os.fsencode(f"{sys.executable}\0{podling.__file__}")).hexdigest()[:12]
     folder = cache / "podling" / "envtest" / own
+    setting = ""
+    if kubernetes_version:  # Suites of several versions may run at the same time.
+        folder = folder.with_name(f"{own}-{kubernetes_version}")
+        setting = f"export {flags.VERSION}={kubernetes_version}\n"
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     commands = {
         "etcd": ["-I", "-S", etcd.__file__],
@@ -82,7 +98,7 @@ def _install() -> Path:
     }
     for name, arguments in commands.items():
         command = shlex.join([sys.executable, *arguments])
-        _place(folder / name, SCRIPT.format(name=name, command=command))
+        _place(folder / name, SCRIPT.format(name=name, setting=setting, command=command))
     setup = folder / f"setup-envtest-{VERSION}"
     _place(setup, f"#!/bin/sh\nprintf '%s\\n' {shlex.quote(str(folder))}\n")
     _place(folder / "setup-envtest", setup)

@@ -19,7 +19,7 @@ def main(parent: str, *arguments: str) -> int | str:
     with fast_imports("main-apiserver"):
         from podling.cli import apiserver as command
     try:
-        mode = flags.mode(os.environ)
+        mode, version = flags.mode(os.environ), flags.version(os.environ)
         options = {
             each.opts[0].removeprefix("--"): each
             for each in command.apiserver.params
@@ -33,7 +33,7 @@ def main(parent: str, *arguments: str) -> int | str:
         settings = command.checked_settings(values)
         with without_system_authorities(), fast_imports("envtest"):
             from podling.programs.standalone.envtest import server
-        return server.run(settings, mode, int(parent), advertises=given.advertises)
+        return server.run(settings, mode, version, int(parent), advertises=given.advertises)
     except click.ClickException as error:
         return f"kube-apiserver: {error.format_message()}"
     except LauncherError as error:

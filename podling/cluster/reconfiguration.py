@@ -8,6 +8,7 @@ from typing import Any
 from podling.cluster.cluster_spec import ClusterSpec, etcd_files
 from podling.cluster.config import admission_flags, settings
 from podling.cluster.config.setting_rows import Restart
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
@@ -32,6 +33,8 @@ def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str
     """Return the cluster with `values` applied, and the processes that must restart for that."""
     changed = {name: value for name, value in values.items() if value != getattr(cluster, name)}
     restarts = {settings.ALL[name].restarts for name in changed}
+    if Restart.ALL in restarts:
+        restarts |= set(Restart)
     if Restart.REPLICAS_AND_NODES in restarts:
         restarts |= {Restart.REPLICAS, Restart.NODES}
     processes = {
@@ -41,6 +44,11 @@ def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str
     }
     names = [name for kind, listed in processes.items() if kind in restarts for name in listed]
     planned = dataclasses.replace(cluster, **changed)
+    if cluster.established and planned.kubernetes.minor < cluster.kubernetes.minor:
+        raise LauncherError(
+            f"the cluster has Kubernetes 1.{cluster.kubernetes.minor}, which cannot be lowered to "
+            f"1.{planned.kubernetes.minor}: make another cluster with --dir"
+        )
     admission_flags.check_overlap(
         planned.enable_admission_plugins, planned.disable_admission_plugins
     )

@@ -25,6 +25,7 @@ from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
+from podling.kube import versions
 from podling.node.images.registry_settings import RegistrySettings
 
 AUTO_NETWORK = "auto"
@@ -387,6 +388,30 @@ class Settings:
         "does in those images.",
         restarts=Restart.NODES,
     )
+    kubernetes_version: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        f"Version of Kubernetes that the API and the nodes report, from 1.{versions.OLDEST} to "
+        f"1.{versions.NEWEST}. An existing cluster can be raised, but not lowered (default: the "
+        "newest). The API still behaves as the newest.",
+        metavar="VERSION",
+        check=versions.parse,
+        restarts=Restart.ALL,
+    )
+    feature_gates: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "Feature gates to store with the cluster, such as ImageVolume=true. They have no "
+        "effect yet (default: none).",
+        metavar="NAME=BOOL,...",
+        repeatable=True,
+        check=versions.parse_gates,
+        restarts=Restart.REPLICAS,
+    )
+
+    @property
+    def kubernetes(self) -> versions.Version:
+        return versions.parse(self.kubernetes_version, self.feature_gates)
 
 
 STORED = rows(Settings)

@@ -409,7 +409,8 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
-    if not cluster.rootless_network:  # Running processes of an earlier version would refuse it.
-        del content["rootless_network"]
+    for key in "rootless_network", "kubernetes_version", "feature_gates":
+        if not content[key]:  # Running processes of an earlier version would refuse it.
+            del content[key]
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     write_private(path, yaml.dump(content, Dumper=dumper, sort_keys=False), durable=True)

@@ -6,10 +6,12 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from podling.cluster.config.flag_values import SettingsError
+from podling.kube import versions
 
 Mode = Literal["api", "gc", "cluster"]
 
 GC, CONTROLLERS = "PODLING_ENVTEST_GC", "PODLING_ENVTEST_CONTROLLERS"
+VERSION = "PODLING_ENVTEST_KUBERNETES_VERSION"
 TRUE, FALSE = ("true", "1"), ("false", "0", "")
 AS_PODLING = {
     "allow-privileged": TRUE,
@@ -45,6 +47,14 @@ def mode(environment: Mapping[str, str]) -> Mode:
         if value not in TRUE + FALSE:
             raise SettingsError(f"${name} must be true or false, not {value!r}")
     return "cluster" if values[CONTROLLERS] in TRUE else "gc" if values[GC] in TRUE else "api"
+
+
+def version(environment: Mapping[str, str]) -> versions.Version:
+    """Return the version of Kubernetes to report. Raises SettingsError."""
+    try:
+        return versions.parse(environment.get(VERSION, ""))
+    except ValueError as error:
+        raise SettingsError(str(error)) from None
 
 
 def sort(arguments: Sequence[str], known: Collection[str], switches: Collection[str]) -> Sorted:
