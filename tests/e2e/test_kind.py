@@ -89,7 +89,8 @@ nodes:
   - {{containerPort: 30080, hostPort: {direct}}}
 - {{role: worker, labels: {{tier: web}}}}
 """
-    sh("kind create cluster --config -", config)
+    sh("kind create cluster --config - --image kindest/node:v1.33.1", config)
+    assert '"gitVersion":"v1.33.1' in sh("kubectl get --raw /version").replace(" ", "")
     assert f"https://127.0.0.1:{api}" in sh("kind get kubeconfig -n shop")
     sh(
         "podling --dir ~/.podling-kind/shop image map web -- python3 -m http.server 8000;"

@@ -9,6 +9,7 @@ from pathlib import Path
 from podling.admin.kind.plan import Plan
 from podling.aiokit import addresses, ids, user_paths
 from podling.aiokit.low_ports import listening_port
+from podling.cluster import reconfiguration
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import published_ports
@@ -62,9 +63,9 @@ def create(plan: Plan, timeout: float, say: Say, *, retain: bool) -> Layout:
         raise LauncherError(f'node(s) already exist for a cluster with the name "{plan.name}"')
     layout = layout_of(plan.name)
     publish = ",".join(str(_usable(entry, say)) for entry in plan.ports)
-    if plan.gates:
-        raise LauncherError(f"Podling cannot honor the feature gates {', '.join(plan.gates)}")
-    spec = ClusterSpec(**plan.settings, publish=publish)
+    gates = ",".join(f"{gate}={value}" for gate, value in plan.gates.items())
+    spec = ClusterSpec(**plan.settings, publish=publish, feature_gates=gates)
+    reconfiguration.requested(spec, say)  # A refusal must come before the directory is made.
     launcher = LocalCluster(layout, ids.system_rng(), say)
     try:
         launcher.up(spec, timeout)

@@ -12,10 +12,10 @@ from podling.cluster.config.published_ports import LOCALHOST, Published
 from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
+from podling.kube.versions import NEWEST, OLDEST
 
 API_VERSION = "kind.x-k8s.io/v1alpha4"
 DEFAULT_NAME = "kind"
-OLDEST = NEWEST = 37
 API_PORT = 6443
 NO_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balancers"
 EFFECTS = "NoSchedule", "PreferNoSchedule", "NoExecute"
@@ -183,4 +183,4 @@ def _version(plan: Plan, images: list[str]) -> None:
         plan.warnings.append(f"running Kubernetes {version}, the oldest there is, for {chosen[0]}")
     if len(chosen) > 1:
         plan.warnings.append(f"the nodes have different images, but all run Kubernetes {version}")
-    plan.version = version
+    plan.settings["kubernetes_version"] = version

@@ -20,7 +20,6 @@ class Node:
 @dataclass(slots=True)
 class Plan:
     name: str
-    version: str = ""
     nodes: list[Node] = field(default_factory=list)
     ports: list[Published] = field(default_factory=list)
     """The port 0 asks for any free one."""

@@ -409,7 +409,7 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
-    for key in "rootless_network", "kubernetes_version", "feature_gates":
+    for key in "rootless_network", "kubernetes_version", "feature_gates", "publish", "tls_san":
         if not content[key]:  # Running processes of an earlier version would refuse it.
             del content[key]
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)

@@ -49,9 +49,10 @@ def test_mirrors_come_from_containerd_patches():
 
 def test_the_tag_of_the_image_selects_the_version():
     newest = f"1.{configuration.NEWEST}.1"
-    assert read(nodes=[{"image": f"kindest/node:v{newest}@sha256:ab"}]).version == newest
+    plan = read(nodes=[{"image": f"kindest/node:v{newest}@sha256:ab"}])
+    assert plan.settings["kubernetes_version"] == newest
     old = configuration.read(None, image="kindest/node:v1.25.3")
-    assert old.version == f"1.{configuration.OLDEST}"
+    assert old.settings["kubernetes_version"] == f"1.{configuration.OLDEST}"
     assert "v1.25.3" in old.warnings[0]
 
 
