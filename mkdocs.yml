@@ -35,7 +35,7 @@ nav:
       - docs/reference/clock.md
       - docs/reference/api-faults.md
       - docs/reference/envtest.md
-      - In place of kind: reference/kind.md
+      - docs/reference/kind.md
   - Running services:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md
