@@ -35,6 +35,7 @@ nav:
       - docs/reference/clock.md
       - docs/reference/api-faults.md
       - docs/reference/envtest.md
+      - docs/reference/versions.md
   - Running services:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md

@@ -1,7 +1,11 @@
-"""The versions of Kubernetes that a cluster can report, and how users name one. Pure."""
+"""The versions of Kubernetes that a cluster can behave as, and how users name one. Pure."""
 
 import re
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from podling.kube.version_table import Feature
 
 OLDEST, NEWEST = 30, 37
 """Minor versions. Podling implements the newest."""
@@ -22,15 +26,37 @@ class Version:
     def __str__(self) -> str:
         return f"v1.{self.minor}.{self.patch}"
 
+    def lacking(self) -> "list[Feature]":
+        """Return the rows of `version_table` that are off. The newest version has none."""
+        if self.minor == NEWEST and not self.gates:
+            return []
+        from podling.kube import version_table
+
+        return version_table.lacking(self.minor, dict(self.gates))
+
 
 def parse(version: str, gates: str = "") -> Version:
-    """Parse `1.33`, `v1.33` or `v1.33.1`, or the empty string for the newest. Raises ValueError."""
+    """Parse `1.33`, `v1.33` or `v1.33.1`, or the empty string for the newest.
+
+    Raises ValueError, also for gates that cannot have the given state in that version.
+    """
     match = _VERSION.fullmatch(version or f"1.{NEWEST}") if isinstance(version, str) else None
     if match is None:
         raise ValueError(f"{version!r} is not a version such as '1.33' or 'v1.33.1'")
     if not OLDEST <= int(match[1]) <= NEWEST:
         raise ValueError(f"Podling serves Kubernetes 1.{OLDEST} to 1.{NEWEST}, not {version}")
-    return Version(int(match[1]), int(match[2] or 0), tuple(parse_gates(gates).items()))
+    minor, wanted = int(match[1]), parse_gates(gates)
+    if wanted:
+        from podling.kube.version_table import refusal
+
+        refused = [
+            f"cannot set the feature gate {name}={str(state).lower()}: {reason}"
+            for name, state in wanted.items()
+            if (reason := refusal(minor, name, state))
+        ]
+        if refused:
+            raise ValueError("; ".join(refused))
+    return Version(minor, int(match[2] or 0), tuple(wanted.items()))
 
 
 def parse_gates(text: str) -> dict[str, bool]:

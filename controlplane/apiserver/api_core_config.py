@@ -41,7 +41,7 @@ class ApiCoreConfig:
     routed_service_blocks: Routed = field(default=(), kw_only=True)
     """The addresses to which ServiceCIDRs may extend that range; empty: any."""
     kubernetes: Version = field(default_factory=Version, kw_only=True)
-    """The version that the API reports."""
+    """The version that the API behaves as."""
     aggregation: bool = field(default=True, kw_only=True)
     """Whether requests are forwarded to the servers that APIServices name."""
     has_pod_network: bool = field(default=True, kw_only=True)
@@ -103,8 +103,9 @@ class ApiCoreConfig:
 
     @property
     def plugins_off(self) -> frozenset[str]:
-        """The admission plugins that do not run, whether by default or on request."""
-        return self.disabled_plugins | (OFF_BY_DEFAULT - self.enabled_plugins)
+        """The admission plugins that do not run: by default, on request, or in this version."""
+        later = {name for row in self.kubernetes.lacking() for name in row.plugins.split()}
+        return self.disabled_plugins | (OFF_BY_DEFAULT - self.enabled_plugins) | later
 
 
 class NodeClient(NodeLogs, NodeStreams, ProxyClient, Protocol):

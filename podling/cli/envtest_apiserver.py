@@ -25,7 +25,9 @@ def main(parent: str, *arguments: str) -> int | str:
             for each in command.apiserver.params
             if isinstance(each, click.Option)
         }
-        given = flags.sort(arguments, options, [name for name in options if options[name].is_flag])
+        switches = [name for name in options if options[name].is_flag]
+        given = flags.sort(arguments, options, switches, str(version))
+        version = flags.version(os.environ, given.gates)
         for warning in given.warnings:
             click.echo(f"kube-apiserver: warning: {warning}", err=True)
         values = command.apiserver.make_context("kube-apiserver", given.honored).params

@@ -333,7 +333,7 @@ class LocalCluster:
             )
         self._say(f"making a cluster in {self.layout.root}")
         cluster, listener = cluster_spec.design(spec, self._rng, self._network)
-        cluster, _ = reconfiguration.plan(cluster, changes)
+        cluster, _ = reconfiguration.plan(cluster, changes, is_new=True)
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 

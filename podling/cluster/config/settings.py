@@ -391,9 +391,9 @@ class Settings:
     kubernetes_version: str = setting(
         "",
         Section.CONTROL_PLANE,
-        f"Version of Kubernetes that the API and the nodes report, from 1.{versions.OLDEST} to "
-        f"1.{versions.NEWEST}. An existing cluster can be raised, but not lowered (default: the "
-        "newest). The API still behaves as the newest.",
+        f"Version of Kubernetes that the API behaves as, from 1.{versions.OLDEST} to "
+        f"1.{versions.NEWEST}. Controllers and nodes behave as in the newest. An existing cluster "
+        "can be raised, but not lowered (default: the newest).",
         metavar="VERSION",
         check=versions.parse,
         restarts=Restart.ALL,
@@ -401,8 +401,8 @@ class Settings:
     feature_gates: str = setting(
         "",
         Section.CONTROL_PLANE,
-        "Feature gates to store with the cluster, such as ImageVolume=true. They have no "
-        "effect yet (default: none).",
+        "Feature gates of the API, such as ImageVolume=true. A gate that Podling cannot switch is "
+        "refused, unless it has that state anyway (default: those of the version).",
         metavar="NAME=BOOL,...",
         repeatable=True,
         check=versions.parse_gates,

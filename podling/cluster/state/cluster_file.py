@@ -22,6 +22,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.kube import versions
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
 from podling.node import rootless
@@ -399,6 +400,7 @@ def _check(cluster: Cluster) -> None:
         raise ValueError(f"timings {cluster.timings!r} are none of {', '.join(sorted(PROFILES))}")
     if ipaddress.ip_network(cluster.network).prefixlen > NETWORK_PREFIX_MAX:
         raise ValueError(f"network {cluster.network} is too small")
+    versions.parse(cluster.kubernetes_version, cluster.feature_gates)
 
 
 def save(cluster: Cluster, path: Path) -> None:
