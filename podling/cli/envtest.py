@@ -29,7 +29,10 @@ CHOOSING_SETUP = """\
 #!/bin/sh
 version=
 for word; do
-    case $word in -* | */*) ;; *[0-9].[0-9]*) version=${{word%!}}; version=${{version%.[x*]}} ;; esac
+    case $word in
+    -* | */*) ;;
+    *[0-9].[0-9]*) version=${{word%!}}; version=${{version%.[x*]}} ;;
+    esac
 done
 exec {command} envtest --path --kubernetes-version="$version"
 """
@@ -51,8 +54,8 @@ exec {command} envtest --path --kubernetes-version="$version"
     "--kubernetes-version",
     default="",
     metavar="VERSION",
-    help=f"Version of Kubernetes that the API behaves as, such as 1.33, or '{MAKEFILE}' for the one "
-    "that a Makefile asks setup-envtest for (default: the newest).",
+    help=f"Version of Kubernetes that the API behaves as, such as 1.33, or '{MAKEFILE}' for the "
+    "one that a Makefile asks setup-envtest for (default: the newest).",
 )
 @click.option(
     "--path", "only_path", is_flag=True, help="Print only the directory, for KUBEBUILDER_ASSETS."

@@ -130,9 +130,11 @@ EXPRESSIONS = {
     "CEL library for IP addresses and CIDRs": ("isIP('1.1.1.1')", "cidr('::/0').ip().family() > 0"),
     "CEL library for formats": ("format.dns1123Label().validate('a').hasValue()",),
     "CEL comprehensions with two variables": ("[1].all(i, v, i < v)",),
-    "CEL functions for optional lists": ("[1].first().hasValue()", "[optional.of(1)].unwrapOpt() == [1]"),
+    "CEL functions for optional lists": (
+        "[1].first().hasValue()", "[optional.of(1)].unwrapOpt() == [1]"),
     "CEL library for semantic versions": ("isSemver('1.0.0')",),
-    "CEL extension for lists": ("[2, 1].sort() == [1, 2]", "[1].sortBy(x, x) == [1]", "lists.range(1) == [0]"),
+    "CEL extension for lists": (
+        "[2, 1].sort() == [1, 2]", "[1].sortBy(x, x) == [1]", "lists.range(1) == [0]"),
     "CEL function includes": ("[1].includes(1)",),
 }  # fmt: skip
 
@@ -213,8 +215,8 @@ CASES = [
         "startTime": NOW, "conditions": [{"type": "Suspended", "status": "True"}]}}, "kind",
         {"spec": {"template": {"spec": {"nodeSelector": LABELS}}}}),
     status("NodeDeclaredFeatures", NODE, declaredFeatures=["A"]),
-    Case("PodCertificateRequest", projected(podCertificate={
-        "signerName": "example.com/a", "keyType": "ED25519", "credentialBundlePath": "a"}), VOLUMES),
+    Case("PodCertificateRequest", projected(podCertificate={"signerName": "example.com/a",
+        "keyType": "ED25519", "credentialBundlePath": "a"}), VOLUMES),
     Case("PodLevelResources", pod(resources={"limits": CPU}), "spec.resources"),
     Case("PodLevelResourcesFixDefaulting",
         pod({"resources": {"limits": CPU}}, resources={"requests": CPU}), "spec.resources"),
@@ -255,7 +257,8 @@ CASES = [
     Case("VolumeLimitScaling", driver(), "spec"),
     status("gates in the status of pods", pod(), resize="InProgress"),
     Case("generation of pods", pod(), "metadata.generation"),
-    Case("omitted creationTimestamp of templates", workload("Deployment"), "spec.template.metadata"),
+    Case("omitted creationTimestamp of templates", workload("Deployment"),
+        "spec.template.metadata"),
     Case("quota scope VolumeAttributesClass", new("v1", "ResourceQuota", spec={"scopeSelector": {
         "matchExpressions": [{"scopeName": "VolumeAttributesClass", "operator": "Exists"}]}})),
 ]  # fmt: skip
