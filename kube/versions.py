@@ -35,7 +35,7 @@ class Version:
         return version_table.lacking(self.minor, dict(self.gates))
 
 
-def parse(version: str, gates: str = "") -> Version:
+def parse(version: object, gates: str = "") -> Version:
     """Parse `1.33`, `v1.33` or `v1.33.1`, or the empty string for the newest.
 
     Raises ValueError, also for gates that cannot have the given state in that version.

@@ -14,7 +14,7 @@ from podling.kube import kinds, schema
 from podling.kube.cel import withheld
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
-from podling.kube.objects.pod_defaults import CONTAINER_LISTS
+from podling.kube.objects.pod_defaults import CONTAINER_LISTS, default_pod_level_resources
 from podling.kube.objects.qos import qos_class
 from podling.kube.version_table import Feature
 
@@ -54,7 +54,7 @@ class Writes:
         """Drop what is behind disabled gates, except for those that the stored object uses."""
         in_use = {each.gate for each in self.fields.gated(root, old)}
         if "ImageVolume" in self.off - in_use:
-            for spec in self._pod_specs(root, new):
+            for spec in self.pod_specs(root, new):
                 _unmount_images(spec)
         if "ProcMountType" in self.off and not self._unmasked(root, old):
             for context in self._unmasked(root, new):
@@ -70,17 +70,17 @@ class Writes:
                 if container.get("lifecycle") == {}:
                     del container["lifecycle"]
 
-    def _pod_specs(self, root: str, obj: Object) -> list[Object]:
+    def pod_specs(self, root: str, obj: Object) -> list[Object]:
         return [part for name, part, _ in self._places.of(root, obj) if name == _POD_SPEC]
 
     def _containers(self, root: str, obj: Object) -> list[Object]:
-        return [each for spec in self._pod_specs(root, obj) for each in _containers(spec)]
+        return [each for spec in self.pod_specs(root, obj) for each in _containers(spec)]
 
     def _restarting(self, root: str, obj: Object) -> list[Object]:
         """Return the containers that have a restart policy, apart from sidecars."""
         return [
             each
-            for spec in self._pod_specs(root, obj)
+            for spec in self.pod_specs(root, obj)
             for field, usual in (("containers", None), ("initContainers", "Always"))
             for each in spec.get(field) or ()
             if each.get("restartPolicy") not in (None, usual)
@@ -114,6 +114,21 @@ class OlderStrategy:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._newest, name)
+
+    def default(self, obj: Object) -> None:
+        """Field ownership is recorded after this, so it includes the defaults of the version."""
+        off = self._writes.off
+        specs = self._writes.pod_specs(self._root, obj) if "ImageVolume" in off else ()
+        images = [each.get("image") for spec in specs for each in spec.get("volumes") or ()]
+        without_policy = [each for each in images if each and "pullPolicy" not in each]
+        self._newest.default(obj)
+        for image in without_policy:
+            del image["pullPolicy"]
+        is_early = "PodLevelResourcesFixDefaulting" in off and "PodLevelResources" not in off
+        if is_early and self._newest.kind == kinds.POD and "resources" in (spec := obj["spec"]):
+            given = copy.deepcopy(spec["resources"])
+            default_pod_level_resources(spec)
+            spec["resources"] = _without_default_limits(spec["resources"], given)
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         self._drop(obj, {})
