@@ -37,6 +37,7 @@ nav:
       - docs/reference/api-faults.md
       - docs/reference/envtest.md
       - docs/reference/kind.md
+      - docs/reference/versions.md
   - Running services:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md
