@@ -21,6 +21,7 @@ nav:
   - Home: README.md
   - First steps:
       - docs/guide/getting-started.md
+      - docs/guide/macos.md
       - docs/guide/develop.md
       - examples/README.md
       - docs/guide/troubleshooting.md

@@ -28,6 +28,7 @@ nothing but pytest until a fixture is used.
 """
 
 import contextlib
+import os
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -63,6 +64,8 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture(scope="session")
 def podling_clusters() -> "Iterator[Clusters]":
     """All clusters of this pytest process; use `podling_cluster` instead."""
+    if not hasattr(os, "fork"):
+        pytest.fail("Podling does not run on Windows itself: install it in WSL 2", pytrace=False)
     from podling.testing.clusters import Clusters
 
     clusters = Clusters()

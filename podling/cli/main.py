@@ -15,6 +15,17 @@ from podling.compat import commands as old_commands
 from podling.kube.objects.errors import ApiError
 
 DEFAULT_DIR = "~/.podling"
+LINUX_ONLY = [
+    "image",
+    "join",
+    "install",
+    "supervise",
+    "unshare",
+    "node",
+    "kubelet",
+    "runtime",
+    "conformance",
+]
 
 
 class MainGroup(LazyGroup):
@@ -80,4 +91,8 @@ def main(context: click.Context, directory: Path) -> None:
 
     Begin with `podling up`.
     """
+    if context.invoked_subcommand in LINUX_ONLY:
+        from podling.cluster import real_nodes
+
+        real_nodes.require(f"`podling {context.invoked_subcommand}`")
     context.obj = Layout.at(directory)

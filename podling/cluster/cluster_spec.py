@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
+from podling.cluster import real_nodes
 from podling.cluster.config import etcd_urls, in_memory, security_files, settings
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
@@ -94,7 +95,8 @@ def design(
 
 
 def check_network(spec: ClusterSpec) -> None:
-    """Raise LauncherError if an ordinary user cannot have the private network of a new cluster."""
+    """Raise LauncherError if this user cannot have the nodes or the network of a new cluster."""
+    real_nodes.check(spec)
     if spec.in_memory or not is_rootless(spec.network):
         return
     excluded = {

@@ -5,6 +5,7 @@ import dataclasses
 import os
 from collections.abc import Callable, Mapping, Sequence
 
+from podling.aiokit import portable
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import locked
@@ -130,8 +131,7 @@ class FaultBoard:
 
 def is_stopped(pid: int) -> bool:
     """Return whether the process was stopped by a signal."""
-    found = process_table.stat(pid)
-    return found is not None and found.state in ("T", "t")
+    return portable.process_states([pid]).get(pid) in ("T", "t")
 
 
 def _place(fault: Fault) -> object:

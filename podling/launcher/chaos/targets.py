@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from podling.aiokit.links import end_at
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.machines import machine_reports
 from podling.cluster.state.cluster_file import (
@@ -112,7 +113,7 @@ class Targets:
     def networks(self) -> dict[str, str]:
         """Return the member to which each address and pod CIDR belongs."""
         cluster = self.load()
-        found = {each.address: each.name for each in cluster.replicas}
+        found = {end_at(each.address, each.api_port): each.name for each in cluster.replicas}
         found |= {each.address: each.name for each in cluster.nodes}
         for nodes in self._ask_replicas(cluster, f"{hollow_nodes.REAL}&resourceVersion=0").values():
             for node in nodes["items"]:
