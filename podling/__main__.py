@@ -1,9 +1,5 @@
 """`python -m podling`: the command line, where the script `podling` is not on the path."""
 
-from podling.cli.entry import require_unix
-
-require_unix()
-
-from podling.cli.main import main  # noqa: E402
+from podling.cli.main import main
 
 main(prog_name="podling")

@@ -15,8 +15,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol
 
-from podling.aiokit import portable
-
 #: Called when a job ends, with None or its exception.
 OnDone = Callable[[BaseException | None], None]
 #: Called in the writing thread with the seconds that a durable write took.
@@ -104,7 +102,6 @@ class OsFile:
     def __init__(
         self, path: Path, on_synced: OnSynced | None = None, before: BeforeWrite | None = None
     ) -> None:
-        self._path = path
         self._before = before
         self._handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self._on_synced = on_synced
@@ -119,10 +116,7 @@ class OsFile:
             if self._before is not None:
                 self._before(sync)
             while view:
-                if flags:
-                    written = os.pwritev(self._handle, [view], offset, flags)
-                else:
-                    written = os.pwrite(self._handle, view, offset)
+                written = os.pwritev(self._handle, [view], offset, flags)
                 view, offset = view[written:], offset + written
         if sync and not flags:
             self.sync()
@@ -132,13 +126,13 @@ class OsFile:
     def truncate(self, size: int) -> None:
         with self._named():
             os.ftruncate(self._handle, size)
-            portable.sync(self._handle)
+            os.fsync(self._handle)
 
     def sync(self) -> None:
         with self._named():
             if self._before is not None:
                 self._before(True)
-            portable.sync(self._handle, metadata=False)
+            os.fdatasync(self._handle)
 
     def close(self) -> None:
         os.close(self._handle)
@@ -148,9 +142,8 @@ class OsFile:
         try:
             yield
         except OSError as error:
-            name = str(self._path)
-            if portable.HAS_PROC:  # It may have been renamed since it was opened.
-                name = os.readlink(f"/proc/self/fd/{self._handle}")
+            # It may have been renamed since it was opened.
+            name = os.readlink(f"/proc/self/fd/{self._handle}")
             raise OSError(error.errno, error.strerror, name) from error
 
 
@@ -247,7 +240,7 @@ class OsDisk:
     def sync_directory(self, path: Path) -> None:
         handle = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            portable.sync(handle)
+            os.fsync(handle)
         except OSError as error:
             # Some file systems have no way to sync a directory, and need none.
             if error.errno != errno.EINVAL:

@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
-from podling.cluster import real_nodes
-from podling.cluster.config import etcd_urls, host_names, in_memory, security_files, settings
+from podling.cluster.config import etcd_urls, in_memory, security_files, settings
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import ETCD_FILES, Layout
@@ -78,13 +77,9 @@ def design(
         spec = replace(spec, network=former.network if former.has_private_network else LOOPBACK)
     check_network(spec)
     chosen = network.choose(spec.network)
-    names = host_names.nodes(spec.node_names)
     cluster, listener = addresses.design(
-        spec.replicas, len(names) or spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
+        spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
     )
-    if names:
-        named = zip(cluster.nodes, names, strict=True)
-        cluster = replace(cluster, nodes=tuple(replace(node, name=name) for node, name in named))
     fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
     cluster = replace(cluster, **fixed, hollow_nodes=simulated)
     with contextlib.ExitStack() as undo:
@@ -99,8 +94,7 @@ def design(
 
 
 def check_network(spec: ClusterSpec) -> None:
-    """Raise LauncherError if this user cannot have the nodes or the network of a new cluster."""
-    real_nodes.check(spec)
+    """Raise LauncherError if an ordinary user cannot have the private network of a new cluster."""
     if spec.in_memory or not is_rootless(spec.network):
         return
     excluded = {
@@ -149,13 +143,8 @@ def _validate(spec: ClusterSpec) -> None:
             "with --advertise a machine has one replica, so that it never holds a majority, and "
             "one node at most: add more with `podling join`"
         )
-    if spec.node_names and (spec.advertise or spec.max_nodes):
-        raise LauncherError("--node-names excludes --advertise and --max-nodes")
     if spec.name and not spec.advertise:
-        raise LauncherError(
-            "--name is only for a cluster of several machines: add --advertise. For a second "
-            "cluster on this machine, use --dir"
-        )
+        raise LauncherError("--name is only for a cluster of several machines: add --advertise")
     if spec.encryption_provider_config:
         if not spec.encrypt_secrets:
             raise LauncherError("--encrypt-secrets=false excludes --encryption-provider-config")

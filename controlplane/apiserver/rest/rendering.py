@@ -63,9 +63,7 @@ class Form(Struct, frozen=True):
         """Like `is_stored`, for one object, which may already be in the requested version."""
         if self.accepted.shape is not Shape.PLAIN:
             return False
-        if not self.resource.converts:
-            return True
-        return not self.resource.is_emulated and encoded.has_version(self.resource.kind, value)
+        return not self.resource.converts or encoded.has_version(self.resource.kind, value)
 
     def decode(self, value: bytes) -> Object:
         """A stored object in the requested version."""
@@ -267,7 +265,6 @@ class _Frames:
         self.key: Hashable = " ".join(
             (
                 form.resource.kind.version,
-                str(form.resource.is_emulated),
                 accepted.media_type,
                 accepted.shape.name,
                 accepted.version,

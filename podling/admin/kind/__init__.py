@@ -1,1 +1,0 @@
-"""Clusters as kind makes them: its configuration file, its names, and its exported logs."""
