@@ -21,6 +21,7 @@ nav:
   - Home: README.md
   - First steps:
       - docs/guide/getting-started.md
+      - docs/guide/macos.md
       - docs/guide/develop.md
       - examples/README.md
       - docs/guide/troubleshooting.md
@@ -30,11 +31,14 @@ nav:
   - Testing:
       - docs/guide/testing.md
       - docs/guide/helm-and-operators.md
+      - docs/guide/ci.md
       - docs/guide/chaos.md
       - docs/reference/in-memory.md
       - docs/reference/clock.md
       - docs/reference/api-faults.md
       - docs/reference/envtest.md
+      - docs/reference/kind.md
+      - docs/reference/versions.md
   - Running services:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md

@@ -1,4 +1,4 @@
-"""General building blocks for asyncio programs on Linux.
+"""General building blocks for asyncio programs. `portable` holds what differs without Linux.
 
 They cover tasks and the lifecycle of a process, clocks and timers, logging, files, sockets and
 relays, HTTP, and TLS with its certificates. `activity`, `cluster_clock` and `links` let tests wait

@@ -76,16 +76,17 @@ class Acceptor:
         loop = asyncio.get_running_loop()
         while True:
             try:
-                connection, (address, *_) = await loop.sock_accept(self._listener)
+                connection, peer = await loop.sock_accept(self._listener)
             except OSError as error:
                 log.warning("cannot accept a connection: %s", error)
                 self._anonymous.give_up_oldest()
                 await asyncio.sleep(PAUSE)
                 continue
-            if self._context is not None and has_left(connection):
+            # macOS gives no address for a connection that was reset while it waited.
+            if not peer or (self._context is not None and has_left(connection)):
                 connection.close()
                 continue
-            if self._allows is not None and not self._allows(address):
+            if self._allows is not None and not self._allows(peer[0]):
                 connection.close()
             else:
                 self._connecting.spawn(self._connect(connection), name="connect")
@@ -120,7 +121,7 @@ class Acceptor:
 def has_left(connection: socket.socket) -> bool:
     """Whether the peer has closed its end, though what it sent before may not have been read."""
     poller = select.poll()
-    poller.register(connection, select.POLLRDHUP)
+    poller.register(connection, getattr(select, "POLLRDHUP", select.POLLHUP))
     return bool(poller.poll(0))
 
 

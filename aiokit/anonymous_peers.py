@@ -119,6 +119,8 @@ class AnonymousPeers:
 
 
 def _bytes_received(connection: socket.socket) -> int:
+    if not hasattr(socket, "TCP_INFO"):
+        return 0
     try:
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _BYTES_RECEIVED.stop)
     except OSError:

@@ -19,6 +19,8 @@ log = logging.getLogger(__name__)
 
 STOP_DEADLINE = 10.0
 """Seconds that one component may take to stop before it is abandoned."""
+OPEN_MAX = 10_240
+"""The limit of open files that macOS grants any process."""
 
 
 class Component(Protocol):
@@ -72,8 +74,11 @@ def allow_many_files() -> None:
 
     Most shells set 1024, for the sake of programs that use select(2).
     """
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    now, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    try:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    except (ValueError, OSError):  # macOS reports no hard limit, but may refuse to go that far.
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(now, OPEN_MAX), most))
 
 
 async def run(

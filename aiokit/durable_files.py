@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from podling.aiokit import portable
+
 UNFINISHED = ".new"
 """The suffix of the temporary file beside the target, which remains only after a kill."""
 
@@ -35,7 +37,7 @@ def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
             yield file
             if durable:
                 file.flush()
-                os.fsync(descriptor)
+                portable.sync(descriptor)
         os.replace(beside, path)
     except BaseException:
         Path(beside).unlink(missing_ok=True)
@@ -55,7 +57,7 @@ def make_folder(folder: Path, mode: int = 0o777) -> None:
 def sync_folder(folder: Path) -> None:
     """Write a directory's mode and the names in it to disk."""
     with _opened(folder) as descriptor:
-        os.fsync(descriptor)
+        portable.sync(descriptor)
 
 
 def sync_file_system(folder: Path) -> None:

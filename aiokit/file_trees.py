@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from podling.aiokit.portable import HAS_PROC, O_PATH
+
 
 class Entry(NamedTuple):
     """One directory entry found by `walk`."""
@@ -35,7 +37,7 @@ def walk(top: Path, *, unlock: bool = False) -> Iterator[Entry]:
     each directory. Raises OSError if `top` cannot be read, or if a directory is moved during the
     walk. This call blocks.
     """
-    current = os.open(top, os.O_PATH | os.O_DIRECTORY)
+    current = os.open(top, O_PATH | os.O_DIRECTORY)
     try:
         mount, levels = _mount_id(current), [_read(current, "", unlock)]
         while levels[-1].waiting or len(levels) > 1:
@@ -88,9 +90,9 @@ def remove_tree(path: Path, *, keep: Path | None = None, own_disk: bool = False)
 def is_mount_point(path: Path) -> bool:
     """Like `os.path.ismount`, but also true for bind mounts, and safe if the file system hangs."""
     with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
-        parent = os.open(path.parent, os.O_PATH)
+        parent = os.open(path.parent, O_PATH)
         stack.callback(os.close, parent)
-        own = os.open(path, os.O_PATH | os.O_NOFOLLOW)
+        own = os.open(path, O_PATH | os.O_NOFOLLOW)
         stack.callback(os.close, own)
         return _mount_id(own) != _mount_id(parent)
     return False
@@ -106,22 +108,23 @@ def _remove_around(directory: Path, keep: Path) -> None:
 
 
 def _open(name: str, parent: int) -> int:
-    return os.open(name, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=parent)
+    return os.open(name, O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=parent)
 
 
 def _read(directory: int, name: str, unlock: bool) -> _Level:
     status, path = os.fstat(directory), f"/proc/self/fd/{directory}"
     if unlock and ~status.st_mode & stat.S_IRWXU:
         with contextlib.suppress(OSError):
-            os.chmod(path, status.st_mode | stat.S_IRWXU)
-    with os.scandir(f"{path}/.") as entries:  # Fails where `..` would fail later.
+            os.chmod(path if HAS_PROC else directory, status.st_mode | stat.S_IRWXU)
+    # The dot fails where `..` would fail later.
+    with os.scandir(f"{path}/.") if HAS_PROC else os.scandir(directory) as entries:
         found = [(each.name, each.is_dir(follow_symlinks=False)) for each in entries]
     return _Level(name, status, found)
 
 
 def _mount_id(descriptor: int) -> int:
     """Return the mount ID of a descriptor. Falls back to the device number, which does not reveal
-    bind mounts, on gVisor and WSL 1.
+    bind mounts, on macOS, gVisor and WSL 1.
     """
     path = f"/proc/self/fdinfo/{descriptor}"
     try:

@@ -18,6 +18,11 @@ RETRANSMIT_SECONDS = 0.2
 """What a lost packet costs a stream. It is Linux's shortest retransmission timeout."""
 
 
+def end_at(host: str, port: int | None) -> str:
+    """Return the end of a link for a server. Members that share 127.0.0.1 differ by their ports."""
+    return f"{host}:{port}" if host == "127.0.0.1" else host
+
+
 class Effect(NamedTuple):
     """What a fault does to the traffic in one direction."""
 

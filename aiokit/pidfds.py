@@ -6,12 +6,24 @@ whatever kernel it runs on. Every function raises OSError with the kernel's errn
 """
 
 import ctypes
+import errno
 import os
+
+from podling.aiokit import portable
 
 # These system call numbers are the same on every architecture.
 _NUMBERS = {"pidfd_send_signal": 424, "pidfd_open": 434, "pidfd_getfd": 438}
 
-_syscall = ctypes.CDLL(None, use_errno=True).syscall
+# Other kernels have other calls under these numbers.
+_syscall = ctypes.CDLL(None, use_errno=True).syscall if portable.IS_LINUX else None
+
+
+def are_supported() -> bool:
+    try:
+        os.close(pidfd_open(os.getpid()))
+    except OSError:
+        return False
+    return True
 
 
 def pidfd_open(pid: int) -> int:
@@ -34,6 +46,8 @@ def copy_descriptor(pid: int, descriptor: int) -> int:
 
 
 def _call(name: str, *arguments: int) -> int:
+    if _syscall is None:
+        raise OSError(errno.ENOSYS, f"{name}: {os.strerror(errno.ENOSYS)}")
     result: int = _syscall(*map(ctypes.c_long, (_NUMBERS[name], *arguments)))
     if result < 0:
         number = ctypes.get_errno()

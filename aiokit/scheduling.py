@@ -15,6 +15,8 @@ import os
 import platform
 import struct
 
+from podling.aiokit import portable
+
 NICE = -5
 """The nice value to ask for. It gives three times the CPU share of other processes under load."""
 SHORT = 500_000
@@ -42,7 +44,9 @@ def wake_soon() -> None:
 def shorten_turns() -> int:
     """Ask for short time slices. Return the granted length in nanoseconds, or 0 if unsupported."""
     number = _SET_ATTRIBUTES.get(platform.machine())
-    if number is None or os.sched_getscheduler(0) != os.SCHED_OTHER:
+    if number is None or not portable.IS_LINUX or not hasattr(os, "sched_getscheduler"):
+        return 0
+    if os.sched_getscheduler(0) != os.SCHED_OTHER:
         return 0
     call = ctypes.CDLL(None).syscall
     nice = os.getpriority(os.PRIO_PROCESS, 0)

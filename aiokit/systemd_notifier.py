@@ -52,7 +52,7 @@ class SystemdNotifier:
         # An abstract name begins with a zero byte, written as @.
         name = "\0" + self._address[1:] if self._address[0] == "@" else self._address
         try:
-            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as notice:
+            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notice:
                 notice.connect(name)
                 notice.sendall(text.encode())
         except OSError as error:

@@ -6,7 +6,7 @@ times. Then it looks for missing required fields and for values outside an enume
 """
 
 import binascii
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -150,16 +150,16 @@ def check(type_or_kind: str | Kind, obj: Any, *, keep_empty: bool = False) -> Fi
     except RecursionError:
         findings.errors.append(FieldError("", TYPE_INVALID, "Invalid value: nested too deeply"))
     if findings.gated:
-        _drop_gated(findings)
+        for each in findings.gated:
+            each.value = each.holder.pop(each.name, None)
+        report_gated(findings)
     return findings
 
 
-def _drop_gated(findings: Findings) -> None:
-    """Remove the gated fields. Their type errors are kept, because Go decodes them, but no
+def report_gated(findings: Findings) -> None:
+    """Warn of the gated fields. Their type errors are kept, because Go decodes them, but no
     others.
     """
-    for each in findings.gated:
-        each.value = each.holder.pop(each.name, None)
     gated = {each.path for each in findings.gated}
     findings.errors = [
         error
@@ -421,10 +421,13 @@ def _text(path: _Path) -> str:
     return text
 
 
-def openapi_components(root_types: Iterable[str]) -> dict[str, Object]:
+def openapi_components(
+    root_types: Iterable[str], without: Mapping[str, Collection[str]] | None = None
+) -> dict[str, Object]:
     """The `components.schemas` of an OpenAPI v3 document: these types and all they refer to.
 
-    References are wrapped into `allOf`, as upstream writes them. Raises KeyError.
+    References are wrapped into `allOf`, as upstream writes them. `without` has the fields to leave
+    out, by type. Raises KeyError.
     """
     types = schema_table.openapi_types()
     components: dict[str, Object] = {}
@@ -432,7 +435,11 @@ def openapi_components(root_types: Iterable[str]) -> dict[str, Object]:
     while waiting:
         name = waiting.pop()
         if name not in components:
-            components[name] = _openapi(types[name], waiting)
+            one = types[name]
+            if without and name in without:
+                kept = {k: each for k, each in one["properties"].items() if k not in without[name]}
+                one = one | {"properties": kept}
+            components[name] = _openapi(one, waiting)
     return dict(sorted(components.items()))
 
 

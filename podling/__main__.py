@@ -1,5 +1,9 @@
 """`python -m podling`: the command line, where the script `podling` is not on the path."""
 
-from podling.cli.main import main
+from podling.cli.entry import require_unix
+
+require_unix()
+
+from podling.cli.main import main  # noqa: E402
 
 main(prog_name="podling")

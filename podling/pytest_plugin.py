@@ -19,6 +19,9 @@ A test that writes the status of built-in kinds itself, as with envtest, turns c
 
     @pytest.mark.podling(nodes=0, controllers="")  # or "*,-deployment"
 
+The mark's `kubernetes_version="1.33"` chooses a version of Kubernetes. With
+`--podling-versions 1.31,1.34`, each test that chooses none runs on each of those.
+
 With `--podling-timeline DIR`, each failed test leaves a page there that shows all its writes.
 
 A cluster stops when its pytest process ends, however that happens.
@@ -28,6 +31,7 @@ nothing but pytest until a fixture is used.
 """
 
 import contextlib
+import os
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -49,20 +53,60 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "Directory in which each failed test leaves its cluster's timeline (default: none)."
     parser.getgroup("podling").addoption("--podling-timeline", metavar="DIR", help=text)
     parser.addini("podling_timeline", text)
+    text = "Versions of Kubernetes to run each test on, such as 1.31,1.34 (default: the newest)."
+    parser.getgroup("podling").addoption("--podling-versions", metavar="VERSION,...", help=text)
+    parser.addini("podling_versions", text)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
         "podling(fresh=False, replicas=1, nodes=1, **settings): choose the cluster for this test; "
-        "settings are the fields of ClusterSpec, such as hollow_nodes or controllers; fresh=True "
-        "starts a cluster for this test alone, by default with three replicas and three nodes",
+        "settings are the fields of ClusterSpec, such as kubernetes_version or controllers; "
+        "fresh=True starts a cluster for this test alone, by default with three replicas and "
+        "three nodes",
     )
+    for version in _versions(config):
+        from podling.kube import versions
+
+        try:
+            versions.parse(version)
+        except ValueError as error:
+            raise pytest.UsageError(f"--podling-versions: {error}") from None
+
+
+def _versions(config: pytest.Config) -> list[str]:
+    given = config.getoption("podling_versions")
+    text = str(config.getini("podling_versions") if given is None else given)
+    return list(dict.fromkeys(text.replace(",", " ").split()))
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Run a test that has a cluster once for each version, unless its mark chooses one."""
+    name = "podling_kubernetes_version"
+    if name not in metafunc.fixturenames or "kubernetes_version" in _marked(metafunc.definition):
+        return
+    if versions := _versions(metafunc.config):
+        metafunc.parametrize(name, versions, indirect=True)
+
+
+def _marked(node: Any) -> dict[str, Any]:
+    """Return the arguments of a test's `podling` mark."""
+    mark = node.get_closest_marker("podling")
+    return dict(mark.kwargs) if mark else {}
+
+
+@pytest.fixture
+def podling_kubernetes_version(request: pytest.FixtureRequest) -> str | None:
+    """The version that the mark or --podling-versions chose for this test, or None."""
+    return _marked(request.node).get("kubernetes_version") or getattr(request, "param", None)
 
 
 @pytest.fixture(scope="session")
 def podling_clusters() -> "Iterator[Clusters]":
     """All clusters of this pytest process; use `podling_cluster` instead."""
+    if not hasattr(os, "fork"):
+        pytest.fail("Podling does not run on Windows itself: install it in WSL 2", pytrace=False)
     from podling.testing.clusters import Clusters
 
     clusters = Clusters()
@@ -72,13 +116,14 @@ def podling_clusters() -> "Iterator[Clusters]":
 
 @pytest.fixture
 def podling_cluster(
-    request: pytest.FixtureRequest, podling_clusters: "Clusters"
+    request: pytest.FixtureRequest,
+    podling_clusters: "Clusters",
+    podling_kubernetes_version: str | None,
 ) -> "Iterator[TestCluster]":
     """A running cluster. It is shared by all tests, unless the `podling` mark asks for a fresh
     one.
     """
-    mark = request.node.get_closest_marker("podling")
-    wanted = dict(mark.kwargs) if mark else {}
+    wanted = _marked(request.node) | {"kubernetes_version": podling_kubernetes_version}
     if not wanted.pop("fresh", False):
         cluster = podling_clusters.shared(**wanted)
         with _recorded(request, cluster):
@@ -106,11 +151,13 @@ def podling_prepare() -> "Prepare | None":
 
 @pytest.fixture
 def podling_api(
-    request: pytest.FixtureRequest, podling_clusters: "Clusters", podling_prepare: "Prepare | None"
+    request: pytest.FixtureRequest,
+    podling_clusters: "Clusters",
+    podling_prepare: "Prepare | None",
+    podling_kubernetes_version: str | None,
 ) -> "Iterator[ClusterFork]":
     """An in-memory cluster for this test alone, with controllers and simulated nodes."""
-    mark = request.node.get_closest_marker("podling")
-    wanted = dict(mark.kwargs) if mark else {}
+    wanted = _marked(request.node) | {"kubernetes_version": podling_kubernetes_version}
     for implied in ("fresh", "replicas", "in_memory"):  # A test may use `podling_cluster` too.
         wanted.pop(implied, None)
     parent = podling_clusters.in_memory(podling_prepare, **wanted)

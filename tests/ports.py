@@ -30,6 +30,8 @@ def free_ports(count: int) -> list[int]:
 @functools.cache
 def _block() -> Iterator[int]:
     """The ports of this process, again and again: those of earlier tests are free by then."""
+    if not EPHEMERAL.exists():  # On macOS, tests run in one process.
+        return itertools.cycle(range(FIRST, FIRST + BLOCK))
     low, high = map(int, EPHEMERAL.read_text().split())
     for start in starts(low, high):
         lock = socket.socket(socket.AF_UNIX)

@@ -31,3 +31,20 @@ jobs:
         run: sudo env "PATH=$PATH" .ci/run
       - if: matrix.user != 'root'
         run: .ci/run
+  macos:
+    name: Python ${{ matrix.python }} on macOS
+    runs-on: macos-15
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.12", "3.14"]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The version is the number of commits.
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: scripts/test tests/macos --slow

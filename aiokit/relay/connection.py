@@ -9,7 +9,7 @@ import errno
 import socket
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from select import EPOLLOUT
+from select import POLLOUT
 
 from podling.aiokit.addresses import family_of
 from podling.aiokit.relay import tcp
@@ -96,7 +96,7 @@ class Connection:
         if code not in (errno.EALREADY, errno.EINPROGRESS):
             raise OSError(code, "cannot connect")
         seconds = tcp.DIAL_SECONDS if len(self._endpoints) > 1 else tcp.LAST_DIAL_SECONDS
-        shared.poller.watch(server.fileno(), EPOLLOUT, self._answered)
+        shared.poller.watch(server.fileno(), POLLOUT, self._answered)
         self._timer = shared.loop.call_later(seconds, self._redial, errno.ETIMEDOUT)
         return False
 

@@ -7,11 +7,11 @@ open. A reset on one side resets the other, or half-closed sockets would pile up
 
 import socket
 from collections.abc import Callable
-from select import EPOLLERR, EPOLLET, EPOLLIN, EPOLLOUT
+from select import POLLERR, POLLIN, POLLOUT
 
 from podling.aiokit.links import INTACT, Links
 from podling.aiokit.relay.pipe import Pipe
-from podling.aiokit.relay.poller import Poller
+from podling.aiokit.relay.poller import EPOLLET, Poller
 
 COPY_BYTES = 32 << 10
 """Most bytes copied at once. A side that has this many waiting is spliced, which costs less."""
@@ -75,9 +75,9 @@ class Side:
         self._socket.close()
 
     def _watch(self, peer: "Side") -> None:
-        events = EPOLLOUT if self._unsent else 0
+        events = POLLOUT if self._unsent else 0
         if not self._ended and not peer._unsent and not self._held:
-            events |= EPOLLIN
+            events |= POLLIN
         # A hangup is always reported. While there is nothing to do about it, once is enough.
         self._poller.watch(self._socket.fileno(), events or EPOLLET, self._ready)
 
@@ -87,14 +87,14 @@ class Side:
             return
         try:
             if self._ended or peer._unsent:
-                if events & EPOLLERR:
+                if events & POLLERR:
                     raise ConnectionResetError
-            elif events != EPOLLOUT:  # After a reset, this still gets the bytes that preceded it.
+            elif events != POLLOUT:  # After a reset, this still gets the bytes that preceded it.
                 if self._held or (self._links.rules and self._links.effect(*self._ends)):
                     self._hold(peer)
                 else:
                     self._read(peer)
-            if self._unsent and events & EPOLLOUT:
+            if self._unsent and events & POLLOUT:
                 self._flush(peer)
         except BlockingIOError:
             pass

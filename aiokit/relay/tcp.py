@@ -14,7 +14,7 @@ LAST_DIAL_SECONDS = 32.0
 """Dial timeout for the last endpoint. It is longer because a server with a full backlog answers a
 retransmitted SYN.
 """
-KEEPALIVE = ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 6))
+KEEPALIVE = {"TCP_KEEPIDLE": 15, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 6}
 """TCP keepalive options that end an idle connection to a lost machine after 45 s, which is when
 that machine's pods are replaced.
 """
@@ -49,8 +49,8 @@ def probe_when_idle(connection: socket.socket) -> None:
     """
     with contextlib.suppress(OSError):  # It is closed already.
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for option, value in KEEPALIVE:
-            connection.setsockopt(socket.IPPROTO_TCP, option, value)
+        for option, value in KEEPALIVE.items():
+            connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
 
 
 async def connected(opened: socket.socket, address: Address) -> socket.socket:

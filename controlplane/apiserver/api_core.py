@@ -320,7 +320,7 @@ class ApiCore:
             dependencies.rng,
             config.not_ready_toleration_seconds,
             config.unreachable_toleration_seconds,
-            config.pod_security,
+            config.pod_security._replace(latest=config.kubernetes.minor),
             self._dynamic_parts(),
         )
         in_force = InForce(self._refresh)
@@ -396,7 +396,7 @@ class ApiCore:
                 self._config.client_ca, self._config.front_proxy, self._dependencies.clock
             ),
             published_objects.token_tracking(self._dependencies.clock()),
-            *published_objects.api_services(),
+            *published_objects.api_services(self._config.kubernetes),
         ]
 
     def _lookup_cached(self, resource: Resource, namespace: str, name: str) -> KeyValue | None:

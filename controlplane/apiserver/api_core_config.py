@@ -28,6 +28,7 @@ from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.controlplane.apiserver.server_leases.own_lease import LeaseTimings
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCacheConfig
 from podling.kube.objects.service_cidrs import Routed
+from podling.kube.versions import Version
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +40,8 @@ class ApiCoreConfig:
     """The CIDR of cluster IPs, such as `127.5.0.0/18`."""
     routed_service_blocks: Routed = field(default=(), kw_only=True)
     """The addresses to which ServiceCIDRs may extend that range; empty: any."""
+    kubernetes: Version = field(default_factory=Version, kw_only=True)
+    """The version that the API behaves as."""
     aggregation: bool = field(default=True, kw_only=True)
     """Whether requests are forwarded to the servers that APIServices name."""
     has_pod_network: bool = field(default=True, kw_only=True)
@@ -100,8 +103,9 @@ class ApiCoreConfig:
 
     @property
     def plugins_off(self) -> frozenset[str]:
-        """The admission plugins that do not run, whether by default or on request."""
-        return self.disabled_plugins | (OFF_BY_DEFAULT - self.enabled_plugins)
+        """The admission plugins that do not run: by default, on request, or in this version."""
+        later = {name for row in self.kubernetes.lacking() for name in row.plugins.split()}
+        return self.disabled_plugins | (OFF_BY_DEFAULT - self.enabled_plugins) | later
 
 
 class NodeClient(NodeLogs, NodeStreams, ProxyClient, Protocol):

@@ -1,6 +1,7 @@
 """Builds the REST handlers from the parts of an API server."""
 
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
 from functools import partial
 
 from podling.controlplane.apiserver.access_control import AccessControl
@@ -36,7 +37,7 @@ from podling.controlplane.apiserver.rest.handlers.token_requests import TokenReq
 from podling.controlplane.apiserver.rest.handlers.unstored import Handler, creation
 from podling.controlplane.apiserver.rest.in_flight import InFlight
 from podling.controlplane.apiserver.rest.objects import RestObjects
-from podling.controlplane.apiserver.rest.paths import RestPaths
+from podling.controlplane.apiserver.rest.paths import RestPaths, version_info
 from podling.controlplane.apiserver.rest.request_handler import Handlers, RequestHandler
 from podling.controlplane.apiserver.rest.responses import Responses
 from podling.controlplane.apiserver.watch_cache.cached_objects import CachedObjects
@@ -86,20 +87,6 @@ class RestAssembly:
             self.dependencies.heavy,
             self.access,
         )
-        documents = RestDocuments(
-            Discovery(self.catalogue, self.aggregator.versions),
-            OpenApi(self.catalogue, "v1.37.0", schema_descriptions.load, self.aggregator.versions),
-            self._issuer_documents(),
-            self.dependencies.heavy,
-            self.lists.refresh,
-        )
-        paths = RestPaths(
-            documents,
-            self.readiness,
-            self._metrics_text,
-            dependencies.store,
-            self.config.podling_version,
-        )
         subresources = self._subresources(objects)
         answers = {
             **Reviews(self.access).answers,
@@ -118,17 +105,40 @@ class RestAssembly:
         }
         self.catalogue.replace((), unstored(handlers))
         controls = Controls(self.access, self.hooks.paths)
-        return RequestHandler(
-            self.catalogue,
-            self.access,
-            self.in_flight,
-            self.fairness,
-            Handlers(objects, subresources, handlers, paths, controls, self.aggregator.forwarders),
-            Responses(
-                self.dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
-            ),
-            self.hooks.requests,
+        paths, forwarders = self._paths(self.catalogue), self.aggregator.forwarders
+        verbs = Handlers(objects, subresources, handlers, paths, controls, forwarders)
+        limits = self.access, self.in_flight, self.fairness
+        responses = Responses(
+            dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
         )
+        version, interceptor = self.config.kubernetes, self.hooks.requests
+        if not version.lacking():
+            return RequestHandler(self.catalogue, *limits, verbs, responses, interceptor)
+        from podling.controlplane.apiserver.emulation.handler import EmulatingHandler
+        from podling.controlplane.apiserver.emulation.records import OlderRecords
+
+        records = OlderRecords(self.catalogue, version)
+        older_verbs = replace(verbs, paths=self._paths(records.catalogue, records.fields.unknown))
+        older = RequestHandler(records.catalogue, *limits, older_verbs, responses, interceptor)
+        return EmulatingHandler(
+            older, version, self.catalogue, *limits, verbs, responses, interceptor
+        )
+
+    def _paths(
+        self, catalogue: Catalogue, without: Mapping[str, Collection[str]] | None = None
+    ) -> RestPaths:
+        """Return the non-resource paths that describe a catalog, `without` some fields."""
+        version, remote = self.config.kubernetes, self.aggregator.versions
+        documents = RestDocuments(
+            Discovery(catalogue, remote),
+            OpenApi(catalogue, str(version), schema_descriptions.load, remote, without),
+            self._issuer_documents(),
+            self.dependencies.heavy,
+            self.lists.refresh,
+        )
+        info = version_info(version, self.config.podling_version)
+        store = self.dependencies.store
+        return RestPaths(documents, self.readiness, self._metrics_text, store, info)
 
     def _subresources(self, objects: RestObjects) -> RestSubresources:
         registry, catalogue, rng = self.registry, self.catalogue, self.dependencies.rng

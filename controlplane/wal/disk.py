@@ -15,6 +15,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Protocol
 
+from podling.aiokit import portable
+
 #: Called when a job ends, with None or its exception.
 OnDone = Callable[[BaseException | None], None]
 #: Called in the writing thread with the seconds that a durable write took.
@@ -102,6 +104,7 @@ class OsFile:
     def __init__(
         self, path: Path, on_synced: OnSynced | None = None, before: BeforeWrite | None = None
     ) -> None:
+        self._path = path
         self._before = before
         self._handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         self._on_synced = on_synced
@@ -116,7 +119,10 @@ class OsFile:
             if self._before is not None:
                 self._before(sync)
             while view:
-                written = os.pwritev(self._handle, [view], offset, flags)
+                if flags:
+                    written = os.pwritev(self._handle, [view], offset, flags)
+                else:
+                    written = os.pwrite(self._handle, view, offset)
                 view, offset = view[written:], offset + written
         if sync and not flags:
             self.sync()
@@ -126,13 +132,13 @@ class OsFile:
     def truncate(self, size: int) -> None:
         with self._named():
             os.ftruncate(self._handle, size)
-            os.fsync(self._handle)
+            portable.sync(self._handle)
 
     def sync(self) -> None:
         with self._named():
             if self._before is not None:
                 self._before(True)
-            os.fdatasync(self._handle)
+            portable.sync(self._handle, metadata=False)
 
     def close(self) -> None:
         os.close(self._handle)
@@ -142,8 +148,9 @@ class OsFile:
         try:
             yield
         except OSError as error:
-            # It may have been renamed since it was opened.
-            name = os.readlink(f"/proc/self/fd/{self._handle}")
+            name = str(self._path)
+            if portable.HAS_PROC:  # It may have been renamed since it was opened.
+                name = os.readlink(f"/proc/self/fd/{self._handle}")
             raise OSError(error.errno, error.strerror, name) from error
 
 
@@ -240,7 +247,7 @@ class OsDisk:
     def sync_directory(self, path: Path) -> None:
         handle = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            os.fsync(handle)
+            portable.sync(handle)
         except OSError as error:
             # Some file systems have no way to sync a directory, and need none.
             if error.errno != errno.EINVAL:

@@ -7,7 +7,7 @@ an object is validated, not when its expressions are compiled for use.
 import re
 from collections.abc import Iterator
 
-from podling.kube.cel import literals, syntax
+from podling.kube.cel import literals, syntax, withheld
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.errors import CelCompileError
 from podling.kube.cel.functions import conversions, string_format
@@ -19,6 +19,7 @@ _TOKENS = re.compile(
     r"""//[^\n]*|[rR][bB]?('''|\"\"\"|'|").*?\1|('''|\"\"\"|'|")(?:\\.|.)*?\2|`""", re.DOTALL
 )
 """Matches comments and strings, and the backticks outside them."""
+_NO_MACRO = "this version of Kubernetes has no comprehensions with two variables"
 _ANY_BYTE = re.compile(r"(?<!\\)(?:\\\\)*\\C")
 """Matches an escape that RE2 has and Go's regexp lacks."""
 
@@ -45,7 +46,11 @@ def check(source: str, checked: CheckedExpr, *, mixed: bool = False) -> None:
 
 def _call_problems(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
     call = expression.call_expr
-    if call.function.startswith("math."):
+    function = withheld.TWO_VARIABLES if expression.comprehension_expr.iter_var2 else call.function
+    if withheld.includes(function):
+        text = f"undeclared reference to '{function}' (in container '')"
+        yield expression.id, _NO_MACRO if function == withheld.TWO_VARIABLES else text
+    elif call.function.startswith("math."):
         yield expression.id, "undeclared reference to 'math' (in container '')"
     elif call.function == "reverse" and _type(checked, call.target) == "string":
         yield expression.id, "found no matching overload for 'reverse' applied to 'string.()'"

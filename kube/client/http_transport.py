@@ -35,7 +35,7 @@ import aiohttp
 from aiohttp.client_proto import ResponseHandler
 from yarl import URL
 
-from podling.aiokit.links import HERE, INTACT, Links
+from podling.aiokit.links import HERE, INTACT, Links, end_at
 from podling.aiokit.tasks import TaskSet, contain
 from podling.kube.client.transport import HttpRequest, HttpResponse, TransportError
 
@@ -132,7 +132,7 @@ class _Server:
 
     def __init__(self, endpoint: str, connector: _Connector, config: HttpTransportConfig) -> None:
         self.endpoint = endpoint
-        self.host = URL(endpoint).host or ""
+        self.host = end_at(URL(endpoint).host or "", URL(endpoint).port)
         self.links = config.links
         self._server_name = config.server_name or None
         self._connector = connector

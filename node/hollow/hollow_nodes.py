@@ -7,7 +7,7 @@ kubelets share one client and one watch per kind.
 import asyncio
 import contextlib
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from ipaddress import IPv4Address
 from pathlib import Path
 from random import Random
@@ -19,6 +19,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.partitioned_informers import PartitionedInformers
 from podling.kube.objects import conditions
+from podling.kube.versions import Version
 from podling.node.hollow.hollow_runtime import HollowRuntime
 from podling.node.hollow.pod_rules import PodRules
 from podling.node.inprocess_channel import channel_to
@@ -52,6 +53,8 @@ class HollowNodesConfig:
     """The minimum interval between lease renewals. RENEWALS_PER_SECOND may lengthen it."""
     port: int = 0
     """The kubelet port that the Nodes report, though nothing listens on it; 0 for none."""
+    version: Version = field(default_factory=Version)
+    """The version that the Nodes report."""
 
 
 def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
@@ -61,6 +64,7 @@ def kubelet_configs(config: HollowNodesConfig) -> Iterator[KubeletConfig]:
     for number, name in enumerate(config.names, 1):
         yield KubeletConfig(
             node_name=name,
+            version=str(config.version),
             register_ready=True,
             clock_check_interval=interval,  # A process may hold thousands of hollow nodes.
             runtime_socket=str(NOWHERE),

@@ -16,6 +16,7 @@ from yarl import URL
 from podling.admin import setup_commands
 from podling.admin.setup_commands import System
 from podling.aiokit.tls import verifying_context
+from podling.cluster import real_nodes
 from podling.cluster.clients import kubectl_program
 from podling.cluster.config.settings import STAND_INS_FIRST
 from podling.cluster.layout import Layout
@@ -52,6 +53,14 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
     Call this before starting any thread, because some checks run in forked processes.
     """
     cluster = cluster_file.load(layout.cluster_file) if layout.cluster_file.exists() else None
+    if not real_nodes.are_possible():
+        remedy = f"for real pods, {real_nodes.REMEDY}"
+        yield from (
+            Finding("isolation", False, real_nodes.SIMULATED, remedy),
+            _disk(layout),
+            _kubectl(),
+        )
+        return
     trial = capabilities.probe()
     running = cluster and machine_limits.of_nodes(layout, cluster)
     way, system = trial.mount_namespace, System.detect()

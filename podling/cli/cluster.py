@@ -14,7 +14,7 @@ from podling.cli.progress import say
 from podling.cli.sections import SectionedCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
 from podling.cli.value_types import Timeout, UserPath, WholeDuration
-from podling.cluster import reconfiguration
+from podling.cluster import real_nodes, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import settings
 from podling.cluster.config.setting_rows import Section
@@ -113,6 +113,8 @@ def up(
     layout: Layout = context.obj
     given = given_settings(context, options)
     defaults = settings.DEFAULTS_WITH_ADVERTISE if options["advertise"] else {}
+    if not (real_nodes.are_possible() or options["in_memory"] or layout.cluster_file.exists()):
+        defaults = {"nodes": 0} if restore else {"nodes": 0, "hollow_nodes": ClusterSpec().nodes}
     spec = ClusterSpec(**defaults | given)
     if spec.in_memory and (restore or given.get("replicas", 1) > 1):
         raise click.UsageError(f"--in-memory excludes {'--restore' if restore else '--replicas'}")
@@ -152,6 +154,7 @@ def up(
 
 def _check_isolation(level: str | None, layout: Layout, spec: ClusterSpec) -> None:
     if level:
+        real_nodes.require("--require-isolation")
         from podling.admin import required_isolation
 
         required_isolation.check(level, layout, spec)
@@ -161,6 +164,8 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
     """Warn before anything can fail, and upgrade a machine that runs an earlier version."""
     layout.check_owner()
     cluster = cluster_file.load(layout.cluster_file)
+    if not cluster.in_memory and (cluster.nodes or given.get("nodes") or given.get("max_nodes")):
+        real_nodes.require("a cluster with real nodes")
     for warning in reconfiguration.ignored(layout, cluster, given):
         say(warning)
     if given.get("stand_ins") == settings.STAND_INS_FALLBACK != cluster.stand_ins and os.geteuid():

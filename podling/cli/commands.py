@@ -49,6 +49,8 @@ def _testing(name: str) -> click.Command:
             from podling.cli.rbac import rbac as command
         case "envtest":
             from podling.cli.envtest import envtest as command
+        case "kind":
+            from podling.cli.kind.command import kind as command
         case "conformance":
             from podling.cli.conformance import conformance as command
         case "simulate":
@@ -107,7 +109,7 @@ SECTIONS = {
         _running, "up down status ui kubectl kubeconfig image logs network doctor completion"
     ),
     "Test and inject faults": _section(
-        _testing, "chaos clock snapshot rbac envtest conformance simulate"
+        _testing, "chaos clock snapshot rbac envtest kind conformance simulate"
     ),
     "Operate machines": _section(
         _operating, "join token machine install supervise upgrade backup encryption unshare"
@@ -116,4 +118,15 @@ SECTIONS = {
         _components, "server node store apiserver kubelet runtime"
     ),
 }
+INSTEAD = {
+    "create": "podling up",
+    "start": "podling up",
+    "delete": "podling down --purge",
+    "stop": "podling down",
+    "load": "podling image load",
+    "get": "podling status, podling kubeconfig or podling kubectl get",
+    "export": "podling kubeconfig --merge or podling logs",
+    "version": "podling --version",
+}
+"""What to suggest for the commands of kind and similar tools."""
 COMMANDS = {name: load for section in SECTIONS.values() for name, load in section.items()}

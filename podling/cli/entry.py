@@ -7,9 +7,12 @@ from collections.abc import Sequence
 
 def main() -> None:
     """Run the command in `sys.argv`, and exit."""
+    require_unix()
     arguments = sys.argv[1:]
     # A restore may prompt, and only a process of the terminal's own session obeys job control.
-    if _command(arguments) == "up" and not any(each.startswith("--restore") for each in arguments):
+    command = _command(arguments)
+    starts = command == "up" or (command == "kind" and "create" in arguments)
+    if starts and not any(each.startswith("--restore") for each in arguments):
         from podling.launcher.forking import warm_client
 
         if address := warm_client.address():
@@ -18,6 +21,12 @@ def main() -> None:
             with warm_client.started_ahead(address):
                 _run_here()
     _run_here()
+
+
+def require_unix() -> None:
+    """Exit on Windows, where most of Podling cannot even be imported."""
+    if not hasattr(os, "fork"):
+        sys.exit("Error: Podling does not run on Windows itself: install it in WSL 2")
 
 
 def _run_here() -> None:

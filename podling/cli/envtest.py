@@ -11,6 +11,7 @@ import click
 import podling
 from podling.aiokit.durable_files import UNFINISHED
 from podling.cluster.clients import kubectl_program
+from podling.cluster.config.flag_values import SettingsError
 from podling.programs.standalone.envtest import etcd, flags
 
 VERSION = "podling"
@@ -20,7 +21,20 @@ VERSION = "podling"
 SCRIPT = """\
 #!/bin/sh
 case $1 in -h | --help) echo "A stand-in for {name}; see: podling envtest --help"; exit; esac
-exec {command} "$PPID" "$@"
+{setting}exec {command} "$PPID" "$@"
+"""
+MAKEFILE = "makefile"
+"""Stands for the version that a Makefile passes to setup-envtest."""
+CHOOSING_SETUP = """\
+#!/bin/sh
+version=
+for word; do
+    case $word in
+    -* | */*) ;;
+    *[0-9].[0-9]*) version=${{word%!}}; version=${{version%.[x*]}} ;;
+    esac
+done
+exec {command} envtest --path --kubernetes-version="$version"
 """
 
 
@@ -37,9 +51,16 @@ exec {command} "$PPID" "$@"
     f"{flags.CONTROLLERS}=true.",
 )
 @click.option(
+    "--kubernetes-version",
+    default="",
+    metavar="VERSION",
+    help=f"Version of Kubernetes that the API behaves as, such as 1.33, or '{MAKEFILE}' for the "
+    "one that a Makefile asks setup-envtest for (default: the newest).",
+)
+@click.option(
     "--path", "only_path", is_flag=True, help="Print only the directory, for KUBEBUILDER_ASSETS."
 )
-def envtest(gc: bool, controllers: bool, only_path: bool) -> None:
+def envtest(gc: bool, controllers: bool, kubernetes_version: str, only_path: bool) -> None:
     """Run controller-runtime and kubebuilder test suites on Podling, unchanged.
 
     This prints the shell variables that make envtest start Podling in place of etcd and
@@ -51,7 +72,14 @@ def envtest(gc: bool, controllers: bool, only_path: bool) -> None:
     """
     if only_path and (gc or controllers):
         raise click.UsageError(f"--path sets no variables: set {flags.GC} or {flags.CONTROLLERS}")
-    folder = _install()
+    follows_makefile = kubernetes_version == MAKEFILE
+    if only_path and follows_makefile:
+        raise click.UsageError(f"--path sets no variables, which '{MAKEFILE}' needs")
+    try:
+        flags.version({flags.VERSION: "" if follows_makefile else kubernetes_version})
+    except SettingsError as error:
+        raise click.BadParameter(str(error), param_hint="--kubernetes-version") from None
+    folder = _install(kubernetes_version)
     if only_path:
         click.echo(folder)
         return
@@ -65,15 +93,22 @@ def envtest(gc: bool, controllers: bool, only_path: bool) -> None:
         **({flags.GC: "true"} if gc else {}),
         **({flags.CONTROLLERS: "true"} if controllers else {}),
     }
+    if follows_makefile:  # These would take precedence over the Makefile's KUBEBUILDER_ASSETS.
+        for name in ("TEST_ASSET_ETCD", "TEST_ASSET_KUBE_APISERVER"):
+            variables[name] = ""
     for name, value in variables.items():
-        click.echo(f"export {name}={shlex.quote(str(value))}")
+        click.echo(f"export {name}={shlex.quote(str(value))}" if value else f"unset {name}")
 
 
-def _install() -> Path:
+def _install(kubernetes_version: str) -> Path:
     """Write the programs for this installation into the user's cache, and return where."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
     own = hashlib.sha256(os.fsencode(f"{sys.executable}\0{podling.__file__}")).hexdigest()[:12]
     folder = cache / "podling" / "envtest" / own
+    if kubernetes_version:  # Suites of several versions may run at the same time.
+        folder = folder.with_name(f"{own}-{kubernetes_version}")
+    is_fixed = kubernetes_version not in ("", MAKEFILE)
+    setting = f"export {flags.VERSION}={kubernetes_version}\n" if is_fixed else ""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     commands = {
         "etcd": ["-I", "-S", etcd.__file__],
@@ -82,9 +117,13 @@ def _install() -> Path:
     }
     for name, arguments in commands.items():
         command = shlex.join([sys.executable, *arguments])
-        _place(folder / name, SCRIPT.format(name=name, command=command))
+        _place(folder / name, SCRIPT.format(name=name, setting=setting, command=command))
     setup = folder / f"setup-envtest-{VERSION}"
-    _place(setup, f"#!/bin/sh\nprintf '%s\\n' {shlex.quote(str(folder))}\n")
+    if kubernetes_version == MAKEFILE:
+        command = shlex.join([sys.executable, "-E", "-P", "-m", "podling"])
+        _place(setup, CHOOSING_SETUP.format(command=command))
+    else:
+        _place(setup, f"#!/bin/sh\nprintf '%s\\n' {shlex.quote(str(folder))}\n")
     _place(folder / "setup-envtest", setup)
     # Found through a link that an earlier call made, kubectl would become a link to itself.
     if (kubectl := kubectl_program.find()) and Path(kubectl).parent != folder:

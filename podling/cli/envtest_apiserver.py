@@ -19,13 +19,15 @@ def main(parent: str, *arguments: str) -> int | str:
     with fast_imports("main-apiserver"):
         from podling.cli import apiserver as command
     try:
-        mode = flags.mode(os.environ)
+        mode, version = flags.mode(os.environ), flags.version(os.environ)
         options = {
             each.opts[0].removeprefix("--"): each
             for each in command.apiserver.params
             if isinstance(each, click.Option)
         }
-        given = flags.sort(arguments, options, [name for name in options if options[name].is_flag])
+        switches = [name for name in options if options[name].is_flag]
+        given = flags.sort(arguments, options, switches, str(version))
+        version = flags.version(os.environ, given.gates)
         for warning in given.warnings:
             click.echo(f"kube-apiserver: warning: {warning}", err=True)
         values = command.apiserver.make_context("kube-apiserver", given.honored).params
@@ -33,7 +35,7 @@ def main(parent: str, *arguments: str) -> int | str:
         settings = command.checked_settings(values)
         with without_system_authorities(), fast_imports("envtest"):
             from podling.programs.standalone.envtest import server
-        return server.run(settings, mode, int(parent), advertises=given.advertises)
+        return server.run(settings, mode, version, int(parent), advertises=given.advertises)
     except click.ClickException as error:
         return f"kube-apiserver: {error.format_message()}"
     except LauncherError as error:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from podling.aiokit import portable
 from podling.cli.options import directory
 from podling.cluster.clients import kubectl_program
 from podling.cluster.layout import Layout
@@ -50,6 +51,8 @@ def _without_colon(path: Path) -> str:
     """
     if os.pathsep not in str(path):
         return str(path)
+    if not portable.HAS_PROC:
+        raise click.ClickException(f"$KUBECONFIG cannot name {path}: use a --dir without a colon")
     directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
     os.set_inheritable(directory, True)
     return f"/proc/{os.getpid()}/fd/{directory}/{path.name}"

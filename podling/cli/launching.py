@@ -9,6 +9,7 @@ import click
 from podling.admin import newly_enforced
 from podling.aiokit import ids
 from podling.cli.progress import say
+from podling.cluster import real_nodes
 from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.config import security_files
 from podling.cluster.errors import ClusterError
@@ -61,6 +62,8 @@ def announce(layout: Layout, cluster: Cluster) -> None:
         say(f"warning: {warning}")
     if cluster.in_memory:
         say("the cluster is in memory: its pods are simulated, and `down` discards its objects")
+    elif cluster.hollow_nodes and not real_nodes.are_possible():
+        say(real_nodes.SIMULATED)
     click.echo(f"the cluster is up at {cluster.api_url}")
     path = shlex.quote(str(layout.kubeconfig))
     # That variable is a list, and cannot hold a path with a colon.

@@ -6,7 +6,7 @@ from typing import Any
 import click
 
 import podling
-from podling.cli.commands import COMMANDS, SECTIONS
+from podling.cli.commands import COMMANDS, INSTEAD, SECTIONS
 from podling.cli.lazy_group import LazyGroup
 from podling.cli.value_types import UserPath
 from podling.cluster.errors import LauncherError
@@ -15,6 +15,17 @@ from podling.compat import commands as old_commands
 from podling.kube.objects.errors import ApiError
 
 DEFAULT_DIR = "~/.podling"
+LINUX_ONLY = [
+    "image",
+    "join",
+    "install",
+    "supervise",
+    "unshare",
+    "node",
+    "kubelet",
+    "runtime",
+    "conformance",
+]
 
 
 class MainGroup(LazyGroup):
@@ -24,6 +35,11 @@ class MainGroup(LazyGroup):
         command = super().get_command(ctx, cmd_name)
         if command is not None:
             old_commands.restore(cmd_name, command)
+        elif cmd_name in INSTEAD and not ctx.resilient_parsing:
+            ctx.fail(
+                f"No such command '{cmd_name}'. Did you mean: {INSTEAD[cmd_name]}\n"
+                'For kind\'s own commands, run: eval "$(podling kind)"'
+            )
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -80,4 +96,8 @@ def main(context: click.Context, directory: Path) -> None:
 
     Begin with `podling up`.
     """
+    if context.invoked_subcommand in LINUX_ONLY:
+        from podling.cluster import real_nodes
+
+        real_nodes.require(f"`podling {context.invoked_subcommand}`")
     context.obj = Layout.at(directory)

@@ -4,6 +4,7 @@ import asyncio
 import gc
 import logging
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -107,7 +108,8 @@ async def _serve(
 
 def _open(link: str) -> None:
     """Without a display, Python would start a text browser in this terminal."""
-    if any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"))):
+    is_mac = shutil.which("osascript") is not None
+    if is_mac or any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER"))):
         subprocess.run(
             ["/bin/sh", "-c", '"$@" &', "sh", sys.executable, "-I", "-m", "webbrowser", "-t", link],
             stdin=subprocess.DEVNULL,

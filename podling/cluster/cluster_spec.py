@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
-from podling.cluster.config import etcd_urls, in_memory, security_files, settings
+from podling.cluster import real_nodes
+from podling.cluster.config import etcd_urls, host_names, in_memory, security_files, settings
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import ETCD_FILES, Layout
@@ -77,9 +78,13 @@ def design(
         spec = replace(spec, network=former.network if former.has_private_network else LOOPBACK)
     check_network(spec)
     chosen = network.choose(spec.network)
+    names = host_names.nodes(spec.node_names)
     cluster, listener = addresses.design(
-        spec.replicas, spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
+        spec.replicas, len(names) or spec.nodes, spec.timings, rng, ids.random_u64, former, chosen
     )
+    if names:
+        named = zip(cluster.nodes, names, strict=True)
+        cluster = replace(cluster, nodes=tuple(replace(node, name=name) for node, name in named))
     fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
     cluster = replace(cluster, **fixed, hollow_nodes=simulated)
     with contextlib.ExitStack() as undo:
@@ -94,7 +99,8 @@ def design(
 
 
 def check_network(spec: ClusterSpec) -> None:
-    """Raise LauncherError if an ordinary user cannot have the private network of a new cluster."""
+    """Raise LauncherError if this user cannot have the nodes or the network of a new cluster."""
+    real_nodes.check(spec)
     if spec.in_memory or not is_rootless(spec.network):
         return
     excluded = {
@@ -143,8 +149,13 @@ def _validate(spec: ClusterSpec) -> None:
             "with --advertise a machine has one replica, so that it never holds a majority, and "
             "one node at most: add more with `podling join`"
         )
+    if spec.node_names and (spec.advertise or spec.max_nodes):
+        raise LauncherError("--node-names excludes --advertise and --max-nodes")
     if spec.name and not spec.advertise:
-        raise LauncherError("--name is only for a cluster of several machines: add --advertise")
+        raise LauncherError(
+            "--name is only for a cluster of several machines: add --advertise. For a second "
+            "cluster on this machine, use --dir"
+        )
     if spec.encryption_provider_config:
         if not spec.encrypt_secrets:
             raise LauncherError("--encrypt-secrets=false excludes --encryption-provider-config")

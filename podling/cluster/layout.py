@@ -31,13 +31,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from podling.aiokit import user_paths
+from podling.aiokit import portable, user_paths
 from podling.cluster.errors import LauncherError
 from podling.compat import old_names
 
-SOCKET_PATH_MAX = 107
-"""The maximum length of a Unix socket's path in bytes (unix(7): 108 with the final zero)."""
-PROCESS_NAME_MAX = 24
+SOCKET_PATH_MAX = 103
+"""The maximum length of a Unix socket's path in bytes on macOS. Linux allows four more."""
 FOLDERS = ("pki", "data", "logs", "run")
 LAUNCHER = "launcher"
 """The name of the `busy` lock that a command holds while it starts or stops processes."""
@@ -209,11 +208,17 @@ class Layout:
     def reach(self, name: str) -> Iterator[str]:
         """Yield a path by which a process in another working directory can connect to a socket.
 
-        A path that is too long for a socket is shortened through a descriptor of its directory.
+        A path that is too long for a socket is shortened through a descriptor of its directory, or
+        through a link.
         """
         path = self.root / self.socket(name)
         if len(os.fsencode(path)) <= SOCKET_PATH_MAX:
             yield str(path)
+            return
+        if not portable.HAS_PROC:
+            with tempfile.TemporaryDirectory(prefix="podling-", dir="/tmp") as short:
+                os.symlink(path.parent, f"{short}/run")
+                yield f"{short}/run/{path.name}"
             return
         folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
@@ -243,11 +248,6 @@ class Layout:
                 _check_usable(folder)
         except OSError as error:
             raise DirectoryError(f"cannot make {error.filename}: {error.strerror}") from error
-        longest = self.root / self.socket("x" * PROCESS_NAME_MAX)
-        if len(os.fsencode(longest)) > SOCKET_PATH_MAX and not os.path.isdir(OPEN_FILES):
-            raise DirectoryError(
-                f"the path {self.root} is too long for a socket; use another --dir"
-            )
 
     def check_owner(self) -> None:
         """Raise DirectoryError if the cluster, or a part of it, belongs to another user.

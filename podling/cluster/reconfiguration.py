@@ -6,11 +6,13 @@ from pathlib import Path
 from typing import Any
 
 from podling.cluster.cluster_spec import ClusterSpec, etcd_files
-from podling.cluster.config import admission_flags, settings
+from podling.cluster.config import admission_flags, published_ports, settings
 from podling.cluster.config.setting_rows import Restart
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
+from podling.kube import versions
 
 
 def requested(spec: ClusterSpec, say: Callable[[str], None]) -> dict[str, Any]:
@@ -25,13 +27,25 @@ def requested(spec: ClusterSpec, say: Callable[[str], None]) -> dict[str, Any]:
     admission_flags.check_overlap(
         spec.enable_admission_plugins or "", spec.disable_admission_plugins or ""
     )
+    if spec.kubernetes_version and spec.feature_gates:  # Refuse them before anything is created.
+        try:
+            versions.parse(spec.kubernetes_version, spec.feature_gates)
+        except ValueError as error:
+            raise LauncherError(str(error)) from None
     return {name: value for name, value in values.items() if value is not None}
 
 
-def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str]]:
-    """Return the cluster with `values` applied, and the processes that must restart for that."""
+def plan(
+    cluster: Cluster, values: Mapping[str, Any], *, is_new: bool = False
+) -> tuple[Cluster, list[str]]:
+    """Return the cluster with `values` applied, and the processes that must restart for that.
+
+    A cluster that `is_new` has stored nothing yet. Raises LauncherError.
+    """
     changed = {name: value for name, value in values.items() if value != getattr(cluster, name)}
     restarts = {settings.ALL[name].restarts for name in changed}
+    if Restart.ALL in restarts:
+        restarts |= set(Restart)
     if Restart.REPLICAS_AND_NODES in restarts:
         restarts |= {Restart.REPLICAS, Restart.NODES}
     processes = {
@@ -41,10 +55,33 @@ def plan(cluster: Cluster, values: Mapping[str, Any]) -> tuple[Cluster, list[str
     }
     names = [name for kind, listed in processes.items() if kind in restarts for name in listed]
     planned = dataclasses.replace(cluster, **changed)
+    check_version(planned, None if is_new else cluster)
     admission_flags.check_overlap(
         planned.enable_admission_plugins, planned.disable_admission_plugins
     )
+    nodes = [node.name for node in planned.nodes]
+    for entry in published_ports.parse(planned.publish):
+        if not nodes or entry.node not in ("", *nodes):
+            raise LauncherError(f"--publish {entry}: the nodes are: {', '.join(nodes) or 'none'}")
     return planned, names
+
+
+def check_version(planned: Cluster, former: Cluster | None, holder: str = "cluster") -> None:
+    """Raise LauncherError if the version is lower than that of the stored objects, or does not fit
+    the feature gates.
+    """
+    minor = versions.parse(planned.kubernetes_version).minor
+    if former is not None and minor < former.kubernetes.minor:
+        raise LauncherError(
+            f"the {holder} has Kubernetes 1.{former.kubernetes.minor}, which cannot be lowered to "
+            f"1.{minor}: leave out --kubernetes-version, or make a new cluster with another --dir"
+        )
+    try:
+        versions.parse(planned.kubernetes_version, planned.feature_gates)
+    except ValueError as error:
+        is_stored = former is not None and former.feature_gates == planned.feature_gates
+        advice = f"; replace the gates of the {holder} with --feature-gates" if is_stored else ""
+        raise LauncherError(f"{error}{advice}") from None
 
 
 def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Iterator[str]:

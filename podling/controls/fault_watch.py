@@ -81,13 +81,21 @@ class FaultWatch:
         return member_of(self._process)
 
 
+def _has_port(end: str) -> bool:
+    return end.count(":") == 1
+
+
 def _rules(links: list[Fault], networks: Mapping[str, str], here: str) -> Rules:
-    owners = [(ip_network(network), member) for network, member in networks.items()]
+    owners = [
+        (ip_network(network), name) for network, name in networks.items() if not _has_port(network)
+    ]
 
     def member(end: str) -> str:
         """Return the member at one end of a link, or "" if it is outside the cluster."""
         if end == HERE:
             return here
+        if _has_port(end):
+            return networks.get(end, "")
         try:
             address = ip_address(end)
         except ValueError:

@@ -4,13 +4,13 @@ import asyncio
 import contextlib
 import os
 import signal
+import socket
 from collections.abc import Callable
 from typing import Final
 
-from podling.aiokit import ids
+from podling.aiokit import ids, portable
 from podling.aiokit.acceptor import listen
 from podling.aiokit.forkable_loop import ForkableLoop
-from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.cluster.identity import kubeconfigs
 from podling.controlplane.apiserver.frontends.http_server import BACKLOG
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, json_response
@@ -39,8 +39,12 @@ class Forks:
         self._address = address
         self._access = access
         self._reset = reset
-        self._children: dict[str, int] = {}
-        """The pidfd of each running fork, by the fork's ID."""
+        self._children: dict[str, tuple[int, socket.socket]] = {}
+        """The PID and the tether of each running fork, by the fork's ID. A tether is one end of a
+        socket pair, and becomes readable when the process at the other end is gone.
+        """
+        self._parent: socket.socket | None = None
+        """In a fork, its own end of the tether."""
         self._one_at_a_time = asyncio.Lock()
 
     async def handle(self, request: ApiRequest, identifier: str) -> ApiResponse:
@@ -54,8 +58,8 @@ class Forks:
             raise errors.MethodNotAllowed(verb=request.method.lower())
         if identifier not in self._children:
             raise controls.not_found(f"there is no fork {identifier}")
-        with contextlib.suppress(ProcessLookupError):
-            pidfd_send_signal(self._children[identifier], signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):  # The PID is ours until `_reap`.
+            os.kill(self._children[identifier][0], signal.SIGKILL)
         return json_response({"id": identifier})
 
     async def _create(self) -> ApiResponse:
@@ -65,7 +69,7 @@ class Forks:
             if len(self._children) >= FORKS_MAX:
                 text = f"this cluster has {FORKS_MAX} forks already: delete one first"
                 return json_response(errors.ApiError(text, code=409).to_status(), 409)
-            created = await self._fork(parent)
+            created = await self._fork()
             # A fork inherits the parent's waiting requests. They must be canceled, not served.
             for _ in range(CANCEL_ITERATIONS if os.getpid() != parent else 0):
                 await asyncio.sleep(0)
@@ -73,23 +77,30 @@ class Forks:
         finally:
             self._one_at_a_time.release()
 
-    async def _fork(self, parent: int) -> dict[str, object]:
+    async def _fork(self) -> dict[str, object]:
         identifier = ids.random_word(12)
         with listen(self._address, 0, BACKLOG) as listener:
             host = f"[{self._address}]" if ":" in self._address else self._address
             server = f"https://{host}:{listener.getsockname()[1]}"
-            if pid := await self._loop.fork(listener, lambda: self._begin(parent)):
-                self._children[identifier] = descriptor = pidfd_open(pid)
-                self._loop.add_reader(descriptor, self._reap, identifier, pid)
+            ours, theirs = socket.socketpair()
+            with ours, theirs:
+                if pid := await self._loop.fork(listener, theirs, lambda: self._begin(theirs)):
+                    tether = ours.dup()
+                    self._children[identifier] = pid, tether
+                    self._loop.add_reader(tether, self._reap, identifier, pid)
         kubeconfig = self._access and kubeconfigs.content(
             {kubeconfigs.CLUSTER: server}, self._access
         )
         return {"id": identifier, "pid": pid, "server": server, "kubeconfig": kubeconfig}
 
-    def _begin(self, parent: int) -> None:
-        die_with_parent()
-        if os.getppid() != parent:
-            os._exit(1)
+    def _begin(self, tether: socket.socket) -> None:
+        if portable.IS_LINUX:
+            die_with_parent()  # Unlike the tether, this also ends a fork that is paused or stuck.
+        if self._parent is not None:
+            self._loop.remove_reader(self._parent)
+            self._parent.close()
+        self._parent = tether.dup()
+        self._loop.add_reader(self._parent, os._exit, 1)
         for identifier in list(self._children):
             self._forget(identifier)
         self._reset()
@@ -100,6 +111,6 @@ class Forks:
             os.waitpid(pid, 0)
 
     def _forget(self, identifier: str) -> None:
-        descriptor = self._children.pop(identifier)
-        self._loop.remove_reader(descriptor)
-        os.close(descriptor)
+        _, tether = self._children.pop(identifier)
+        self._loop.remove_reader(tether)
+        tether.close()

@@ -5,13 +5,13 @@ import os
 import signal
 from collections.abc import Callable, Sequence
 
+from podling.aiokit import portable
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import SHIM_SUFFIX
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.launcher.forking import process_lock
 from podling.node.kubelet.volumes import node_mounts
-from podling.node.runtime.shim import process_table
 
 TERM_SECONDS = 10.0
 STUCK_SECONDS = 1.0
@@ -33,9 +33,13 @@ class ClusterProcesses:
 
     def is_paused(self, name: str) -> bool:
         """Return whether the named process was stopped by SIGSTOP."""
-        pid = self.pid(name)
-        found = None if pid is None else process_table.stat(pid)
-        return found is not None and found.state == "T"
+        return bool(self.paused([name]))
+
+    def paused(self, names: Sequence[str]) -> list[str]:
+        """Return those of the named processes that were stopped by SIGSTOP."""
+        pids = {pid: name for name in names if (pid := self.pid(name)) is not None}
+        states = portable.process_states(pids)
+        return [name for pid, name in pids.items() if states.get(pid) == "T"]
 
     def running(self) -> list[str]:
         """Return the names of the running processes, without reading `cluster.yaml`, which may be

@@ -5,7 +5,9 @@ import dataclasses
 import os
 from collections.abc import Callable, Mapping, Sequence
 
+from podling.aiokit import portable
 from podling.aiokit.clock import system_wall_clock
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import locked
 from podling.cluster.state import faults
@@ -93,7 +95,8 @@ class FaultBoard:
         names = [
             name
             for name in self._processes.running()
-            if name.startswith(("replica-", "node-", HOLLOW_NODES)) and not self._is_deaf_shim(name)
+            if (is_node_process(name) or name.startswith(("replica-", HOLLOW_NODES)))
+            and not self._is_deaf_shim(name)
         ]
         for pid in filter(None, map(self._processes.pid, names)):
             with contextlib.suppress(ProcessLookupError):
@@ -130,8 +133,7 @@ class FaultBoard:
 
 def is_stopped(pid: int) -> bool:
     """Return whether the process was stopped by a signal."""
-    found = process_table.stat(pid)
-    return found is not None and found.state in ("T", "t")
+    return portable.process_states([pid]).get(pid) in ("T", "t")
 
 
 def _place(fault: Fault) -> object:

@@ -14,10 +14,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, BinaryIO
 
 import podling
-from podling.aiokit.pidfds import copy_descriptor
+from podling.aiokit import pidfds
 from podling.cluster import cluster_spec, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import in_memory
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import LAUNCHER, RESTORING, DirectoryError, Layout
 from podling.cluster.machines import membership
@@ -267,11 +268,11 @@ class LocalCluster:
         pods.
         """
         with self._pods.stopped(grace_period):
-            nodes = [name for name in self.running() if name.startswith("node-")]
+            nodes = [name for name in self.running() if is_node_process(name)]
             self.stop([name for name in nodes if not name.endswith(SHIM_SUFFIX)])
 
     def _stop_in_order(self, running: Sequence[str]) -> None:
-        nodes = [name for name in running if name.startswith(("node-", HOLLOW_NODES))]
+        nodes = [name for name in running if is_node_process(name) or name == HOLLOW_NODES]
         self._say("stopping the nodes")
         self.stop(nodes)
         self._say("stopping the replicas")
@@ -333,7 +334,7 @@ class LocalCluster:
             )
         self._say(f"making a cluster in {self.layout.root}")
         cluster, listener = cluster_spec.design(spec, self._rng, self._network)
-        cluster, _ = reconfiguration.plan(cluster, changes)
+        cluster, _ = reconfiguration.plan(cluster, changes, is_new=True)
         cluster_spec.create(self.layout, cluster, spec)
         return cluster, listener
 
@@ -369,6 +370,7 @@ class LocalCluster:
             return False
         self._reap_fork_server()
         if listener is None:
+            self._stop_orphans(cluster)
             listener = self._find_listener(cluster)
         said_before = process_logs.end_of(self.layout, fork_client.NAME)
         with listener:
@@ -383,6 +385,16 @@ class LocalCluster:
             why = process_logs.reason(self.layout, fork_client.NAME, said_before)
             raise ClusterError(f"the fork server ended at once:\n{why}")
         return True
+
+    def _stop_orphans(self, cluster: Cluster) -> None:
+        """Stop the processes that a new fork server could not adopt, for lack of pidfds."""
+        orphans = [] if pidfds.are_supported() else list(filter(self.pid, cluster.process_names))
+        if orphans and cluster.in_memory:
+            raise ClusterError(
+                f"a new fork server needs a restart, in which {in_memory.LOSES_OBJECTS}"
+            )
+        if orphans:
+            self._stop_in_order([name for name in orphans if not name.endswith(SHIM_SUFFIX)])
 
     def _reap_fork_server(self) -> None:
         """Reap the fork server if this process started it. It has released its lock, so it is
@@ -415,7 +427,7 @@ class LocalCluster:
             holder = process_lock.holder(self.layout.lock(name))
             if holder is not None and holder.listener is not None:
                 with contextlib.suppress(OSError):
-                    return socket.socket(fileno=copy_descriptor(holder.pid, holder.listener))
+                    return socket.socket(fileno=pidfds.copy_descriptor(holder.pid, holder.listener))
         return None
 
     def stop(self, names: Sequence[str]) -> None:

@@ -96,6 +96,8 @@ class PodStopping:
         """Resume containers that `podling chaos` paused, so that they can handle their stop
         signal.
         """
+        if not nodes:
+            return
         paused = [each.pid for each in process_table.all_processes() if each.state == "T"]
         for node, pid in itertools.product(nodes, paused):
             with contextlib.suppress(StateError, OSError):

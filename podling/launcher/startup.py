@@ -122,7 +122,7 @@ class Startup:
                 raise ClusterError(f"{name} ended at once:\n{why}") from None
 
     def _check_not_paused(self) -> None:
-        paused = [name for name in self._cluster.process_names if self._processes.is_paused(name)]
+        paused = self._processes.paused(self._cluster.process_names)
         if paused:
             raise ClusterError(
                 f"{', '.join(paused)} cannot become Ready while paused: "

@@ -7,6 +7,7 @@ import signal
 from dataclasses import dataclass
 from pathlib import Path
 
+from podling.aiokit import portable
 from podling.aiokit.pidfds import pidfd_open
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -32,8 +33,10 @@ def find(layout: Layout) -> list[Stray]:
     """Return this user's processes that run in the cluster's directory but have lost their lock
     file.
 
-    They are recognized by their title and their working directory.
+    They are recognized by their title and their working directory, so only with /proc.
     """
+    if not portable.HAS_PROC:
+        return []
     found = []
     root = os.path.realpath(layout.root)
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):

@@ -6,12 +6,11 @@ localhost too, because cookies are not separated by port.
 
 import hmac
 import os
-import socket
-import sys
-from pathlib import Path
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
+
+from podling.aiokit import portable
 
 HOSTS = ("127.0.0.1", "localhost")
 HEADERS = {
@@ -62,18 +61,10 @@ async def add_headers(_: web.Request, response: web.StreamResponse) -> None:
 
 def _is_from_this_user(request: web.Request) -> bool:
     """Look up who owns the other end of the connection. Root can read the token anyway."""
-    ends = [request.get_extra_info(name) for name in ("peername", "sockname")]
-    try:
-        wanted = [
-            f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}"
-            for host, port in ends
-        ]
-        rows = map(str.split, Path("/proc/net/tcp").read_text("ascii").splitlines())
-    except (OSError, TypeError):
-        return False
-    own = ("0", str(os.geteuid()), os.environ.get("SUDO_UID"))
-    # A socket that its process has closed has no inode, and is listed as root's.
-    return any(row[1:3] == wanted and row[7] in own and row[9] != "0" for row in rows)
+    client, server = (request.get_extra_info(name) for name in ("peername", "sockname"))
+    sudo = os.environ.get("SUDO_UID", "")
+    own = {0, os.geteuid(), int(sudo) if sudo.isdecimal() else 0}
+    return bool(client and server) and portable.has_connection(own, client, server)
 
 
 def _equal(given: str, secret: str) -> bool:

@@ -116,6 +116,24 @@ def test_by_default_nothing_acts_on_objects_and_unknown_flags_are_reported(plane
     assert said == ["--feature-gates=A=true", "--v=2"]
 
 
+@pytest.mark.slow
+def test_on_request_the_version_is_the_one_that_the_makefile_asks_for(tmp_path, capfd):
+    script = f"""
+        eval "$({PODLING} envtest --kubernetes-version makefile)"
+        echo "${{TEST_ASSET_KUBE_APISERVER:-$("$ENVTEST" use 1.31.x --bin-dir ./1.2/bin -p path)}}"
+    """
+    environment = os.environ | {"XDG_CACHE_HOME": str(tmp_path), "TEST_ASSET_KUBE_APISERVER": "a"}
+    assets = subprocess.check_output(["sh", "-c", script], env=environment, text=True).strip()
+    plane = ControlPlane(tmp_path, {"TEST_ASSET_KUBE_APISERVER": f"{assets}/kube-apiserver"})
+    with plane.running("--feature-gates=UserNamespacesSupport=true,GenericWorkload=true"):
+        assert plane.api.request("GET", "/version")["minor"] == "31"
+        deployment = workload("Deployment")
+        deployment["spec"]["template"]["spec"]["hostUsers"] = False
+        assert plane.apply(deployment)[0]["spec"]["template"]["spec"]["hostUsers"] is False
+    said = re.findall(r"warning: (\S+) has no effect", capfd.readouterr().err)
+    assert said == ["--feature-gates=GenericWorkload=true"]
+
+
 def test_one_variable_turns_on_garbage_collection_and_namespace_deletion(plane):
     with plane.running(PODLING_ENVTEST_GC="true"):
         node = config_map(name="a") | {"kind": "Node"}

@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.aggregation.registration import AUTOMANAGED
 from podling.controlplane.apiserver.bootstrap.system_objects import FirstObject
 from podling.kube import kinds
 from podling.kube.objects import timestamps
+from podling.kube.versions import Version
 
 AUTHENTICATION = "extension-apiserver-authentication"
 TOKEN_TRACKING = "kube-apiserver-legacy-service-account-token-tracking"
@@ -96,12 +97,13 @@ def token_tracking(now: float) -> FirstObject:
     return FirstObject(kinds.CONFIG_MAP, obj, awaited=False)
 
 
-def api_services() -> list[FirstObject]:
+def api_services(version: Version) -> list[FirstObject]:
     """Return an APIService for each built-in group version except the aggregator's, as upstream.
 
     There is none for metrics.k8s.io, because the manifest of metrics-server creates it.
     """
-    served = dict.fromkeys((kind.group, kind.version) for kind in kinds.BUILT_IN)
+    absent = {name for row in version.lacking() for name in row.resources.split()}
+    served = dict.fromkeys((k.group, k.version) for k in kinds.BUILT_IN if k.plural not in absent)
     return [_api_service(*each) for each in served if each[0] != kinds.API_SERVICE.group]
 
 

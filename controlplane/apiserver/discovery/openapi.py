@@ -12,7 +12,7 @@ Source: the Kubernetes document "The Kubernetes API: OpenAPI interface definitio
 """
 
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -92,14 +92,18 @@ class OpenApi:
         version: str,
         descriptions: Callable[[], Descriptions] = dict,
         remote: RemoteVersions | None = None,
+        without: Mapping[str, Collection[str]] | None = None,
     ) -> None:
-        """`version` is the API version that is announced, such as `v1.37.0`."""
+        """`version` is the API version that is announced, such as `v1.37.0`. `without` has the
+        fields that this version lacks, by type.
+        """
+        self._without = without
         self._version = version
         self._catalogue = catalogue
         self._descriptions = descriptions
         self._remote = remote or RemoteVersions()
         self._merged = self._remote.all
-        self._edition = Edition(version, descriptions, {}, {}, {})
+        self._edition = Edition(version, descriptions, {}, {}, {}, without)
         self._is_stale = True
         catalogue.subscribe(self._mark_stale)
 
@@ -130,7 +134,7 @@ class OpenApi:
             for group, document in before.documents.copy().items()
             if group in groups and groups[group] == before.groups.get(group)
         }
-        return Edition(self._version, self._descriptions, groups, documents, remote)
+        return Edition(self._version, self._descriptions, groups, documents, remote, self._without)
 
     def answer(self, path: str, accept: str = "") -> Document | None:
         """The document at a path without its query, or None if there is none.
@@ -155,6 +159,7 @@ class Edition:
     """Built documents by group version. The index has an empty key, and v2 its media type."""
     _remote: Mapping[str, RemoteVersion]
     """The aggregated group versions, by the same keys as `groups`."""
+    _without: Mapping[str, Collection[str]] | None
 
     def listed(self) -> list[str]:
         """Return the group versions that have a v3 document."""
@@ -235,13 +240,12 @@ class Edition:
                 if type_name is not None:
                     types.add(type_name)
                     paths |= _subresource_path(resource, part, type_name)
+        built_in = schema.openapi_components(sorted(types - custom.keys()), self._without)
         return {
             "openapi": "3.0.0",
             "info": {"title": "Kubernetes", "version": self._version},
             "paths": paths,
-            "components": {
-                "schemas": schema.openapi_components(sorted(types - custom.keys())) | custom
-            },
+            "components": {"schemas": built_in | custom},
         }
 
 

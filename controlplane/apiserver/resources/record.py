@@ -111,6 +111,8 @@ class Resource:
     """Whether a delete responds with the object instead of a Status."""
     conversion: Conversion | None = None
     """For a built-in kind, the conversion to its storage version, unless that is this one."""
+    is_emulated: bool = False
+    """Whether that conversion shows objects as an earlier version of Kubernetes has them."""
     spec_hash: int = 0
     """For a custom kind, a hash of its CRD's spec and accepted names.
 

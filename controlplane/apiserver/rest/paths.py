@@ -20,8 +20,8 @@ from podling.controlplane.apiserver.request.routes import Route
 from podling.controlplane.apiserver.rest import health
 from podling.controlplane.apiserver.rest.documents import RestDocuments
 from podling.kube.objects import errors
+from podling.kube.versions import Version
 
-VERSION_MAJOR, VERSION_MINOR = "1", "37"
 METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
 ALIVE: Mapping[str, str] = {"ping": ""}
 """The checks of `/livez`: a server that responds at all does not need a restart."""
@@ -54,13 +54,13 @@ class RestPaths:
         readiness: Readiness,
         metrics: Callable[[], bytes],
         store: StoreReports,
-        podling_version: str,
+        version: Mapping[str, str],
     ) -> None:
         self._documents = documents
         self._readiness = readiness
         self._metrics = metrics
         self._store = store
-        self._version = version_info(podling_version)
+        self._version = version
 
     async def handle(self, request: ApiRequest, route: Route) -> ApiResponse:
         if request.method not in ("GET", "HEAD"):
@@ -108,12 +108,12 @@ def _split(path: str) -> tuple[str, str]:
     return f"/{first}", rest
 
 
-def version_info(podling_version: str) -> dict[str, str]:
+def version_info(kubernetes: Version, podling_version: str) -> dict[str, str]:
     """Return the body of `/version` (apimachinery's version.Info), whose numbers are strings."""
     return {
-        "major": VERSION_MAJOR,
-        "minor": VERSION_MINOR,
-        "gitVersion": f"v{VERSION_MAJOR}.{VERSION_MINOR}.0+podling-{podling_version}",
+        "major": "1",
+        "minor": str(kubernetes.minor),
+        "gitVersion": f"{kubernetes}+podling-{podling_version}",
         "gitCommit": "",
         "gitTreeState": "clean",
         "buildDate": "2026-01-01T00:00:00Z",

@@ -63,7 +63,9 @@ class Form(Struct, frozen=True):
         """Like `is_stored`, for one object, which may already be in the requested version."""
         if self.accepted.shape is not Shape.PLAIN:
             return False
-        return not self.resource.converts or encoded.has_version(self.resource.kind, value)
+        if not self.resource.converts:
+            return True
+        return not self.resource.is_emulated and encoded.has_version(self.resource.kind, value)
 
     def decode(self, value: bytes) -> Object:
         """A stored object in the requested version."""
@@ -265,6 +267,7 @@ class _Frames:
         self.key: Hashable = " ".join(
             (
                 form.resource.kind.version,
+                str(form.resource.is_emulated),
                 accepted.media_type,
                 accepted.shape.name,
                 accepted.version,

@@ -6,22 +6,30 @@ import dataclasses
 from collections.abc import Set
 from typing import Any
 
+from podling.cluster import reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config.settings import STORED
 from podling.cluster.errors import LauncherError
 from podling.cluster.state.cluster_file import Cluster
+
+VERSION = frozenset({"kubernetes_version", "feature_gates"})
+"""These are always restored, and `up` then changes them as in any stored cluster."""
 
 
 def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
     """Return `spec` with the backup's sizes and timings, except for the `given` options.
 
     Sizes are inherited only between single-machine clusters, and timings only if they were not the
-    default.
+    default. Raises LauncherError if the backup cannot have the given version of Kubernetes.
     """
+    wanted = dataclasses.replace(former, **{key: getattr(spec, key) for key in VERSION & given})
+    reconfiguration.check_version(wanted, former, "backup")
     inherited: dict[str, Any] = {}
     if not spec.advertise and not former.machine:
         nodes = sum(not node.autoscaled for node in former.nodes)
         inherited |= {"replicas": len(former.replicas), "nodes": nodes}
+        if nodes and "nodes" not in given and not former.nodes[0].name.startswith("node-"):
+            inherited["node_names"] = ",".join(node.name for node in former.nodes)
     if former.timings != ("machines" if former.machine else "local"):
         inherited["timings"] = former.timings
     return dataclasses.replace(spec, **{key: inherited[key] for key in inherited.keys() - given})
@@ -33,7 +41,7 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
 
     Raises LauncherError if the result does not fit the objects in the backup.
     """
-    own = given | ({"max_nodes"} if cluster.machine else set())
+    own = (given - VERSION) | ({"max_nodes"} if cluster.machine else set())
     inherited = {
         row.name: getattr(former, row.name)
         for row in STORED

@@ -28,6 +28,7 @@ class Restart(Enum):
     NODES = "node processes"
     REPLICAS_AND_NODES = "replicas and node processes"
     HOLLOW_NODES = "hollow nodes"
+    ALL = "replicas, node processes and hollow nodes"
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,8 +12,10 @@ from pathlib import Path
 from podling.cluster.config import (
     admission_flags,
     allowed_clients,
+    host_names,
     image_policy_file,
     optional_parts,
+    published_ports,
     security_files,
     user_flags,
 )
@@ -25,6 +27,7 @@ from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication import token_file
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
 from podling.controlplane.controllers import selection
+from podling.kube import versions
 from podling.node.images.registry_settings import RegistrySettings
 
 AUTO_NETWORK = "auto"
@@ -66,6 +69,16 @@ class CreationSettings:
         "Number of nodes, which run the pods.",
         limits=(0, 64),
         current=lambda cluster: cluster.hollow_nodes if cluster.in_memory else len(cluster.nodes),
+    )
+    node_names: str = setting(
+        "",
+        Section.CAPACITY,
+        "Comma-separated names of the nodes, in place of --nodes. As in kind, each ends in "
+        "-control-plane or -worker, and optionally a number (default: node-1, node-2 and so on).",
+        metavar="LIST",
+        check=host_names.nodes,
+        current=lambda cluster: ",".join(node.name for node in cluster.nodes),
+        works_in_memory=False,
     )
     timings: str = setting(
         "local",
@@ -246,6 +259,17 @@ class Settings:
         restarts=Restart.NODES,
         works_in_memory=False,
     )
+    publish: str = setting(
+        "",
+        Section.NETWORK,
+        "Port of this machine that leads to a node's port, as in 8080=node-1:30080 or "
+        "5353=node-1:30053/udp, or to the API, as in 16443=api. ADDRESS is 127.0.0.1 if omitted.",
+        metavar="[ADDRESS:]PORT=TARGET",
+        repeatable=True,
+        check=published_ports.parse,
+        restarts=Restart.NODES,
+        works_in_memory=False,
+    )
     disable: str = setting(
         "",
         Section.NETWORK,
@@ -337,6 +361,14 @@ class Settings:
         check=allowed_clients.parse,
         restarts=Restart.REPLICAS,
     )
+    tls_san: str = setting(
+        "",
+        Section.SECURITY,
+        "Further host name or IP address for the API's certificate (default: none).",
+        metavar="NAME",
+        repeatable=True,
+        check=host_names.of_api,
+    )
     audit_log: bool = setting(
         True,
         Section.SECURITY,
@@ -387,6 +419,30 @@ class Settings:
         "does in those images.",
         restarts=Restart.NODES,
     )
+    kubernetes_version: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        f"Version of Kubernetes that the API behaves as, from 1.{versions.OLDEST} to "
+        f"1.{versions.NEWEST}. Controllers and nodes behave as in the newest. An existing cluster "
+        "can be raised, but not lowered (default: the newest).",
+        metavar="VERSION",
+        check=versions.parse,
+        restarts=Restart.ALL,
+    )
+    feature_gates: str = setting(
+        "",
+        Section.CONTROL_PLANE,
+        "Feature gates of the API, such as ImageVolume=true. A gate that Podling cannot switch is "
+        "refused, unless it has that state anyway (default: those of the version).",
+        metavar="NAME=BOOL,...",
+        repeatable=True,
+        check=versions.parse_gates,
+        restarts=Restart.REPLICAS,
+    )
+
+    @property
+    def kubernetes(self) -> versions.Version:
+        return versions.parse(self.kubernetes_version, self.feature_gates)
 
 
 STORED = rows(Settings)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
+from podling.cluster.config import host_names
 from podling.cluster.identity import certificates, kubeconfigs
 from podling.cluster.identity.certificates import (
     Authority,
@@ -178,14 +179,16 @@ def _subjects(cluster: Cluster) -> Iterator[tuple[str, Subject]]:
     yield CONTROLLERS, Subject("system:kube-controller-manager")
     yield KUBELET_CLIENT, Subject("kube-apiserver-kubelet-client", [MASTERS])
     service = str(ipaddress.ip_network(cluster.service_network)[1])
+    more_addresses, more_names = host_names.of_api(cluster.tls_san)
     for replica in cluster.replicas:
         addresses = [
             *_addresses(cluster, replica.address),
             cluster.api_address,
             "127.0.0.1",
             service,
+            *more_addresses,
         ]
-        names = [replica.name, *API_HOST_NAMES]
+        names = [replica.name, *API_HOST_NAMES, *more_names]
         yield replica.name, Subject(replica.name, [REPLICAS], addresses, names)
     if cluster.hollow_nodes:
         yield HOLLOW_NODES, Subject("podling:hollow-nodes")

@@ -1,7 +1,8 @@
 """Adds a cluster's context to the user's own kubeconfig, and removes it again.
 
 The entries name the files in the cluster's `pki` directory. So no key is copied, renewed
-certificates apply at once, and the paths tell which entries belong to the cluster.
+certificates apply at once, and the paths tell which entries belong to the cluster. The
+entries of `kind` embed their credentials instead, as its users expect, and name the directory.
 """
 
 import contextlib
@@ -60,9 +61,37 @@ def merge(layout: Layout, server: str, path: Path, name: str) -> bool:
         return bool(config["current-context"] == name)
 
 
+def standalone(layout: Layout, name: str, server: str, access: Access) -> dict[str, Any]:
+    """Return a kubeconfig whose one cluster, user and context are all called `name`."""
+    cluster = {"server": server, **access.cluster, "extensions": _mark(layout)}
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{"name": name, "cluster": cluster}],
+        "users": [{"name": name, "user": dict(access.user)}],
+        "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
+        "current-context": name,
+    }
+
+
+def _mark(layout: Layout) -> list[dict[str, Any]]:
+    return [{"name": "podling.io/cluster", "extension": {"directory": str(layout.root)}}]
+
+
+def switch_to(content: dict[str, Any], path: Path) -> None:
+    """Put the entries of `standalone` in place of any of the same name, and make them current."""
+    name = content["current-context"]
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with _editing(path) as config:
+        for section in SECTIONS:
+            others = [entry for entry in _entries(config, section) if entry["name"] != name]
+            config[f"{section}s"] = others + content[f"{section}s"]
+        config["current-context"] = name
+
+
 def remove(layout: Layout, path: Path) -> list[str]:
     """Remove the cluster's entries, and return the names of its contexts. Raises LauncherError."""
-    if not path.is_file() or not any(_own_names(layout, _load(path)).values()):
+    if not path.is_file() or not any(_own_names(layout, load(path)).values()):
         return []
     with _editing(path) as config:
         own = _own_names(layout, config)
@@ -74,11 +103,13 @@ def remove(layout: Layout, path: Path) -> list[str]:
 
 
 def _own_names(layout: Layout, config: dict[str, Any]) -> dict[str, list[str]]:
-    def having(section: str, key: str, values: list[str]) -> list[str]:
+    def having(section: str, key: str, values: list[Any]) -> list[str]:
         return [e["name"] for e in _entries(config, section) if e[section].get(key) in values]
 
     clusters = having("cluster", "certificate-authority", [str(layout.certificate("ca"))])
     users = having("user", "client-key", [str(layout.key(ADMIN))])
+    marked = having("cluster", "extensions", [_mark(layout)])
+    clusters, users = clusters + marked, users + marked
     return {"cluster": clusters, "user": users, "context": having("context", "cluster", clusters)}
 
 
@@ -86,7 +117,8 @@ def _entries(config: dict[str, Any], section: str) -> list[Any]:
     return config.get(f"{section}s") or []
 
 
-def _load(path: Path) -> dict[str, Any]:
+def load(path: Path) -> dict[str, Any]:
+    """Read a kubeconfig, which may be missing or empty. Raises LauncherError."""
     try:
         config = config_files.parse(path.read_bytes()) if path.exists() else None
     except config_files.FileError as error:
@@ -114,7 +146,7 @@ def _editing(path: Path) -> Iterator[dict[str, Any]]:
 
     wait_for(take, LOCK_SECONDS, lambda: f"{lock} to go; remove it if no kubectl is running")
     try:
-        yield (config := _load(path))
+        yield (config := load(path))
         with replacing(target, durable=True) as file:
             with contextlib.suppress(FileNotFoundError, PermissionError):
                 before = target.stat()

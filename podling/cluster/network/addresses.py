@@ -14,6 +14,9 @@ On Linux all of 127.0.0.0/8 is the machine's own, so each cluster gets a /16 of 
 A private network (`cluster_network`) is divided in the same way. The API server's shared listener
 stays in 127.0.0.0/8 even then, where clients use no HTTP proxy. Without root, the rest of that
 127.x.0.0/16 is forwarded to the private network.
+
+Where only 127.0.0.1 exists, no pod runs, and the network only numbers pods and Services. All
+servers then listen on that address, and x selects a block of ports instead.
 """
 
 import random
@@ -23,6 +26,7 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
+from podling.aiokit.portable import LOCALHOST, has_whole_loopback
 from podling.cluster.errors import LauncherError
 from podling.cluster.network import recent_networks
 from podling.cluster.state.cluster_file import VERSION, Cluster, NodeEntry, ReplicaEntry
@@ -36,6 +40,8 @@ KUBELET_PORT = 10250
 DNS_PORT = 53
 DNS_PORT_UNPRIVILEGED = DNS_PORT + HIGH_PORT_OFFSET
 BACKLOG = 1024
+BLOCKS_START, BLOCK = 11_000, 32
+"""The blocks of ports: two for all replicas together, and then three for each."""
 
 
 class AddressError(LauncherError):
@@ -57,13 +63,17 @@ def design(
     `former` one, because its Services have addresses there.
     """
     listener = _listen_anywhere(rng) if former is None else listen(former)
-    prefix = network.removesuffix(".0.0/16") or listener.getsockname()[0].removesuffix(".0.1")
+    host, port = listener.getsockname()
+    prefix = network.removesuffix(".0.0/16") or host.removesuffix(".0.1")
+    if host == LOCALHOST:
+        kept = former.network.removesuffix(".0.0/16") if former else ""
+        prefix = kept or f"127.{(port - BLOCKS_START) // BLOCK}"
     cluster = Cluster(
         version=VERSION,
         cluster_id=new_id(),
         network=f"{prefix}.0.0/16",
-        api_address=listener.getsockname()[0],
-        api_port=API_PORT,
+        api_address=host,
+        api_port=port,
         dns_address=f"{prefix}.0.10",
         timings=timings,
         replicas=(),
@@ -76,8 +86,7 @@ def design(
     cluster = replace(
         cluster,
         replicas=tuple(
-            _replica(cluster, f"replica-{n}", f"{prefix}.255.{n}", new_id())
-            for n in range(1, replicas + 1)
+            _replica(cluster, n, f"{prefix}.255.{n}", new_id()) for n in range(1, replicas + 1)
         ),
         nodes=tuple(_node(cluster, f"node-{n}", f"{prefix}.254.{n}") for n in range(1, nodes + 1)),
     )
@@ -101,7 +110,8 @@ def machine_node(cluster: Cluster, name: str, address: str) -> NodeEntry:
 
 def grpc_target(cluster: Cluster) -> str:
     """Return the address at which gRPC clients on this machine reach any running replica."""
-    return f"{cluster.api_address}:{GRPC_PORT}"
+    port = cluster.api_port + 1 if cluster.api_address == LOCALHOST else GRPC_PORT
+    return f"{cluster.api_address}:{port}"
 
 
 def listen(cluster: Cluster) -> socket.socket:
@@ -117,24 +127,34 @@ def listen(cluster: Cluster) -> socket.socket:
 
 def _listen_anywhere(rng: random.Random) -> socket.socket:
     networks = [IPv4Network((127 << 24 | n << 16, 16)) for n in range(2, 255)]
+    is_whole = has_whole_loopback()
     for network in recent_networks.in_turn(networks, rng):
-        if listener := _try_listen(str(network[1]), API_PORT):
+        address, port = str(network[1]), API_PORT
+        if not is_whole:
+            address, port = LOCALHOST, BLOCKS_START + BLOCK * network[0].packed[1]
+        if (is_whole or is_free(address, port + 1)) and (listener := _try_listen(address, port)):
             return listener
+    if not is_whole:
+        raise AddressError(f"no block of ports from {BLOCKS_START} on is free at {LOCALHOST}")
     raise AddressError(
         f"no free network: port {API_PORT} is taken in every 127.x.0.0/16; "
         "a server that listens on all addresses of this machine blocks it"
     )
 
 
-def _replica(cluster: Cluster, name: str, address: str, member_id: int) -> ReplicaEntry:
+def _replica(cluster: Cluster, number: int, address: str, member_id: int) -> ReplicaEntry:
+    api, peer, grpc = API_PORT, PEER_PORT, GRPC_PORT
+    if cluster.api_address == LOCALHOST:
+        address, last = LOCALHOST, cluster.api_port + 1 + 3 * number
+        api, peer, grpc = last - 2, last - 1, last
     on_machine = cluster.forwarded_address(address)
     return ReplicaEntry(
-        name=name,
+        name=f"replica-{number}",
         member_id=member_id,
         address=address,
-        api_port=_free_port(on_machine, API_PORT),
-        peer_port=_free_port(on_machine, PEER_PORT),
-        grpc_port=_free_port(on_machine, GRPC_PORT),
+        api_port=_free_port(on_machine, api),
+        peer_port=_free_port(on_machine, peer),
+        grpc_port=_free_port(on_machine, grpc),
     )
 
 

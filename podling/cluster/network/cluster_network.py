@@ -12,6 +12,7 @@ from collections.abc import Callable
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from podling.cluster import real_nodes
 from podling.cluster.config.settings import AUTO_NETWORK
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -43,7 +44,8 @@ class ClusterNetwork:
 
         `wanted`: AUTO, LOOPBACK or a private /16. Raises LauncherError if that one does not work.
         """
-        if wanted == LOOPBACK or (wanted == AUTO and not rootless.is_real_root()):
+        may_be_private = rootless.is_real_root() and real_nodes.are_possible()
+        if wanted == LOOPBACK or (wanted == AUTO and not may_be_private):
             return ""
         if is_rootless(wanted):
             trial = functools.partial(_try_rootless, _parse_network(wanted), self._folder)

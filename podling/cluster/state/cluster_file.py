@@ -22,6 +22,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication.oidc_claims import NO_OIDC, OidcConfig
+from podling.kube import versions
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
 from podling.node import rootless
@@ -399,6 +400,7 @@ def _check(cluster: Cluster) -> None:
         raise ValueError(f"timings {cluster.timings!r} are none of {', '.join(sorted(PROFILES))}")
     if ipaddress.ip_network(cluster.network).prefixlen > NETWORK_PREFIX_MAX:
         raise ValueError(f"network {cluster.network} is too small")
+    versions.parse(cluster.kubernetes_version, cluster.feature_gates)
 
 
 def save(cluster: Cluster, path: Path) -> None:
@@ -409,7 +411,8 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
-    if not cluster.rootless_network:  # Running processes of an earlier version would refuse it.
-        del content["rootless_network"]
+    for key in "rootless_network", "kubernetes_version", "feature_gates", "publish", "tls_san":
+        if not content[key]:  # Running processes of an earlier version would refuse it.
+            del content[key]
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     write_private(path, yaml.dump(content, Dumper=dumper, sort_keys=False), durable=True)

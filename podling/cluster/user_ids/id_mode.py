@@ -3,6 +3,7 @@
 import contextlib
 import os
 
+from podling.cluster import real_nodes
 from podling.cluster.config.settings import AUTO_IDS, SINGLE_ID, SUBORDINATE_IDS
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
@@ -17,7 +18,9 @@ def settle(layout: Layout, wanted: str = AUTO_IDS, *, running: bool = False) -> 
 
     `auto` takes subordinate IDs if the user has them, unless a cluster is there already.
     """
-    if os.geteuid() == 0:
+    if wanted == SUBORDINATE_IDS:
+        real_nodes.require(f"--user-ids {wanted}")
+    if os.geteuid() == 0 or not real_nodes.are_possible():
         return
     if former := subordinate_ids.load(layout):
         if wanted == SINGLE_ID:

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_stopwatch
+from podling.cluster import real_nodes
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
@@ -74,7 +75,7 @@ def cluster_with_bug(bug: str) -> Iterator[LocalCluster]:
             stack.callback(os.close, end)
         stack.callback(launcher.down, purge=True)
         stack.callback(layout.injected_bug.unlink)
-        launcher.up(ClusterSpec(3, 3), READY_SECONDS, tether[0])
+        launcher.up(ClusterSpec(3, 3 if real_nodes.are_possible() else 0), READY_SECONDS, tether[0])
         yield launcher
 
 

@@ -4,6 +4,7 @@ import os
 import signal
 from collections.abc import Callable, Collection, Iterable
 
+from podling.aiokit import portable
 from podling.cluster.state.cluster_file import member_of
 from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import wait_for
@@ -41,7 +42,7 @@ class Signals:
         """Send SIGSTOP, wait until the processes have stopped, and return their pids."""
         pids = self._signal(hit, signal.SIGSTOP)
         wait_for(
-            lambda: not any(_state(pid) in ("R", "S") for pid in pids),
+            lambda: {"R", "S"}.isdisjoint(portable.process_states(pids).values()),
             DEAD_SECONDS,
             lambda: f"{hit.description} to stop",
         )
@@ -111,9 +112,3 @@ def send(pids: Iterable[int], number: signal.Signals) -> list[int]:
             continue
         reached.append(pid)
     return reached
-
-
-def _state(pid: int) -> str:
-    """Return the process's state letter from proc(5), or "" if it has exited."""
-    found = process_table.stat(pid)
-    return found.state if found else ""

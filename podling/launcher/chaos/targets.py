@@ -9,7 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any
 
+from podling.aiokit.links import end_at
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.machines import machine_reports
 from podling.cluster.state.cluster_file import (
     AGENT,
@@ -78,7 +80,7 @@ class Targets:
 
     def resolve(self, target: str, namespace: str = "default") -> Target:
         cluster = self.load()
-        if target.startswith(("pod/", "node-")):
+        if target.startswith("pod/") or is_node_process(target):
             self._check_pods_can_be_found(cluster)
         if target in ROLES:
             return self._by_role(cluster, target, ())
@@ -112,7 +114,7 @@ class Targets:
     def networks(self) -> dict[str, str]:
         """Return the member to which each address and pod CIDR belongs."""
         cluster = self.load()
-        found = {each.address: each.name for each in cluster.replicas}
+        found = {end_at(each.address, each.api_port): each.name for each in cluster.replicas}
         found |= {each.address: each.name for each in cluster.nodes}
         for nodes in self._ask_replicas(cluster, f"{hollow_nodes.REAL}&resourceVersion=0").values():
             for node in nodes["items"]:

@@ -37,9 +37,7 @@ import sys
 from collections.abc import Collection
 from typing import Any, Protocol
 
-from setproctitle import setproctitle
-
-from podling.aiokit import logs
+from podling.aiokit import logs, portable
 from podling.aiokit.clock import Stopwatch, system_stopwatch
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.cluster.errors import LauncherError
@@ -138,11 +136,12 @@ class ForkServer:
         path.unlink(missing_ok=True)
         # A signal wakes the selector through this pipe, but only if it has a Python handler. That
         # of SIGCHLD is empty, so that children are reaped between requests, never within one.
-        wake_read, wake_write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        wake_read, wake_write = os.pipe()
+        os.set_blocking(wake_write, False)
         signal.set_wakeup_fd(wake_write)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.signal(signal.SIGTERM, lambda *_: self._request_exit())
-        with socket.socket(socket.AF_UNIX) as server, selectors.DefaultSelector() as selector:
+        with socket.socket(socket.AF_UNIX) as server, selectors.PollSelector() as selector:
             self._adopt()
             self._api_listener.set_open(self._is_api_served())
             server.bind(str(path))
@@ -179,7 +178,7 @@ class ForkServer:
         for path in (self._layout.root / "run").glob("*.lock"):
             holder = process_lock.holder(path)
             if holder is not None and holder.pid != os.getpid():
-                with contextlib.suppress(OSError):  # it has just ended
+                with contextlib.suppress(OSError):  # It has just ended, or there are no pidfds.
                     self._adopted[pidfd_open(holder.pid)] = (path.stem, holder)
 
     def _adopted_ended(self, descriptor: int) -> None:
@@ -219,7 +218,7 @@ class ForkServer:
                 if request["op"] == "credentials":
                     self._ensure_credentials(connection)
                     return
-                answer, descriptor = self._handle(request, _peer(connection), unbound)
+                answer, descriptor = self._handle(request, connection, unbound)
             except OSError as error:
                 answer = {"error": error.strerror or str(error), "errno": error.errno}
                 descriptor = None
@@ -234,9 +233,9 @@ class ForkServer:
                     socket.send_fds(connection, [data], [descriptor])
 
     def _handle(
-        self, request: dict[str, Any], client: int, unbound: socket.socket | None
+        self, request: dict[str, Any], client: socket.socket, unbound: socket.socket | None
     ) -> tuple[dict[str, Any], int | None]:
-        """Return the response to the process `client`, and the descriptor to send with it."""
+        """Return the response to `client`, and the descriptor to send with it."""
         match request["op"]:
             case "start":
                 return {"pid": self._start(str(request["name"]))}, None
@@ -244,9 +243,9 @@ class ForkServer:
                 return {"protocol": PROTOCOL, "restarting": self._restarts.pending}, None
             case "listen":
                 address, port = str(request["address"]), int(request["port"])
-                return {}, self._lent.lend(address, port, client, unbound).fileno()
+                return {}, self._lent.lend(address, port, _peer(client), unbound).fileno()
             case "release":
-                self._lent.release(str(request["address"]), int(request["port"]), client)
+                self._lent.release(str(request["address"]), int(request["port"]), _peer(client))
                 return {}, None
             case "exit":
                 self._exit = True
@@ -344,11 +343,12 @@ class ForkServer:
         try:
             _forget_parent()
             redirect_output(self._layout, name)
-            if listener is None:
-                _close_all_but(lock)
-            else:
-                _close_all_but(lock, listener)
-            setproctitle(f"podling: {name} ({self._layout.root})")
+            kept = [lock] if listener is None else [lock, listener]
+            _close_all_but(*kept)
+            if not portable.FORK_IS_SAFE:  # The program will replace this process.
+                for descriptor in kept:
+                    os.set_inheritable(descriptor, True)
+            portable.set_process_title(f"podling: {name} ({self._layout.root})")
             logs.configure(name, rotated=self._layout.log(name))
             code = self._processes.run(name)
         except BaseException as error:  # the last frame of this process
@@ -425,6 +425,8 @@ def _close_all_but(*kept: int) -> None:
 
 def _peer(connection: socket.socket) -> int:
     """The pid of the client (unix(7), SO_PEERCRED)."""
+    if not hasattr(socket, "SO_PEERCRED"):
+        raise ValueError("only real nodes borrow listeners, and they need Linux")
     credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
     pid: int = struct.unpack("3i", credentials)[0]
     return pid

@@ -35,9 +35,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from setproctitle import setproctitle
-
 import podling
+from podling.aiokit.portable import set_process_title
 from podling.launcher.forking import process_lock
 from podling.launcher.forking.warm_client import (
     ANSWER_SECONDS,
@@ -86,7 +85,7 @@ def serve(
 ) -> None:
     """Serve requests at `address`, and return after `idle` seconds without one."""
     os.chdir("/")
-    setproctitle("podling: warm fork server, for the next cluster")
+    set_process_title("podling: warm fork server, for the next cluster")
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # so that the kernel reaps
     with socket.socket(socket.AF_UNIX) as server:
         try:
@@ -121,7 +120,7 @@ def serve(
 def serve_ahead(server: socket.socket, serve_cluster: Serve) -> None:
     """Fork one fork server for the command that has started this process, if it soon asks."""
     # The library finds the title's memory by the environment, so only before a fork replaces that.
-    setproctitle("podling: fork server, waiting for its cluster")
+    set_process_title("podling: fork server, waiting for its cluster")
     server.settimeout(AHEAD_SECONDS)
     with server, contextlib.suppress(TimeoutError), server.accept()[0] as connection:
         if is_our_like(connection):
@@ -207,7 +206,7 @@ def _run_command(
         os.dup2(source, target)
     for descriptor in received:
         os.close(descriptor)
-    setproctitle("podling: a command")
+    set_process_title("podling: a command")
     logging.getLogger().handlers.clear()  # They would write to the log of an earlier cluster.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     connection.settimeout(None)

@@ -9,10 +9,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from setproctitle import setproctitle
-
 from podling import version
-from podling.aiokit import logs
+from podling.aiokit import logs, portable
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.file_trees import remove_tree
 from podling.cluster.errors import LauncherError
@@ -39,7 +37,7 @@ from podling.launcher.forking.warm_server import Descriptors
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
 from podling.node.runtime.shim.process_files import StateError
-from podling.programs.fork_server import programs
+from podling.programs.fork_server import fresh_process, programs
 
 log = logging.getLogger(__name__)
 
@@ -61,7 +59,9 @@ class Processes:
         In the fork server, all processes forked later share the import. Stores are started first,
         so the other programs are imported while they elect a leader.
         """
-        programs.load(self._cluster(), name)
+        cluster = self._cluster()
+        if portable.FORK_IS_SAFE or name not in cluster.process_names:
+            programs.load(cluster, name)
 
     def prerequisites(self, name: str) -> list[str] | None:
         """Return the processes that `name` needs: a replica's store or a node's shim. None if
@@ -87,6 +87,9 @@ class Processes:
 
     def run(self, name: str) -> int:
         """Run the process `name` until it ends, and return its exit code. Raises LauncherError."""
+        if not portable.FORK_IS_SAFE:
+            serves = name in self._cluster().api_processes
+            fresh_process.execute(self._layout, name, self._listener if serves else None)
         return programs.run(self._layout, name, self._listener)
 
     def ended(self, name: str) -> None:
@@ -130,7 +133,7 @@ def serve(load_command: LoadCommand, root: Path, descriptors: Descriptors) -> in
     fork_server.redirect_output(layout, fork_server.NAME)
     logs.configure(fork_server.NAME, rotated=layout.log(fork_server.NAME))
     running_code.record(layout, fork_server.NAME, os.getpid())
-    setproctitle(f"podling: {fork_server.NAME} ({layout.root})")
+    portable.set_process_title(f"podling: {fork_server.NAME} ({layout.root})")
     # gRPC would look for other threads at every fork, and say so; there are none.
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
     process_lock.name_holder(

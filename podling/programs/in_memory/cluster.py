@@ -33,7 +33,9 @@ class MemoryCluster:
         self.server = server = MemoryServer(api, loop, pods)
         wanted = replace(wanted, folders=_NoFolders(Path()))
         managers = Managers(wanted, server.core, server.clock, server.rng, server.stop.fail)
-        names = HollowNodesConfig(node_names, HOLLOW_LABEL, port=KUBELET_PORT)
+        names = HollowNodesConfig(
+            node_names, HOLLOW_LABEL, port=KUBELET_PORT, version=api.core.kubernetes
+        )
         self.nodes = HollowNodes(
             names, managers.client(KUBELETS), server.clock, server.rng, server.stop.fail, pods.rules
         )

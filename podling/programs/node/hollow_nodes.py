@@ -59,7 +59,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
 async def _serve(layout: Layout, cluster: Cluster, name: str) -> int:
     stop = Shutdown()
     # Always use upstream's lease times, because a burst of pods can delay renewals by seconds.
-    config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL)
+    config = HollowNodesConfig(cluster.hollow_node_names, HOLLOW_LABEL, version=cluster.kubernetes)
     faults = FaultWatch(layout, name)
     http = replace(TRANSPORT, links=faults.links)
     transport = tls.replicas_transport(layout, cluster, name, config=http)

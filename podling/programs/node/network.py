@@ -120,6 +120,10 @@ class NodeNetwork:
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
+        if cluster.publish:
+            from podling.programs.node.publisher import Publisher
+
+            yield Publisher(cluster, node)
         if cluster.load_balancer_pool:
             pool = IPv4Network(cluster.load_balancer_pool)
             yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)

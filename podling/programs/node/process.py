@@ -174,6 +174,7 @@ def _kubelet_config(
     timings = PROFILES[cluster.timings]
     return KubeletConfig(
         node_name=node.name,
+        version=str(cluster.kubernetes),
         provider_id=f"{ThisMachine.name}://{node.name}",
         runtime_socket=channel_to(runtime.servicer),
         root_directory=layout.data(node.name) / "kubelet",

@@ -41,6 +41,7 @@ def api_config(
     return ApiServerConfig(
         core=ApiCoreConfig(
             podling_version=__version__,
+            kubernetes=cluster.kubernetes,
             service_range=cluster.service_network,
             routed_service_blocks=cluster.routed_service_blocks,
             aggregation=cluster.aggregation,

@@ -120,7 +120,8 @@ class PodSecurity:
             causes = f"[{causes}]" if len(rules.errors) > 1 else causes
             admission.annotate(f"{policy.PREFIX}error", f"Failed to parse policy: {causes}")
         due = {rules.audit, rules.warn, *([rules.enforce] if is_pod else [])}
-        found = {each: ", ".join(map(str, standards.violations(pod, each))) for each in due}
+        latest = self._config.latest
+        found = {each: ", ".join(map(str, standards.violations(pod, each, latest))) for each in due}
         if text := found[rules.audit]:
             text = f'would violate PodSecurity "{rules.audit}": {text}'
             admission.annotate(f"{policy.PREFIX}audit-violations", text)
@@ -149,8 +150,8 @@ class PodSecurity:
         await self._catch_up()
         loop = asyncio.get_running_loop()
         deadline = loop.time() + SURVEY_SECONDS
-        pods = self._pods.snapshot(namespace)
-        survey = Survey(standard, self._config.exempt_runtime_classes, len(pods))
+        pods, config = self._pods.snapshot(namespace), self._config
+        survey = Survey(standard, config.exempt_runtime_classes, len(pods), config.latest)
         for count, _ in enumerate(survey.steps(each.decode() for each in pods), 1):
             if count % SURVEY_BATCH == 0:
                 if loop.time() > deadline:

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from podling.kube.objects.field_errors import FieldError
+from podling.kube.versions import NEWEST
 
 PREFIX = "pod-security.kubernetes.io/"
 """The prefix of the namespace labels and of the audit annotations."""
@@ -57,6 +58,8 @@ class Config(NamedTuple):
     exempt_users: frozenset[str] = frozenset()
     exempt_namespaces: frozenset[str] = frozenset()
     exempt_runtime_classes: frozenset[str] = frozenset()
+    latest: int = NEWEST
+    """The cluster's minor version. `latest` and later versions mean its standards."""
 
 
 def value_error(key: str, value: str) -> str:

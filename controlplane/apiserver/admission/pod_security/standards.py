@@ -7,9 +7,7 @@ from podling.controlplane.apiserver.admission.pod_security import baseline, poli
 from podling.controlplane.apiserver.admission.pod_security.findings import Pod, Violation
 from podling.controlplane.apiserver.admission.pod_security.policy import Standard
 from podling.kube.objects.meta import Object
-
-NEWEST = 37
-"""The last minor version in which a standard changed. Later versions mean the same."""
+from podling.kube.versions import NEWEST
 
 Check = Callable[[Pod], Violation | None]
 
@@ -39,12 +37,15 @@ _RESTRICTED: tuple[tuple[Check, int, Check | None], ...] = (
 """Each check, the minor version that introduced it, and the baseline check that it replaces."""
 
 
-def violations(obj: Object, standard: Standard) -> list[Violation]:
-    """Return how a valid pod or pod template violates a standard, in upstream's order."""
+def violations(obj: Object, standard: Standard, latest: int = NEWEST) -> list[Violation]:
+    """Return how a valid pod or pod template violates a standard, in upstream's order.
+
+    `latest` is the cluster's minor version, which later versions mean too.
+    """
     if standard.level == policy.PRIVILEGED:
         return []
     is_latest = standard.version == policy.LATEST
-    pod = Pod(obj, NEWEST if is_latest else min(NEWEST, int(standard.version.partition(".")[2])))
+    pod = Pod(obj, latest if is_latest else min(latest, int(standard.version.partition(".")[2])))
     return [found for check in _checks(standard.level, pod.minor) if (found := check(pod))]
 
 

@@ -6,6 +6,7 @@ from podling.controlplane.apiserver.admission.pod_security import standards
 from podling.controlplane.apiserver.admission.pod_security.policy import Standard
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.versions import NEWEST
 
 PODS_MAX = 3000
 """The most pods that are checked, as upstream."""
@@ -14,7 +15,10 @@ PODS_MAX = 3000
 class Survey:
     """Checks the `total` pods of a namespace against a standard, as far as time allows."""
 
-    def __init__(self, standard: Standard, exempt_classes: Collection[str], total: int) -> None:
+    def __init__(
+        self, standard: Standard, exempt_classes: Collection[str], total: int, latest: int = NEWEST
+    ) -> None:
+        self._latest = latest
         self._standard = standard
         self._exempt_classes = exempt_classes
         self._total = total
@@ -46,7 +50,7 @@ class Survey:
 
     def _check(self, pod: Object) -> None:
         self._checked += 1
-        if found := standards.violations(pod, self._standard):
+        if found := standards.violations(pod, self._standard, self._latest):
             reasons = ", ".join(each.reason for each in found)
             self._pods_by_reasons.setdefault(reasons, []).append(meta.name(pod))
 

@@ -6,10 +6,12 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from podling.cluster.config.flag_values import SettingsError
+from podling.kube import versions
 
 Mode = Literal["api", "gc", "cluster"]
 
 GC, CONTROLLERS = "PODLING_ENVTEST_GC", "PODLING_ENVTEST_CONTROLLERS"
+VERSION = "PODLING_ENVTEST_KUBERNETES_VERSION"
 TRUE, FALSE = ("true", "1"), ("false", "0", "")
 AS_PODLING = {
     "allow-privileged": TRUE,
@@ -34,6 +36,8 @@ class Sorted:
     honored: list[str] = field(default_factory=list)
     """Arguments for `podling apiserver`."""
     warnings: list[str] = field(default_factory=list)
+    gates: list[str] = field(default_factory=list)
+    """The feature gates that are honored, as `NAME=BOOL`."""
     advertises: bool = True
     """Whether the server is published as an endpoint of the Service `kubernetes`."""
 
@@ -47,8 +51,22 @@ def mode(environment: Mapping[str, str]) -> Mode:
     return "cluster" if values[CONTROLLERS] in TRUE else "gc" if values[GC] in TRUE else "api"
 
 
-def sort(arguments: Sequence[str], known: Collection[str], switches: Collection[str]) -> Sorted:
-    """`known` are the flags of `podling apiserver`, of which `switches` take no value.
+def version(environment: Mapping[str, str], gates: Sequence[str] = ()) -> versions.Version:
+    """Return the version of Kubernetes to behave as. Raises SettingsError."""
+    try:
+        return versions.parse(environment.get(VERSION, ""), ",".join(gates))
+    except ValueError as error:
+        raise SettingsError(str(error)) from None
+
+
+def sort(
+    arguments: Sequence[str],
+    known: Collection[str],
+    switches: Collection[str],
+    kubernetes: str = "",
+) -> Sorted:
+    """`known` are the flags of `podling apiserver`, of which `switches` take no value. The version
+    `kubernetes` decides which feature gates are honored.
 
     Raises SettingsError for a flag that concerns security and cannot be honored.
     """
@@ -56,6 +74,12 @@ def sort(arguments: Sequence[str], known: Collection[str], switches: Collection[
     for name, value in _pairs(arguments):
         given.setdefault(name, []).append(value)
     result = Sorted(advertises=given.get("endpoint-reconciler-type") != ["none"])
+    for gate in filter(None, ",".join(given.pop("feature-gates", ())).split(",")):
+        try:
+            versions.parse(kubernetes, gate)
+            result.gates.append(gate)
+        except ValueError:
+            result.warnings.append(f"--feature-gates={gate} has no effect in Podling")
     for name, values in given.items():
         for value in [",".join(values)] if name in LISTS else values:
             if name in switches:

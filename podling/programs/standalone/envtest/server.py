@@ -10,6 +10,7 @@ from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.forkable_loop import ForkableLoop
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_server import ApiServerConfig
+from podling.kube.versions import Version
 from podling.programs.in_memory.api_server import MemoryServer
 from podling.programs.standalone.apiserver import apiserver_config
 from podling.programs.standalone.apiserver.apiserver_settings import ApiServerSettings
@@ -23,12 +24,15 @@ OFF_UPSTREAM = frozenset({"NodeRestriction"})
 """The admission plugins that Podling has on by default, but kube-apiserver does not."""
 
 
-def run(settings: ApiServerSettings, mode: Mode, parent: int, *, advertises: bool) -> int:
+def run(
+    settings: ApiServerSettings, mode: Mode, version: Version, parent: int, *, advertises: bool
+) -> int:
     """Run until a signal or the end of the process `parent`. Raises LauncherError."""
     logs.configure(NAME)
     config = apiserver_config.read(settings)
     core = replace(
         config.core,
+        kubernetes=version,
         advertised=config.core.advertised if advertises else None,
         marked_seconds=MARKED_SECONDS,
         storage_classes=mode == "cluster",

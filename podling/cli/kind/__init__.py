@@ -1,0 +1,1 @@
+"""The command `podling kind`, and the commands of the `kind` that it provides."""

@@ -1,0 +1,54 @@
+"""The command `podling kind`."""
+
+import hashlib
+import os
+import shlex
+import sys
+from pathlib import Path
+
+import click
+
+import podling
+from podling.aiokit.durable_files import replacing
+from podling.cli.kind import program
+
+ENTRY = "from podling.cli.entry import main; main()"
+
+
+@click.command(context_settings={"allow_interspersed_args": False})
+@click.option("--path", "only_path", is_flag=True, help="Print only the path of the program.")
+@click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
+def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
+    """Run scripts and test suites that call kind on Podling, unchanged.
+
+    This prints the shell variables that put Podling's `kind` first on the PATH. With ARGUMENTS, it
+    runs that program instead.
+
+    \b
+        eval "$(podling kind)"
+        kind create cluster
+    """
+    if arguments:
+        if only_path:
+            raise click.UsageError("--path takes no arguments")
+        raise SystemExit(program.run(arguments))
+    path = _install()
+    if only_path:
+        click.echo(path)
+        return
+    click.echo(f'export PATH={shlex.quote(str(path.parent))}:"$PATH"')
+    click.echo(f"export KIND={shlex.quote(str(path))}")
+
+
+def _install() -> Path:
+    """Write the program for this installation into the user's cache, and return its path."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
+    own = hashlib.sha256(os.fsencode(f"{sys.executable}\0{podling.__file__}")).hexdigest()[:12]
+    path = cache / "podling" / "kind" / own / "kind"
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    # A suite's working directory and PYTHON* variables must not change what is imported.
+    command = shlex.join([sys.executable, "-E", "-P", "-c", ENTRY, "kind", "--"])
+    with replacing(path) as file:
+        os.fchmod(file.fileno(), 0o700)
+        file.write(os.fsencode(f'#!/bin/sh\nexec {command} "${{@:---help}}"\n'))
+    return path

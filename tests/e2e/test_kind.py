@@ -1,0 +1,122 @@
+"""The `kind` of `podling kind`, called as scripts call it."""
+
+import json
+import os
+import subprocess
+import tarfile
+import urllib.request
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.e2e.shell import PODLING, Shell
+from tests.node.images import made_images
+from tests.ports import free_ports
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
+HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+
+
+@pytest.fixture
+def sh(tmp_path: Path):
+    def sh(script: str, typed: str = "", code: int = 0) -> str:
+        """Return the standard output of a script, or its errors if it is meant to fail."""
+        done = subprocess.run(
+            ["sh", "-ec", f'eval "$(podling kind)"; {script}'],
+            input=typed,
+            capture_output=True,
+            text=True,
+            cwd=tmp_path,
+            env={"HOME": str(tmp_path), "PATH": f"{PODLING.parent}:{os.environ['PATH']}"},
+            check=False,
+        )
+        assert done.returncode == code, done.stderr
+        return done.stderr if code else done.stdout
+
+    yield sh
+    sh("kind delete clusters --all")
+
+
+def answers(port: int, host: str) -> bool:
+    request = urllib.request.Request(f"http://127.0.0.1:{port}/", headers={"Host": host})
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=5):
+            return True
+    except OSError:
+        return False
+
+
+def test_clusters_come_and_go_with_their_contexts(sh, tmp_path: Path) -> None:
+    assert sh("kind get clusters") == ""
+    sh("kind create cluster; touch own; kind -v=1 create --name=b cluster --kubeconfig own")
+    assert sh("kind get clusters; kind get nodes -A; kubectl config current-context").split() == [
+        "b", "kind", "b-control-plane", "kind-control-plane", "kind-kind",
+    ]  # fmt: skip
+    assert "already exist" in sh("KIND_CLUSTER_NAME=b kind create cluster", code=1)
+    assert "standard (default)" in sh("kubectl --kubeconfig own get storageclass")
+    assert sh("kind get kubeconfig >k; kubectl --kubeconfig k get nodes -o name").split() == [
+        "node/kind-control-plane"
+    ]
+
+    made_images.write_layout(
+        tmp_path / "layout", {"shop:1": made_images.image([made_images.layer({"a": b"x"})])}
+    )
+    with tarfile.open(tmp_path / "shop.tar", "w") as file:
+        file.add(tmp_path / "layout", ".")
+    sh("cat shop.tar | kind load --name b image-archive /dev/stdin")
+    assert "shop:1" in sh("podling --dir ~/.podling-kind/b image list")
+    assert "unknown node" in sh("kind load image-archive shop.tar --nodes x", code=1)
+
+    sh("kind delete cluster -n b --kubeconfig own; kind delete cluster -n b")
+    sh("podling --dir ~/.podling-kind/kind down --purge")
+    assert sh("kind get clusters") == ""
+    for path in "own", ".kube/config":
+        left = yaml.safe_load((tmp_path / path).read_text())
+        assert left["clusters"] == left["users"] == left["contexts"] == []
+
+
+def test_a_configured_cluster_keeps_its_nodes_and_ports_across_a_restart(sh, tmp_path) -> None:
+    api, web, direct = free_ports(3)
+    config = f"""{HEAD}name: shop
+networking: {{apiServerPort: {api}}}
+nodes:
+- role: control-plane
+  extraPortMappings:
+  - {{containerPort: 80, hostPort: {web}}}
+  - {{containerPort: 30080, hostPort: {direct}}}
+- {{role: worker, labels: {{tier: web}}}}
+"""
+    sh("kind create cluster --config - --image kindest/node:v1.33.1", config)
+    assert '"gitVersion":"v1.33.1' in sh("kubectl get --raw /version").replace(" ", "")
+    assert f"https://127.0.0.1:{api}" in sh("kind get kubeconfig -n shop")
+    sh(
+        "podling --dir ~/.podling-kind/shop image map web -- python3 -m http.server 8000;"
+        "kubectl create deployment web --image=web;"
+        "kubectl create service nodeport web --tcp=80:8000 --node-port=30080;"
+        "kubectl create ingress web --rule='web.localhost/*=web:80'"
+    )
+    eventually(lambda: answers(direct, "any"), 60, lambda: "the NodePort")
+    sh("kind export logs out --name shop")
+    assert list(tmp_path.glob("out/shop-worker/pods/default_web-*/web/0.log"))
+    assert (tmp_path / "out/shop-control-plane/kubelet.log").stat().st_size
+
+    podling = Shell(tmp_path / ".podling-kind/shop")
+    podling("down", "--grace-period=1")
+    podling.wait_until_gone()
+    podling("up")
+    control, worker = json.loads(sh("kubectl get nodes -o json"))["items"]
+    assert control["metadata"]["name"] == "shop-control-plane"
+    assert control["spec"]["taints"][0]["key"] == "node-role.kubernetes.io/control-plane"
+    assert worker["metadata"]["labels"]["tier"] == "web"
+    eventually(lambda: answers(web, "web.localhost"), 60, lambda: "the Ingress")
+
+
+def test_what_cannot_be_honored_creates_nothing(sh, tmp_path: Path) -> None:
+    error = sh("kind create cluster --config=-", HEAD + "networking: {ipFamily: dual}", code=1)
+    assert "networking.ipFamily: dual" in error
+    assert "not a valid cluster name" in sh("kind delete cluster --name ..", code=1)
+    assert not (tmp_path / ".podling-kind").exists()
+    assert "podling up" in sh("podling create cluster", code=2)

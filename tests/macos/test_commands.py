@@ -1,0 +1,141 @@
+"""The commands, without Linux."""
+
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import urllib.request
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+
+from podling.aiokit import portable
+from podling.cluster.layout import Layout
+from podling.launcher.cluster_processes import ClusterProcesses
+from tests.ports import free_ports
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
+UP = Path(__file__).resolve().parents[2] / "scripts" / "up"
+
+
+def leader(mac):
+    replicas = json.loads(mac.podling("status -o json"))["replicas"]
+    return next((each["name"] for each in replicas if each["role"] == "leader"), None)
+
+
+def test_a_plain_cluster_has_hollow_nodes_and_survives_chaos(mac):
+    mac.environment["PODLING_VENV"] = str(mac.folder)
+    assert "the nodes are hollow" in mac.run(UP)
+    assert mac.podling("kubectl get nodes -o name").split() == [f"node/hollow-{n}" for n in "123"]
+    mac.podling("chaos kill leader")
+    mac.podling("up")
+    assert "replica-2" in mac.podling("chaos pause replica-2")
+    assert "paused" in mac.podling("up", fails=True)
+    mac.podling("chaos resume replica-2")
+    eventually(lambda: leader(mac), 60, lambda: "a leader")
+    former = re.search(r"replica-\d", mac.podling("chaos cut leader"))[0]
+    eventually(lambda: leader(mac) not in (None, former), 60, lambda: "another leader")
+    mac.podling("chaos heal")
+    mac.podling("kubectl create deployment web --image=nginx --replicas=3")
+    mac.podling("kubectl rollout status deployment/web --timeout=120s")
+    mac.podling("chaos run --seconds 10 --seed 1")
+    mac.podling(f"backup {mac.home}/backup")
+    mac.podling("down --purge")
+    mac.podling(f"up --restore {mac.home}/backup")
+    assert "web" in mac.podling("kubectl get deployments")
+
+
+def test_clients_are_refused_without_a_replica_and_a_killed_fork_server_is_replaced(mac):
+    said = mac.podling("up --replicas 1 --hollow-nodes 1")
+    port = urlsplit(said.partition("is up at ")[2].split()[0]).port
+    mac.podling("kubectl create configmap kept")
+    mac.podling("chaos kill replica-1")
+
+    def is_refused():
+        with socket.socket() as client:
+            return client.connect_ex(("127.0.0.1", port)) != 0
+
+    eventually(is_refused, 60, lambda: "the port to close")
+    mac.podling("up")
+    os.kill(ClusterProcesses(Layout(mac.root)).pid("forkserver"), signal.SIGKILL)
+    mac.podling("up")
+    assert "kept" in mac.podling("kubectl get configmaps")
+    assert "needs Linux" in mac.podling("up --nodes 2", fails=True)
+
+
+def test_two_clusters_run_at_once_and_the_page_opens_by_its_ticket(mac):
+    mac.podling("up --in-memory")
+    try:
+        mac.podling("--dir other up --in-memory")
+    finally:
+        mac.podling("--dir other down --purge")
+    browser, link = mac.home / "browser", mac.home / "link"
+    browser.write_text(f'#!/bin/sh\necho "$1" > {link}.new && mv {link}.new {link}\n')
+    browser.chmod(0o755)
+    mac.environment["BROWSER"] = str(browser)
+    with mac.start(mac.python, "-m", "podling", "ui", f"--port={free_ports(1)[0]}") as ui:
+        try:
+            page = ui.stdout.readline().split()[-1]
+            eventually(link.exists, 60, lambda: "the browser")
+            with urllib.request.urlopen(link.read_text().strip(), timeout=60) as response:
+                assert response.url == page
+        finally:
+            ui.terminate()
+
+
+def test_the_store_serves_and_syncs_its_log_fully(mac):
+    clients, peers, http = (f"http://127.0.0.1:{port}" for port in free_ports(3))
+    mac.environment["FULL_SYNCS"] = str(syncs := mac.home / "syncs")
+    flags = (
+        f"--listen-client-urls={clients} --listen-peer-urls={peers} --listen-metrics-urls={http}"
+    )
+    flags += f" --advertise-client-urls={clients}"
+
+    def is_healthy():
+        try:
+            with urllib.request.urlopen(f"{http}/health", timeout=10) as response:
+                return json.load(response)["health"] == "true"
+        except OSError:
+            return False
+
+    with mac.start(mac.python, "-m", "podling", "store", "--data-dir=d", *flags.split()) as store:
+        try:
+            eventually(is_healthy, 60, lambda: "the store")
+        finally:
+            store.terminate()
+    assert store.returncode == 0
+    if portable.IS_LINUX:  # Only the imitation keeps a record.
+        logs = {str(path.stat().st_ino) for path in mac.home.glob("d/wal/*")}
+        assert logs & set(syncs.read_text().split())
+
+
+def test_simulations_the_help_and_the_doctor_run(mac):
+    mac.podling("simulate store --seeds 1 --steps 50")
+    mac.podling("simulate cluster --scenario jobs --seeds 1")
+    assert "kubelet" in mac.podling("--help")  # This imports every command.
+    assert "Linux VM" in mac.podling("doctor")
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["up --nodes 1", "up --max-nodes 4", "up --network 10.44.0.0/16", "runtime", "image list"],
+)
+def test_what_needs_real_nodes_is_refused_in_one_sentence(mac, line):
+    [said] = mac.podling(line, fails=True).splitlines()
+    assert said.endswith("needs Linux: run Podling in a Linux VM, such as Lima's")
+    assert not mac.root.exists()
+
+
+@pytest.mark.parametrize(
+    "start", ["import podling.__main__", "import podling.cli.entry as e; e.main()"]
+)
+def test_windows_is_told_to_use_wsl_2(start):
+    windows = "import os, sys; del os.fork, os.uname; sys.modules.update(fcntl=None, pwd=None)"
+    done = subprocess.run([sys.executable, "-c", f"{windows}; {start}"], capture_output=True)
+    assert done.stderr == b"Error: Podling does not run on Windows itself: install it in WSL 2\n"
