@@ -51,6 +51,22 @@ def test_a_plain_cluster_has_hollow_nodes_and_survives_chaos(mac):
     assert "web" in mac.podling("kubectl get deployments")
 
 
+@pytest.mark.skipif(not portable.IS_LINUX, reason="makes its backup on Linux")
+def test_a_backup_from_linux_is_restored_without_its_real_nodes(mac):
+    def on_linux(line):
+        mac.run(sys.executable, "-m", "podling", *line.split())
+
+    on_linux("up --replicas 1 --nodes 1 --network loopback")
+    try:
+        on_linux("kubectl create service clusterip kept --tcp 80")
+        on_linux("backup backup")
+    finally:
+        on_linux("down --purge")
+    assert "needs Linux" in mac.podling("up --restore backup", fails=True)
+    mac.podling("up --restore backup --nodes 0")
+    assert "kept" in mac.podling("kubectl get services")
+
+
 def test_clients_are_refused_without_a_replica_and_a_killed_fork_server_is_replaced(mac):
     said = mac.podling("up --replicas 1 --hollow-nodes 1")
     port = urlsplit(said.partition("is up at ")[2].split()[0]).port

@@ -62,7 +62,10 @@ def design(
     `network` is a private /16, or empty for loopback. A restored cluster keeps the network of the
     `former` one, because its Services have addresses there.
     """
-    listener = _listen_anywhere(rng) if former is None else listen(former)
+    if former and (former.api_address == LOCALHOST or has_whole_loopback()):
+        listener = listen(former)
+    else:
+        listener = _listen_anywhere(rng)
     host, port = listener.getsockname()
     prefix = network.removesuffix(".0.0/16") or host.removesuffix(".0.1")
     if host == LOCALHOST:
