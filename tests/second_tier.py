@@ -40,6 +40,17 @@ machines/test_rootless_network.py::the_user_reaches_workloads
 machines/test_images_and_stand_ins.py::an_existing_cluster_keeps
 machines/test_images_and_stand_ins.py::without_namespaces
 
+# macOS, kind, earlier versions of Kubernetes, and the GitHub action
+macos/test_commands.py::a_plain_cluster
+macos/test_commands.py::two_clusters
+macos/test_commands.py::the_store
+macos/test_commands.py::simulations
+macos/test_fixtures.py
+e2e/test_kind.py
+e2e/test_kubernetes_version.py
+machines/test_action.py::later_steps
+machines/test_action.py::inputs_never
+
 # Power cuts and storage
 e2e/test_power_cuts.py
 e2e/test_csi.py::a_volume_follows_its_pod_past_a_driver_that_hangs
