@@ -32,6 +32,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.aiokit import portable, user_paths
+from podling.cluster.config.host_names import is_node_process
 from podling.cluster.errors import LauncherError
 from podling.compat import old_names
 
@@ -228,8 +229,8 @@ class Layout:
 
     def has_traces(self) -> bool:
         """Return whether a cluster is or was here, even if it was copied or removed in part."""
-        run, mounts = self.root / "run", self.kubelet_directories("node-*")
-        return run.exists() or self._is_cluster() or bool(mounts)
+        has_mounts = any(is_node_process(each.parent.name) for each in self.kubelet_directories())
+        return (self.root / "run").exists() or self._is_cluster() or has_mounts
 
     def has_data(self) -> bool:
         """Return whether a replica or a node has data here. Volumes do not count."""
@@ -298,7 +299,7 @@ class Layout:
         """Return whether the path can be left over from `--keep-volumes`, or from a mounted
         volume.
         """
-        is_node = path.match("data/node-*") and path.is_dir()
+        is_node = path.match("data/*") and is_node_process(path.name) and path.is_dir()
         return path == self.volumes or (is_node and os.listdir(path) in ([], ["kubelet"]))
 
     def _is_cluster(self) -> bool:

@@ -46,3 +46,16 @@ def test_kept_volumes_and_the_images_of_a_runtime_are_taken_over(tmp_path: Path)
     with ImageStore(layout.image_store).fetching():
         layout.create()
     assert layout.pki.is_dir()
+
+
+@pytest.mark.parametrize("node", ["node-1", "kind-control-plane", "shop-worker2"])
+def test_the_mounts_that_a_node_left_are_a_trace_and_no_obstacle(tmp_path: Path, node: str) -> None:
+    layout = Layout.at(tmp_path)
+    (layout.data(node) / "kubelet").mkdir(parents=True)
+    assert layout.has_traces()
+    layout.create()
+
+
+def test_another_programs_kubelet_directory_is_no_trace(tmp_path: Path) -> None:
+    (tmp_path / "data/mine/kubelet").mkdir(parents=True)
+    assert not Layout.at(tmp_path).has_traces()
