@@ -61,7 +61,7 @@ def plan(
     )
     nodes = [node.name for node in planned.nodes]
     for entry in published_ports.parse(planned.publish):
-        if not nodes or entry.node not in ("", *nodes):
+        if not entry.fits(nodes):
             raise LauncherError(f"--publish {entry}: the nodes are: {', '.join(nodes) or 'none'}")
     return planned, names
 

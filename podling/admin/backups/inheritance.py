@@ -8,6 +8,7 @@ from typing import Any
 
 from podling.cluster import reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
+from podling.cluster.config import published_ports
 from podling.cluster.config.settings import STORED
 from podling.cluster.errors import LauncherError
 from podling.cluster.state.cluster_file import Cluster
@@ -28,7 +29,8 @@ def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
     if not spec.advertise and not former.machine:
         nodes = sum(not node.autoscaled for node in former.nodes)
         inherited |= {"replicas": len(former.replicas), "nodes": nodes}
-        if nodes and "nodes" not in given and not former.nodes[0].name.startswith("node-"):
+        is_resized = given & {"nodes", "max_nodes"}
+        if nodes and not is_resized and not former.nodes[0].name.startswith("node-"):
             inherited["node_names"] = ",".join(node.name for node in former.nodes)
     if former.timings != ("machines" if former.machine else "local"):
         inherited["timings"] = former.timings
@@ -53,4 +55,10 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
             f"--max-pods {cluster.max_pods} takes pod ranges of /{cluster.node_cidr_mask_size}, "
             f"but the Nodes of the backup have /{former.node_cidr_mask_size}: leave it out"
         )
+    for entry in published_ports.parse(cluster.publish):
+        if not entry.fits([node.name for node in cluster.nodes]):
+            raise LauncherError(
+                f"the backup publishes {entry}, but the new cluster lacks the node for that: "
+                "give other ports with --publish, or none with --publish ''"
+            )
     return cluster

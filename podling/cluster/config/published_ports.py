@@ -19,6 +19,10 @@ class Published(NamedTuple):
     node_port: int = 0
     protocol: str = "TCP"
 
+    def fits(self, nodes: list[str]) -> bool:
+        """Return whether one of these nodes can listen for it. Any node can for the API."""
+        return self.node in nodes if self.node else bool(nodes)
+
     def __str__(self) -> str:
         target = f"{self.node}:{self.node_port}" if self.node else API
         return f"{self.address}:{self.port}={target}{'/udp' if self.protocol == 'UDP' else ''}"

@@ -59,3 +59,21 @@ def test_the_shape_is_inherited_where_it_fits(
 ) -> None:
     found = inheritance.shape(spec, replace(NEW, **former), given)
     assert (found.replicas, found.nodes, found.timings) == expected
+
+
+KIND = replace(NEW, nodes=(NodeEntry("a-worker", "", 1, 1),), publish="8080=a-worker:80")
+
+
+@pytest.mark.parametrize(
+    ("given", "names"), [(set(), "a-worker"), ({"nodes"}, ""), ({"max_nodes"}, "")]
+)
+def test_chosen_names_are_inherited_unless_the_number_of_nodes_changes(given, names) -> None:
+    assert inheritance.shape(ClusterSpec(), KIND, given).node_names == names
+
+
+def test_a_published_port_needs_its_node() -> None:
+    assert inheritance.settings(replace(KIND, publish=""), KIND, set()).publish == KIND.publish
+    renamed = replace(NEW, nodes=NODES)
+    with pytest.raises(LauncherError, match=r"8080=a-worker:80.*--publish ''"):
+        inheritance.settings(renamed, KIND, set())
+    assert not inheritance.settings(renamed, KIND, {"publish"}).publish
