@@ -1,15 +1,12 @@
 """The command `podling envtest`."""
 
-import hashlib
-import os
 import shlex
 import sys
 from pathlib import Path
 
 import click
 
-import podling
-from podling.aiokit.durable_files import UNFINISHED
+from podling.cli import cached_programs
 from podling.cluster.clients import kubectl_program
 from podling.cluster.config.flag_values import SettingsError
 from podling.programs.standalone.envtest import etcd, flags
@@ -102,14 +99,10 @@ def envtest(gc: bool, controllers: bool, kubernetes_version: str, only_path: boo
 
 def _install(kubernetes_version: str) -> Path:
     """Write the programs for this installation into the user's cache, and return where."""
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
-    own = hashlib.sha256(os.fsencode(f"{sys.executable}\0{podling.__file__}")).hexdigest()[:12]
-    folder = cache / "podling" / "envtest" / own
-    if kubernetes_version:  # Suites of several versions may run at the same time.
-        folder = folder.with_name(f"{own}-{kubernetes_version}")
+    # Suites of several versions may run at the same time.
+    folder = cached_programs.folder("envtest", kubernetes_version)
     is_fixed = kubernetes_version not in ("", MAKEFILE)
     setting = f"export {flags.VERSION}={kubernetes_version}\n" if is_fixed else ""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     commands = {
         "etcd": ["-I", "-S", etcd.__file__],
         # A suite's working directory and PYTHON* variables must not change what is imported.
@@ -117,26 +110,16 @@ def _install(kubernetes_version: str) -> Path:
     }
     for name, arguments in commands.items():
         command = shlex.join([sys.executable, *arguments])
-        _place(folder / name, SCRIPT.format(name=name, setting=setting, command=command))
+        script = SCRIPT.format(name=name, setting=setting, command=command)
+        cached_programs.place(folder / name, script)
     setup = folder / f"setup-envtest-{VERSION}"
     if kubernetes_version == MAKEFILE:
         command = shlex.join([sys.executable, "-E", "-P", "-m", "podling"])
-        _place(setup, CHOOSING_SETUP.format(command=command))
+        cached_programs.place(setup, CHOOSING_SETUP.format(command=command))
     else:
-        _place(setup, f"#!/bin/sh\nprintf '%s\\n' {shlex.quote(str(folder))}\n")
-    _place(folder / "setup-envtest", setup)
+        cached_programs.place(setup, f"#!/bin/sh\nprintf '%s\\n' {shlex.quote(str(folder))}\n")
+    cached_programs.place(folder / "setup-envtest", setup)
     # Found through a link that an earlier call made, kubectl would become a link to itself.
     if (kubectl := kubectl_program.find()) and Path(kubectl).parent != folder:
-        _place(folder / "kubectl", Path(kubectl).absolute())
+        cached_programs.place(folder / "kubectl", Path(kubectl).absolute())
     return folder
-
-
-def _place(path: Path, content: str | Path) -> None:
-    """Replace a script or a link in one step, because other suites may be running it."""
-    draft = path.with_name(f".{path.name}.{os.getpid()}{UNFINISHED}")
-    if isinstance(content, Path):
-        draft.symlink_to(content)
-    else:
-        draft.write_text(content)
-        draft.chmod(0o700)
-    draft.replace(path)

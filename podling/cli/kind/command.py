@@ -1,15 +1,12 @@
 """The command `podling kind`."""
 
-import hashlib
-import os
 import shlex
 import sys
 from pathlib import Path
 
 import click
 
-import podling
-from podling.aiokit.durable_files import replacing
+from podling.cli import cached_programs
 from podling.cli.kind import program
 
 ENTRY = "from podling.cli.entry import main; main()"
@@ -42,13 +39,8 @@ def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
 
 def _install() -> Path:
     """Write the program for this installation into the user's cache, and return its path."""
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
-    own = hashlib.sha256(os.fsencode(f"{sys.executable}\0{podling.__file__}")).hexdigest()[:12]
-    path = cache / "podling" / "kind" / own / "kind"
-    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    path = cached_programs.folder("kind") / "kind"
     # A suite's working directory and PYTHON* variables must not change what is imported.
     command = shlex.join([sys.executable, "-E", "-P", "-c", ENTRY, "kind", "--"])
-    with replacing(path) as file:
-        os.fchmod(file.fileno(), 0o700)
-        file.write(os.fsencode(f'#!/bin/sh\nexec {command} "${{@:---help}}"\n'))
+    cached_programs.place(path, f'#!/bin/sh\nexec {command} "${{@:---help}}"\n')
     return path
