@@ -2,6 +2,8 @@
 
 import json
 import os
+import shutil
+import socket
 import subprocess
 import tarfile
 import urllib.request
@@ -18,6 +20,10 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 HEAD = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+ECHO = """import socket
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("", 5300))
+while True: server.sendto(*server.recvfrom(16))"""
 
 
 @pytest.fixture
@@ -49,6 +55,16 @@ def answers(port: int, host: str) -> bool:
         return False
 
 
+def echoes(port: int) -> bool:
+    with socket.socket(type=socket.SOCK_DGRAM) as client:
+        client.settimeout(1)
+        client.sendto(b"hello", ("127.0.0.1", port))
+        try:
+            return client.recv(16) == b"hello"
+        except OSError:
+            return False
+
+
 def test_clusters_come_and_go_with_their_contexts(sh, tmp_path: Path) -> None:
     assert sh("kind get clusters") == ""
     sh("kind create cluster; touch own; kind -v=1 create --name=b cluster --kubeconfig own")
@@ -70,6 +86,19 @@ def test_clusters_come_and_go_with_their_contexts(sh, tmp_path: Path) -> None:
     assert "shop:1" in sh("podling --dir ~/.podling-kind/b image list")
     assert "unknown node" in sh("kind load image-archive shop.tar --nodes x", code=1)
 
+    engines = tmp_path / "engines"
+    engines.mkdir()
+    (engines / "podman").symlink_to(shutil.which("false"))
+    (engines / "docker").write_text('#!/bin/sh\n[ "$*" = "save a.test/cart:2" ] && cat shop.tar')
+    (engines / "docker").chmod(0o755)
+    load = f"PATH={engines}:$PATH kind load docker-image --name b"
+    assert 'image: "lost" not present locally' in sh(f"{load} lost", code=1)
+    sh(f"{load} a.test/cart:2")
+    sh("kubectl --kubeconfig own run cart --image=a.test/cart:2 --image-pull-policy=Never -- /a")
+    events = "kubectl --kubeconfig own get events --field-selector reason=Pulled"
+    eventually(lambda: "a.test/cart:2" in sh(events), 60, lambda: "the node to find the image")
+    assert "cart" not in sh("podling --dir ~/.podling-kind/kind image list")
+
     sh("kind delete cluster -n b --kubeconfig own; kind delete cluster -n b")
     sh("podling --dir ~/.podling-kind/kind down --purge")
     assert sh("kind get clusters") == ""
@@ -78,7 +107,7 @@ def test_clusters_come_and_go_with_their_contexts(sh, tmp_path: Path) -> None:
         assert left["clusters"] == left["users"] == left["contexts"] == []
 
 
-def test_a_configured_cluster_keeps_its_nodes_and_ports_across_a_restart(sh, tmp_path) -> None:
+def test_nodes_and_ports_are_kept_across_a_restore_and_a_restart(sh, tmp_path) -> None:
     api, web, direct = free_ports(3)
     config = f"""{HEAD}name: shop
 networking: {{apiServerPort: {api}}}
@@ -87,6 +116,7 @@ nodes:
   extraPortMappings:
   - {{containerPort: 80, hostPort: {web}}}
   - {{containerPort: 30080, hostPort: {direct}}}
+  - {{containerPort: 30053, hostPort: {direct}, protocol: UDP}}
 - {{role: worker, labels: {{tier: web}}}}
 """
     sh("kind create cluster --config - --image kindest/node:v1.33.1", config)
@@ -96,17 +126,27 @@ nodes:
         "podling --dir ~/.podling-kind/shop image map web -- python3 -m http.server 8000;"
         "kubectl create deployment web --image=web;"
         "kubectl create service nodeport web --tcp=80:8000 --node-port=30080;"
-        "kubectl create ingress web --rule='web.localhost/*=web:80'"
+        "kubectl create ingress web --rule='web.localhost/*=web:80';"
+        f"podling --dir ~/.podling-kind/shop image map echo -- python3 -c '{ECHO}';"
+        "kubectl create deployment echo --image=echo;"
+        "kubectl create service nodeport echo --tcp=53:5300 --node-port=30053 "
+        "--dry-run=client -o yaml | sed s/TCP/UDP/ | kubectl create -f -"
     )
+    eventually(lambda: echoes(direct), 60, lambda: "the NodePort for UDP")
     eventually(lambda: answers(direct, "any"), 60, lambda: "the NodePort")
     sh("kind export logs out --name shop")
     assert list(tmp_path.glob("out/shop-worker/pods/default_web-*/web/0.log"))
     assert (tmp_path / "out/shop-control-plane/kubelet.log").stat().st_size
 
     podling = Shell(tmp_path / ".podling-kind/shop")
+    podling("backup", str(tmp_path / "saved"))
+    podling("down", "--purge")
+    podling.wait_until_gone()
+    podling("up", "--restore", str(tmp_path / "saved"))
     podling("down", "--grace-period=1")
     podling.wait_until_gone()
     podling("up")
+    sh("kind export kubeconfig -n shop")
     control, worker = json.loads(sh("kubectl get nodes -o json"))["items"]
     assert control["metadata"]["name"] == "shop-control-plane"
     assert control["spec"]["taints"][0]["key"] == "node-role.kubernetes.io/control-plane"

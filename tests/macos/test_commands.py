@@ -148,6 +148,19 @@ def test_what_needs_real_nodes_is_refused_in_one_sentence(mac, line):
     assert not mac.root.exists()
 
 
+def test_kind_creates_nothing_and_names_a_linux_vm(mac):
+    kind = mac.podling("kind --path").strip()
+    (mac.home / "kind.yaml").write_text(
+        "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
+        "networking: {apiServerAddress: 127.0.0.1, apiServerPort: 11064}\n"
+    )
+    [said] = mac.run(kind, "create", "cluster", "--config", "kind.yaml", fails=True).splitlines()
+    assert said.endswith("needs Linux: run Podling in a Linux VM, such as Lima's")
+    assert "no nodes found" in mac.run(kind, "load", "docker-image", "web", fails=True)
+    mac.run(kind, "delete", "cluster")  # A script's cleanup follows its failure.
+    assert [*mac.home.glob(".podling-kind"), *mac.home.glob(".kube")] == []
+
+
 @pytest.mark.parametrize(
     "start", ["import podling.__main__", "import podling.cli.entry as e; e.main()"]
 )

@@ -63,8 +63,7 @@ def create(plan: Plan, timeout: float, say: Say, *, retain: bool) -> Layout:
         raise LauncherError(f'node(s) already exist for a cluster with the name "{plan.name}"')
     layout = layout_of(plan.name)
     publish = ",".join(str(_usable(entry, say)) for entry in plan.ports)
-    gates = ",".join(f"{gate}={value}" for gate, value in plan.gates.items())
-    spec = ClusterSpec(**plan.settings, publish=publish, feature_gates=gates)
+    spec = ClusterSpec(**plan.settings, publish=publish)
     reconfiguration.requested(spec, say)  # A refusal must come before the directory is made.
     launcher = LocalCluster(layout, ids.system_rng(), say)
     try:

@@ -10,6 +10,7 @@ from podling.admin.kind.plan import CONTROL_PLANE, ROLE, WORKER, Node, Plan, exp
 from podling.cluster.config import host_names
 from podling.cluster.config.published_ports import LOCALHOST, Published
 from podling.cluster.errors import LauncherError
+from podling.kube import versions
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
 from podling.kube.versions import NEWEST, OLDEST
@@ -85,6 +86,7 @@ def _plan(file: dict[str, Any], name: str, image: str) -> Plan:
         plan.nodes[0].labels.pop(NO_BALANCERS)
         plan.nodes[0].taints = [each for each in plan.nodes[0].taints if each["key"] != ROLE]
     _version(plan, [image or expect(entry.get("image"), str, "image") for entry in entries])
+    _gates(plan)
     return plan
 
 
@@ -178,9 +180,19 @@ def _version(plan: Plan, images: list[str]) -> None:
     version, minor = match[1], int(match[2])
     if minor > NEWEST:
         plan.refused.append(f"the image {chosen[0]}, since the newest version is 1.{NEWEST}")
-    elif minor < OLDEST:
+        return
+    if minor < OLDEST:
         version = f"1.{OLDEST}"
         plan.warnings.append(f"running Kubernetes {version}, the oldest there is, for {chosen[0]}")
     if len(chosen) > 1:
         plan.warnings.append(f"the nodes have different images, but all run Kubernetes {version}")
     plan.settings["kubernetes_version"] = version
+
+
+def _gates(plan: Plan) -> None:
+    gates = ",".join(f"{gate}={value}" for gate, value in plan.gates.items())
+    plan.settings["feature_gates"] = gates
+    try:
+        versions.parse(plan.settings.get("kubernetes_version", ""), gates)
+    except ValueError as error:
+        plan.refused.append(str(error))

@@ -18,6 +18,7 @@ from podling.admin.kind import clusters, configuration
 from podling.cli.options import duration
 from podling.cli.progress import say
 from podling.cli.value_types import UserPath
+from podling.cluster import real_nodes
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import user_kubeconfig
 from podling.cluster.layout import Layout
@@ -153,6 +154,7 @@ def create_cluster(
     name: str, config: str, image: str, retain: bool, wait: float, path: Path | None
 ) -> None:
     """Create a cluster, and make it kubectl's current context."""
+    real_nodes.require("`kind create cluster`")
     content = None
     if config:
         content = sys.stdin.buffer.read() if config == "-" else Path(config).read_bytes()

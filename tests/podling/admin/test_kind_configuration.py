@@ -42,6 +42,20 @@ def test_extra_arguments_are_a_map_or_a_list(arguments):
     assert settings["tls_san"] == "a.test"
 
 
+def test_a_json_patch_adds_to_a_list():
+    step = "- {op: add, path: /apiServer/certSANs/-, value: a.test}"
+    patch = {"group": "kubeadm.k8s.io", "kind": "ClusterConfiguration", "patch": step}
+    assert read(kubeadmConfigPatchesJSON6902=[patch]).settings["tls_san"] == "a.test"
+
+
+def test_gates_must_fit_the_version_that_runs():
+    gates = {"ImageVolume": True}
+    plan = read(featureGates=gates, nodes=[{"image": "kindest/node:v1.33.1"}])
+    assert plan.settings["feature_gates"] == "ImageVolume=true"
+    with pytest.raises(LauncherError, match=r"ImageVolume=true: .* from Kubernetes 1\.31"):
+        read(featureGates=gates, nodes=[{"image": "kindest/node:v1.27.3"}])
+
+
 def test_mirrors_come_from_containerd_patches():
     patch = '[plugins."io.containerd.grpc.v1.cri".registry.mirrors."a.test"]\nendpoint=["http://b"]'
     assert read(containerdConfigPatches=[patch]).settings["registry_mirror"] == "a.test=http://b"
@@ -66,6 +80,7 @@ def test_the_tag_of_the_image_selects_the_version():
         ({"nodes": [{"role": "worker"}]}, "control-plane nodes"),
         ({"nodes": [{"labels": {"a b": "c"}}]}, "a b=c"),
         ({"nodes": [{"lables": {}}]}, "unknown field nodes[0].lables"),
+        ({"featureGates": {"Invented": True}}, "the feature gate Invented=true"),
         ({"nodes": "three"}, "nodes must be a list"),
         ({"name": "a" * 39}, "more than 52 characters"),
         ({"kubeadmConfigPatches": ["kind: KubeletConfiguration\nx: 1"]}, "KubeletConfiguration.x"),
