@@ -107,14 +107,13 @@ class Fields:
 class OlderStructure(BuiltInStructure):
     """The `Structure` of a built-in kind in an earlier version."""
 
-    def __init__(self, kind: Kind, fields: Fields, *, is_stored: bool) -> None:
+    def __init__(self, kind: Kind, fields: Fields) -> None:
         super().__init__(kind)
         self._fields = fields
-        self._is_stored = is_stored
 
     def check(self, obj: Object, *, keep_empty: bool = False, merged: bool = False) -> Findings:
-        """Gated fields are only reported if a strategy will drop them, because upstream shows them
-        to mutating webhooks and records their managers.
+        """Gated fields are only reported. The strategy drops them later, because upstream shows
+        them to mutating webhooks and records their managers.
         """
         unknown = list(self._fields.remove_unknown(self.type_name, obj))
         findings = super().check(obj, keep_empty=keep_empty)
@@ -122,6 +121,4 @@ class OlderStructure(BuiltInStructure):
         if not keep_empty and (gated := list(self._fields.gated(self.type_name, obj))):
             findings.gated += gated
             schema.report_gated(findings)
-            for each in () if self._is_stored else gated:
-                del each.holder[each.name]
         return findings

@@ -44,18 +44,19 @@ class OlderRecords:
         kind, parts = newest.kind, newest.subresources
         older = replace(
             newest,
-            structure=OlderStructure(kind, self.fields, is_stored=newest.is_stored),
+            structure=OlderStructure(kind, self.fields),
             schema=replace(newest.schema, find=self.fields.find),
             subresources={n: parts[n] for n in parts if f"{kind.plural}/{n}" not in self._absent},
         )
         if kind == kinds.ENDPOINTS and ENDPOINTS_WARNING in self._writes.off:
             older = replace(older, deprecation="")
-        if not newest.is_stored:
+        is_review = kind.kind.endswith("Review")
+        if not (newest.is_stored or is_review):
             return older
         strategy = cast(Strategy, OlderStrategy(newest.hub.strategy, self._writes))
         hub = replace(newest.hub, strategy=strategy)
         has_generation = kind.plural not in self._without_generation
-        if has_generation and not self.fields.differ_in(hub.structure.type_name):
+        if has_generation and not (is_review or self.fields.differ_in(hub.structure.type_name)):
             if newest.conversion is None:
                 return replace(older, strategy=strategy)
             return replace(older, conversion=replace(newest.conversion, stored=hub))

@@ -145,8 +145,13 @@ class OlderStrategy:
             obj["status"]["qosClass"] = qos_class(spec)
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        self._drop(new, old)
-        self._newest.prepare_update(new, old, context)
+        # Upstream counts a CRD's generation before it drops fields, and the others' afterward.
+        if self._newest.kind != kinds.CUSTOM_RESOURCE_DEFINITION:
+            self._drop(new, old)
+            self._newest.prepare_update(new, old, context)
+        else:
+            self._newest.prepare_update(new, old, context)
+            self._drop(new, old)
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
         """Keep what the client cannot see, in each field of the status that it left as it was."""

@@ -53,7 +53,7 @@ class Reviews:
     ) -> Object:
         await self._access.catch_up()
         status = access_reviews.self_subject_rules(review, call.user, self._access.index)
-        return {**review, "status": status}
+        return {**review, "metadata": {}, "status": status}
 
     async def _self_subject(self, request: ObjectRequest, review: Object, call: Call) -> Object:
         metadata = {"creationTimestamp": timestamps.format_time(call.now)}

@@ -5,6 +5,7 @@ A kind with a handler is served, and listed in discovery and OpenAPI, without fu
 
 from collections.abc import Awaitable, Callable
 
+from podling.controlplane.apiserver.registry import write_steps
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.request.messages import ApiResponse
 from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjects
@@ -22,9 +23,11 @@ def creation(objects: RestObjects, answer: Answer) -> Handler:
 
     async def handle(request: ObjectRequest) -> ApiResponse:
         call = objects.call(request, "CreateOptions")
-        posted = await objects.body(request, call)
-        answered = await answer(request, posted, call)
         kind = {"kind": request.kind.kind, "apiVersion": request.kind.api_version}
-        return await objects.written(request, {**kind, **answered}, call, status=201)
+        posted = {**kind, "metadata": {}} | await objects.body(request, call) | kind
+        posted = write_steps.manage(request.hub, posted, None, call, "")
+        if request.resource.is_emulated:  # This drops the fields whose gates are off.
+            request.hub.strategy.prepare_create(posted, call.context())
+        return await objects.written(request, await answer(request, posted, call), call, status=201)
 
     return handle

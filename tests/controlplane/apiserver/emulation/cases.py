@@ -11,7 +11,9 @@ CPU = {"cpu": "1"}
 
 
 class Case(NamedTuple):
-    """An object to create, and perhaps a patch for it. `look` is a path into the last response."""
+    """An object to create, and perhaps a patch for it. `look` is a path into the last response,
+    in which `*` stands for the names of the fields.
+    """
 
     row: str
     obj: dict
@@ -94,6 +96,11 @@ def policy(expression):
     return new("admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", spec=spec)
 
 
+def review(**attributes):
+    spec = {"user": "a", "resourceAttributes": {"verb": "list", **attributes}}
+    return new("authorization.k8s.io/v1", "SubjectAccessReview", "", spec=spec)
+
+
 def projected(**source):
     return pod(volumes=[{"name": "v", "projected": {"sources": [source]}}])
 
@@ -146,9 +153,12 @@ CASES = [
         for make in (definition, policy)
     ),
     Case("AuthorizeWithSelectors", policy(SELECTING)),
-    Case("AuthorizeWithSelectors", new("authorization.k8s.io/v1", "SubjectAccessReview", "", spec={
-        "user": "a", "resourceAttributes": {"verb": "list", "labelSelector": {"rawSelector": "a"}},
-    }), "spec.resourceAttributes"),
+    Case("AuthorizeWithSelectors", review(labelSelector={"rawSelector": "a"}),
+        "spec.resourceAttributes"),
+    Case("AuthorizeWithSelectors", review(labelSelector={"rawSelector": "a"}),
+        "metadata.managedFields.0.fieldsV1"),
+    Case("ClusterTrustBundle", new("certificates.k8s.io/v1", "ClusterTrustBundle",
+        spec={"trustBundle": ""})),
     Case("ClusterTrustBundleProjection", projected(clusterTrustBundle={"name": "a", "path": "a"}),
         VOLUMES),
     Case("ContainerRestartRules", pod({"restartPolicy": "Never"})),
@@ -164,11 +174,15 @@ CASES = [
         serviceAccountTokenInSecrets=True), "spec"),
     Case("CustomResourceFieldSelectors", definition(selectableFields=[{"jsonPath": ".spec.a"}]),
         "spec.versions.0.selectableFields"),
+    Case("CustomResourceFieldSelectors", definition(), "metadata.generation",
+        definition(selectableFields=[{"jsonPath": ".spec.a"}])),
     status("DeploymentReplicaSetTerminatingReplicas", workload("Deployment"),
         terminatingReplicas=1),
     Case("DRAAdminAccess", devices(exactly=CLASS | {"adminAccess": False}), REQUEST),
     Case("DRAConsumableCapacity", offer(allowMultipleAllocations=True), DEVICE),
     Case("DRADeviceBindingConditions", offer(bindsToNode=True), DEVICE),
+    Case("DRADeviceTaintRules", new("resource.k8s.io/v1", "DeviceTaintRule",
+        spec={"taint": {"key": "a", "effect": "NoSchedule"}})),
     Case("DRADeviceTaints", offer(taints=[{"key": "a", "effect": "NoSchedule", "timeAdded": NOW}]),
         DEVICE),
     Case("DRAExtendedResource", new("resource.k8s.io/v1", "DeviceClass",
@@ -208,12 +222,16 @@ CASES = [
     Case("MaxUnavailableStatefulSet", workload("StatefulSet"), "spec.updateStrategy"),
     Case("MaxUnavailableStatefulSet", workload("StatefulSet", updateStrategy={
         "type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 2}}), "spec.updateStrategy"),
+    Case("MultiCIDRServiceAllocator", new("networking.k8s.io/v1", "ServiceCIDR",
+        spec={"cidrs": ["10.9.0.0/24"]}), "spec"),
     Case("MutableCSINodeAllocatableCount", driver(nodeAllocatableUpdatePeriodSeconds=60), "spec"),
     Case("MutablePodResourcesForSuspendedJobs", job(suspend=True), "kind",
         {"spec": {"template": {"spec": pod_spec({"resources": {"limits": CPU}})}}}),
     Case("MutableSchedulingDirectivesForSuspendedJobs", job(suspend=True) | {"status": {
         "startTime": NOW, "conditions": [{"type": "Suspended", "status": "True"}]}}, "kind",
         {"spec": {"template": {"spec": {"nodeSelector": LABELS}}}}),
+    Case("MutatingAdmissionPolicy", new("admissionregistration.k8s.io/v1",
+        "MutatingAdmissionPolicyBinding", spec={"policyName": "a"})),
     status("NodeDeclaredFeatures", NODE, declaredFeatures=["A"]),
     Case("PodCertificateRequest", projected(podCertificate={"signerName": "example.com/a",
         "keyType": "ED25519", "credentialBundlePath": "a"}), VOLUMES),
@@ -247,6 +265,8 @@ CASES = [
         "spec.securityContext"),
     Case("ServiceTrafficDistribution", service(trafficDistribution="PreferClose"),
         "spec.trafficDistribution"),
+    Case("StorageVersionMigrator", new("storagemigration.k8s.io/v1", "StorageVersionMigration",
+        spec={"resource": {"resource": "secrets"}})),
     Case("StrictIPCIDRValidation", new("networking.k8s.io/v1", "NetworkPolicy", spec={
         "podSelector": {}, "ingress": [{"from": [{"ipBlock": {"cidr": "10.0.0.1/8"}}]}]})),
     Case("SupplementalGroupsPolicy", pod(securityContext={"supplementalGroupsPolicy": "Strict"}),
@@ -255,10 +275,18 @@ CASES = [
     Case("VolumeAttributesClass", claim(volumeAttributesClassName="a"), "spec"),
     Case("VolumeLimitScaling", driver(preventPodSchedulingIfMissing=True), "spec"),
     Case("VolumeLimitScaling", driver(), "spec"),
+    Case("fields of 1.31", new("coordination.k8s.io/v1", "Lease",
+        spec={"strategy": "OldestEmulationVersion"}), "spec"),
+    status("fields of 1.33", NODE, nodeInfo={"swap": {"capacity": 1}}),
+    Case("fields of 1.35", projected(podCertificate={"userAnnotations": {"example.com/a": "a"}})),
+    Case("fields of 1.36", pod(schedulingGroup={"podGroupName": "a"})),
+    Case("fields of 1.37", pod(volumes=[{"name": "v", "emptyDir": {"mode": 0o700}}])),
+    Case("fields of 1.37 for devices", devices(exactly=CLASS | {"derivedAttributes": [{}]})),
     status("gates in the status of pods", pod(), resize="InProgress"),
     Case("generation of pods", pod(), "metadata.generation"),
     Case("omitted creationTimestamp of templates", workload("Deployment"),
         "spec.template.metadata"),
+    Case("omitted creationTimestamp of templates", review(), "metadata.*"),
     Case("quota scope VolumeAttributesClass", new("v1", "ResourceQuota", spec={"scopeSelector": {
         "matchExpressions": [{"scopeName": "VolumeAttributesClass", "operator": "Exists"}]}})),
 ]  # fmt: skip
@@ -277,6 +305,8 @@ async def observe(ask):
         seen[f"{case.row} #{number}"] = await _outcome(ask, case)
     _, headers, _ = await ask("GET", "/api/v1/namespaces/default/endpoints")
     seen["deprecation of Endpoints #1"] = "Warning" in headers
+    options = {"ignoreStoreReadErrorWithClusterBreakingPotential": True, "dryRun": ["All"]}
+    seen["fields of 1.32 #1"] = (await ask("DELETE", "/api/v1/nodes/zoned", options))[0]
     query = "watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&timeoutSeconds=1"
     seen["WatchList #1"] = (await ask("WATCH", f"/api/v1/limitranges?{query}"))[0]
     seen["latest Pod Security Standards"] = await _baseline(ask)
@@ -308,6 +338,8 @@ async def _outcome(ask, case):
         is_unknown = "unknown field" in obj.get("message", "")
         return "unknown field" if is_unknown else f"refused with {code}"
     for step in case.look.split("."):
+        if step == "*":
+            return sorted(obj or ())
         obj = obj[int(step)] if isinstance(obj, list) else (obj or {}).get(step)
     return obj
 

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import sys
 from dataclasses import replace
 
 import pytest
@@ -11,6 +12,7 @@ from msgspec import structs
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.apiserver.emulation import rules
+from podling.controlplane.apiserver.rest.request_handler import RequestHandler
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import MASTERS, NODES, User
 from podling.kube import versions
@@ -59,9 +61,8 @@ async def test_the_responses_are_those_that_kube_apiserver_gave(version):
 
 def test_every_row_has_a_case_and_every_rule_a_row():
     asked = {name.partition(" #")[0] for name in json.loads((RECORDED / "1.34.json").read_text())}
-    by_discovery = {row.name for row in FEATURES if row.resources or "fields of" in row.name}
     names = {row.name for row in FEATURES}
-    assert names - by_discovery <= asked
+    assert names <= asked
     assert {*rules.RULES, *rules.UPDATE_RULES, *rules.TOLERATED} <= names
 
 
@@ -74,6 +75,15 @@ async def test_the_later_rows_change_the_responses_in_the_version_that_the_table
             before, after = ([seen[minor][name] for name in own] for minor in (row.on - 1, row.on))
             assert before != after, row.name
     assert seen[37]["absent resources"] == seen[37]["absent fields"] == []
+
+
+@pytest.mark.parametrize("version", ["", "1.37"])
+async def test_the_newest_version_has_no_emulation_in_the_path_of_a_request(version, monkeypatch):
+    for name in [name for name in sys.modules if name.startswith(rules.__package__)]:
+        monkeypatch.setitem(sys.modules, name, None)  # Importing it now fails.
+    async with serving(version) as (api, _):
+        assert type(api.core.handler) is RequestHandler
+        assert (await api.create(PODS, cases.pod()))["metadata"]["generation"] == 1
 
 
 async def test_own_controllers_and_nodes_see_the_newest_version_and_users_do_not():

@@ -38,6 +38,7 @@ async def test_the_administrator_learns_who_may(
     review = await api.create(f"{AUTHORIZATION}/{path}", body)
     assert review["spec"] == body["spec"]
     assert review["status"]["allowed"] is allowed
+    assert [list(each["fieldsV1"]) for each in review["metadata"]["managedFields"]] == [["f:spec"]]
 
 
 async def test_reviews_can_only_be_created(api: Api) -> None:
