@@ -9,11 +9,12 @@ UNUSED = {
     "cli.cluster": "cli.backup programs.replica controls controlplane.scheduler",
     "programs.in_memory.process": (
         "controls.faults.service controls.clock.control controls.snapshots controls.traces "
-        "kube.cel.engine proxy.mesh.controller proxy.gateway.controller simulate"
+        "kube.cel.engine proxy.mesh.controller proxy.gateway.controller simulate "
+        "controlplane.apiserver.emulation kube.version_table"
     ),
     "programs.node.process": (
         "node.kubelet.csi.node_csi proxy.policy.enforcer proxy.mesh.node_mesh "
-        "proxy.http_core.exchange controls.table"
+        "proxy.http_core.exchange controls.table kube.version_table"
     ),
 }
 
