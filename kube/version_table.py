@@ -335,4 +335,5 @@ def refusal(minor: int, gate: str, wanted: bool) -> str:
     if not wanted:
         return f"it is always on in {version}" if minor >= row.locked else ""
     first = max(row.added, row.earliest)
-    return f"Podling can turn it on from Kubernetes 1.{first}" if minor < first else ""
+    why = f", and does not serve its alpha or beta API of 1.{minor}" if minor >= row.added else ""
+    return f"Podling can turn it on from Kubernetes 1.{first}{why}" if minor < first else ""

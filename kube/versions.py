@@ -40,8 +40,9 @@ def parse(version: object, gates: str = "") -> Version:
 
     Raises ValueError, also for gates that cannot have the given state in that version.
     """
-    match = _VERSION.fullmatch(version or f"1.{NEWEST}") if isinstance(version, str) else None
-    if match is None:
+    if not isinstance(version, str):
+        raise ValueError(f"{version!r} must be in quotes, such as '1.30'")
+    if (match := _VERSION.fullmatch(version or f"1.{NEWEST}")) is None:
         raise ValueError(f"{version!r} is not a version such as '1.33' or 'v1.33.1'")
     if not OLDEST <= int(match[1]) <= NEWEST:
         raise ValueError(f"Podling serves Kubernetes 1.{OLDEST} to 1.{NEWEST}, not {version}")

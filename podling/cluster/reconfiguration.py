@@ -27,11 +27,6 @@ def requested(spec: ClusterSpec, say: Callable[[str], None]) -> dict[str, Any]:
     admission_flags.check_overlap(
         spec.enable_admission_plugins or "", spec.disable_admission_plugins or ""
     )
-    if spec.kubernetes_version and spec.feature_gates:  # Refuse them before anything is created.
-        try:
-            versions.parse(spec.kubernetes_version, spec.feature_gates)
-        except ValueError as error:
-            raise LauncherError(str(error)) from None
     return {name: value for name, value in values.items() if value is not None}
 
 
@@ -66,18 +61,21 @@ def plan(
     return planned, names
 
 
-def check_version(planned: Cluster, former: Cluster | None, holder: str = "cluster") -> None:
+def check_version(
+    planned: Cluster | ClusterSpec, former: Cluster | None, holder: str = "cluster"
+) -> None:
     """Raise LauncherError if the version is lower than that of the stored objects, or does not fit
     the feature gates.
     """
-    minor = versions.parse(planned.kubernetes_version).minor
-    if former is not None and minor < former.kubernetes.minor:
+    version = planned.kubernetes_version or ""
+    minor = versions.parse(version).minor
+    if former is not None and not former.in_memory and minor < former.kubernetes.minor:
         raise LauncherError(
             f"the {holder} has Kubernetes 1.{former.kubernetes.minor}, which cannot be lowered to "
             f"1.{minor}: leave out --kubernetes-version, or make a new cluster with another --dir"
         )
     try:
-        versions.parse(planned.kubernetes_version, planned.feature_gates)
+        versions.parse(version, planned.feature_gates or "")
     except ValueError as error:
         is_stored = former is not None and former.feature_gates == planned.feature_gates
         advice = f"; replace the gates of the {holder} with --feature-gates" if is_stored else ""

@@ -91,12 +91,13 @@ class LocalCluster:
             strays.check_none(self.layout)
         if self.layout.cluster_file.exists():
             self.layout.check_owner()
-            self._check_in_memory(spec, changes)
+            self._check_changes(spec, changes)
             if self._stop_outdated(deadline):
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
-        else:
-            cluster_spec.check_network(spec)  # A refusal must not leave a directory behind.
+        else:  # A refusal must not leave a directory behind.
+            cluster_spec.check_network(spec)
+            reconfiguration.check_version(spec, None)
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
             with deadline.paused():  # Unpacking images may take long.
                 self._prepare_files(spec)
@@ -140,9 +141,12 @@ class LocalCluster:
         if (address := warm_client.address()) and not warm_client.is_taken(address):
             self._fork.keep_warm(address)
 
-    def _check_in_memory(self, spec: ClusterSpec, changes: Mapping[str, Any]) -> None:
-        """Refuse to pass a stored cluster off as an in-memory one, or to restart one of those."""
+    def _check_changes(self, spec: ClusterSpec, changes: Mapping[str, Any]) -> None:
+        """Refuse impossible changes before anything is stopped. Also refuse to pass a stored
+        cluster off as an in-memory one, or to restart one of those.
+        """
         cluster = self.load()
+        changed = reconfiguration.plan(cluster, changes)[0] != cluster
         if not cluster.in_memory:
             if spec.in_memory:
                 raise ClusterError(
@@ -151,7 +155,6 @@ class LocalCluster:
                 )
             return
         in_memory.check(spec)
-        changed = reconfiguration.plan(cluster, changes)[0] != cluster
         if self.pid(cluster.hollow_process) and (changed or outdated.find(self.layout, cluster)):
             why = "changing settings" if changed else "another version of Podling"
             raise ClusterError(f"{why} needs a restart, in which {in_memory.LOSES_OBJECTS}")

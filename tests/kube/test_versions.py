@@ -12,10 +12,15 @@ def test_a_version_may_have_a_v_and_a_patch_number(text, shown):
     assert str(versions.parse(text)) == shown
 
 
-@pytest.mark.parametrize("text", ["1.29", "1.38", "1.3", "latest", "1.33; true", 1.3])
+@pytest.mark.parametrize("text", ["1.29", "1.38", "1.3", "latest", "1.33; true"])
 def test_other_versions_are_refused(text):
     with pytest.raises(ValueError, match=r"1\.33|1\.30 to 1\.37"):
         versions.parse(text)
+
+
+def test_a_number_is_refused_because_it_cannot_tell_1_3_from_1_30():
+    with pytest.raises(ValueError, match=r"1\.33 must be in quotes"):
+        versions.parse(1.33)
 
 
 def test_the_newest_version_lacks_nothing_unless_a_gate_is_turned_off():
@@ -38,8 +43,8 @@ def test_gates_are_accepted_if_they_can_be_switched_or_have_that_state(version, 
 @pytest.mark.parametrize(
     ("version", "gate", "reason"),
     [
-        ("1.30", "ImageVolume=true", "from Kubernetes 1.31"),
-        ("1.32", "DynamicResourceAllocation=true", "from Kubernetes 1.34"),
+        ("1.30", "ImageVolume=true", "from Kubernetes 1.31$"),
+        ("1.32", "DynamicResourceAllocation=true", "from Kubernetes 1.34, .* alpha or beta API"),
         ("1.36", "ImageVolume=false", "always on"),
         ("", "GenericWorkload=true", "is off in Kubernetes 1.37, and Podling cannot switch it"),
         ("", "AggregatedDiscoveryEndpoint=false", "is on in"),

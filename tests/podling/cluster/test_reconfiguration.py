@@ -4,8 +4,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from podling.admin.backups import inheritance
+from podling.cli.main import main
 from podling.cluster import reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
@@ -57,3 +59,15 @@ def test_a_restore_keeps_the_version_of_the_backup_until_up_raises_it():
     assert inheritance.settings(CLUSTER, OLD, given).kubernetes == OLD.kubernetes
     with pytest.raises(LauncherError, match=r"the backup has Kubernetes 1\.33"):
         inheritance.shape(ClusterSpec(kubernetes_version="1.32"), OLD, given)
+
+
+def test_an_in_memory_cluster_stores_nothing_and_so_can_start_again_with_a_lower_version():
+    lowered, _ = reconfiguration.plan(replace(OLD, in_memory=True), {"kubernetes_version": "1.31"})
+    assert lowered.kubernetes.minor == 31
+
+
+@pytest.mark.parametrize("version", [[], ["--kubernetes-version=1.33"]])
+def test_a_refused_gate_creates_nothing(tmp_path, version):
+    up = "--dir", str(tmp_path / "c"), "up", "--feature-gates=GenericWorkload=true"
+    assert "GenericWorkload=true: it is off" in CliRunner().invoke(main, [*up, *version]).output
+    assert not (tmp_path / "c").exists()
