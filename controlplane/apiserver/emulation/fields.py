@@ -10,6 +10,7 @@ from podling.controlplane.apiserver.emulation.places import Places, type_name
 from podling.controlplane.apiserver.resources.structure import BuiltInStructure
 from podling.kube import schema, schema_table
 from podling.kube.custom.embedded import OBJECT_META
+from podling.kube.feature_gates import DISABLED_FIELDS
 from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.kube.schema import Findings, GatedField
@@ -25,7 +26,10 @@ class Fields:
     def __init__(self, minor: int, lacking: Iterable[Feature]) -> None:
         self.unknown: dict[str, set[str]] = {}
         """The fields that the version's types do not have, by type."""
-        self._gated: dict[str, dict[str, tuple[str, Any]]] = {}
+        self._gated: dict[str, dict[str, tuple[str, Any]]] = {
+            name: {field: (gate, None) for field, gate in fields.items()}
+            for name, fields in DISABLED_FIELDS.items()
+        }
         """The gate and the default of each field that is dropped, by type."""
         self._with_null_timestamps: tuple[str, ...] = ()
         self._keeps_pod_status = False
@@ -118,7 +122,9 @@ class OlderStructure(BuiltInStructure):
         unknown = list(self._fields.remove_unknown(self.type_name, obj))
         findings = super().check(obj, keep_empty=keep_empty)
         findings.unknown += unknown
+        for each in findings.gated:
+            each.holder[each.name] = each.value
         if not keep_empty and (gated := list(self._fields.gated(self.type_name, obj))):
-            findings.gated += gated
+            findings.gated = gated
             schema.report_gated(findings)
         return findings

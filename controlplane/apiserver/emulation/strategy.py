@@ -20,6 +20,8 @@ from podling.kube.version_table import Feature
 
 _POD_SPEC = type_name("PodSpec")
 _SPREADING = "topologySpreadConstraints"
+_COUNTED_FIRST = kinds.CUSTOM_RESOURCE_DEFINITION, kinds.RESOURCE_SLICE
+"""The kinds in which a field that is then dropped increments the generation, as upstream."""
 
 
 class Writes:
@@ -145,13 +147,12 @@ class OlderStrategy:
             obj["status"]["qosClass"] = qos_class(spec)
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
-        # Upstream counts a CRD's generation before it drops fields, and the others' afterward.
-        if self._newest.kind != kinds.CUSTOM_RESOURCE_DEFINITION:
-            self._drop(new, old)
+        if self._newest.kind in _COUNTED_FIRST:
             self._newest.prepare_update(new, old, context)
+            self._drop(new, old)
         else:
-            self._newest.prepare_update(new, old, context)
             self._drop(new, old)
+            self._newest.prepare_update(new, old, context)
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
         """Keep what the client cannot see, in each field of the status that it left as it was."""

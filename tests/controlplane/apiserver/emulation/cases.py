@@ -128,6 +128,7 @@ CLASS = {"deviceClassName": "a"}
 SCRATCH = [{"name": "v", "emptyDir": {}}]
 LIMITED = {"resources": {"limits": {"memory": "9Mi"}, "requests": {"memory": "1Mi"}}}
 NODE = new("v1", "Node")
+LEASE = new("coordination.k8s.io/v1", "Lease", spec={"strategy": "OldestEmulationVersion"})
 EXTERNAL = {"metric": {"name": "a"}, "target": {"type": "Value", "value": "1"}}
 SPREAD = {"maxSkew": 1, "topologyKey": "a", "whenUnsatisfiable": "DoNotSchedule"}
 TERM = {"topologyKey": "a", "labelSelector": {}, "matchLabelKeys": ["app"]}
@@ -180,6 +181,8 @@ CASES = [
         terminatingReplicas=1),
     Case("DRAAdminAccess", devices(exactly=CLASS | {"adminAccess": False}), REQUEST),
     Case("DRAConsumableCapacity", offer(allowMultipleAllocations=True), DEVICE),
+    Case("DRAConsumableCapacity", offer(), "metadata.generation",
+        offer(allowMultipleAllocations=True)),
     Case("DRADeviceBindingConditions", offer(bindsToNode=True), DEVICE),
     Case("DRADeviceTaintRules", new("resource.k8s.io/v1", "DeviceTaintRule",
         spec={"taint": {"key": "a", "effect": "NoSchedule"}})),
@@ -275,8 +278,8 @@ CASES = [
     Case("VolumeAttributesClass", claim(volumeAttributesClassName="a"), "spec"),
     Case("VolumeLimitScaling", driver(preventPodSchedulingIfMissing=True), "spec"),
     Case("VolumeLimitScaling", driver(), "spec"),
-    Case("fields of 1.31", new("coordination.k8s.io/v1", "Lease",
-        spec={"strategy": "OldestEmulationVersion"}), "spec"),
+    Case("fields of 1.31", LEASE, "spec"),
+    Case("fields of 1.31", LEASE, "metadata.*"),
     status("fields of 1.33", NODE, nodeInfo={"swap": {"capacity": 1}}),
     Case("fields of 1.35", projected(podCertificate={"userAnnotations": {"example.com/a": "a"}})),
     Case("fields of 1.36", pod(schedulingGroup={"podGroupName": "a"})),
