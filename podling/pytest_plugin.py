@@ -55,7 +55,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("podling_timeline", text)
     text = "Versions of Kubernetes to run each test on, such as 1.31,1.34 (default: the newest)."
     parser.getgroup("podling").addoption("--podling-versions", metavar="VERSION,...", help=text)
-    parser.addini("podling_versions", text)
+    parser.addini("podling_versions", text, type="args")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -77,7 +77,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def _versions(config: pytest.Config) -> list[str]:
     given = config.getoption("podling_versions")
-    text = str(config.getini("podling_versions") if given is None else given)
+    text = " ".join(map(str, config.getini("podling_versions"))) if given is None else given
     return list(dict.fromkeys(text.replace(",", " ").split()))
 
 

@@ -35,6 +35,15 @@ def test_pytest_runs_each_test_on_each_version_unless_its_mark_chooses_one(tmp_p
     assert " 4 passed" in output, output
 
 
+@pytest.mark.parametrize("setting", ['"1.31,1.37"', '["1.31", "1.37"]'])
+def test_the_configuration_of_pytest_has_the_versions_as_a_text_or_a_list(tmp_path, setting):
+    file = tmp_path / "versions.toml"
+    file.write_text(f"[tool.pytest.ini_options]\npodling_versions = {setting}")
+    with inner_pytest(tmp_path, SUITE, "-c", str(file), "--collect-only") as (inner, _):
+        output = inner.communicate()[0]
+    assert "test_each[1.31]" in output and "test_each[1.37]" in output, output
+
+
 def test_a_cluster_is_raised_with_its_objects_and_is_not_lowered(tmp_path):
     podling, backup = Shell(tmp_path / "c"), str(tmp_path / "backup.tar.gz")
 
