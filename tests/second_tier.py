@@ -45,9 +45,11 @@ macos/test_commands.py::a_plain_cluster
 macos/test_commands.py::two_clusters
 macos/test_commands.py::the_store
 macos/test_commands.py::simulations
+macos/test_commands.py::kind_creates_nothing
 macos/test_fixtures.py
 e2e/test_kind.py
 e2e/test_kubernetes_version.py
+machines/test_kubernetes_version.py
 machines/test_action.py::later_steps
 machines/test_action.py::inputs_never
 
