@@ -34,7 +34,8 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
         raise click.ClickException(f"no cluster in {layout.root}; make one with: podling up")
     # A store alone, which has a lock of its own, answers no kubectl.
     locks = [*(layout.root / "run").glob("replica-*[0-9].lock"), layout.lock("machine")]
-    if all(process_lock.holder(lock) is None for lock in locks):
+    is_fork = not layout.cluster_file.exists() and not layout.has_traces()  # It has no locks.
+    if not is_fork and all(process_lock.holder(lock) is None for lock in locks):
         raise click.ClickException(f"the cluster in {layout.root} is down; start it: podling up")
     if "explain" in arguments[:1] and not importlib.util.find_spec("kubernetes_validate"):
         # The cluster puts its own hint into the descriptions of types, but not of plain fields.

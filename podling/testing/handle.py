@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import subprocess
+import sys
 from abc import abstractmethod
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.testing.clock import Clock
 from podling.testing.objects import ObjectHelpers
+from podling.testing.other_clusters import VARIABLES
 from podling.testing.pods import Pods
 
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
@@ -160,9 +162,22 @@ class ClusterHandle(ObjectHelpers):
         return [program, *arguments]
 
     def kubectl_environment(self) -> dict[str, str]:
-        # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
-        cache = self.directory / "kubectl-cache"
-        return os.environ | {"KUBECONFIG": str(self.kubeconfig), "KUBECACHEDIR": str(cache)}
+        """The earlier name of `environment`."""
+        return self.environment()
+
+    def environment(self) -> dict[str, str]:
+        """Return this process's environment, changed so that clients reach only this cluster."""
+        kept = {name: value for name, value in os.environ.items() if not VARIABLES.fullmatch(name)}
+        # kubectl and podling may be installed in a virtual environment that is not active.
+        path = [*os.get_exec_path(), os.path.dirname(sys.executable)]
+        return kept | {
+            "KUBECONFIG": str(self.kubeconfig),
+            # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
+            "KUBECACHEDIR": str(self.directory / "kubectl-cache"),
+            "PODLING_DIR": str(self.kubeconfig.parent),
+            "PODLING_KIND_DIR": str(self.directory / "kind"),
+            "PATH": os.pathsep.join(dict.fromkeys(path)),
+        }
 
 
 class ClusterFork(ClusterHandle):
@@ -235,6 +250,11 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         return self.cluster.kubectl("--namespace", self.name, *arguments, stdin=stdin)
+
+    def environment(self) -> dict[str, str]:
+        """Return the cluster's `environment`, with a kubeconfig that defaults to this namespace."""
+        file = self._write_kubeconfig(self.directory / f"kubeconfig_{self.name}", self.name)
+        return self.cluster.environment() | {"KUBECONFIG": str(file)}
 
     def _fills_namespaces(self) -> bool:
         return self.cluster._fills_namespaces()

@@ -136,13 +136,9 @@ class ObjectHelpers(ABC):
         path = kinds.SERVICE_ACCOUNT.path(namespace, service_account, "token")
         request = {"spec": {"expirationSeconds": TOKEN_SECONDS}}
         token = self.api.request("POST", path, request)["status"]["token"]
-        content = config_files.parse(self.kubeconfig.read_bytes())
-        content["users"] = [{"name": service_account, "user": {"token": token}}]
-        for entry in content["contexts"]:
-            entry["context"] |= {"user": service_account, "namespace": namespace}
         file = self.directory / f"kubeconfig_{namespace}_{service_account}"
-        write_private(file, json.dumps(content))
-        return file
+        user = {"name": service_account, "user": {"token": token}}
+        return self._write_kubeconfig(file, namespace, user)
 
     def port_forward(
         self, reference: str, port: int, *, namespace: str = ""
@@ -157,6 +153,15 @@ class ObjectHelpers(ABC):
             port = _target_port(target, pod, port)
         path = kinds.POD.path(meta.namespace(pod), meta.name(pod), "portforward")
         return port_forward.forwarding(self.api, f"{path}?ports={port}")
+
+    def _write_kubeconfig(self, file: Path, namespace: str, user: Object | None = None) -> Path:
+        """Write the administrator's kubeconfig with another namespace, and perhaps another user."""
+        content = config_files.parse(self.kubeconfig.read_bytes())
+        content["users"] = [user] if user else content["users"]
+        for entry in content["contexts"]:
+            entry["context"] |= {"user": content["users"][0]["name"], "namespace": namespace}
+        write_private(file, json.dumps(content))
+        return file
 
     def _get(self, path: str) -> Object:
         return dict(self.api.request("GET", path))

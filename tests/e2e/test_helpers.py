@@ -147,3 +147,20 @@ def test_a_namespace_that_cannot_be_created_raises_the_error_of_earlier_releases
     with pytest.raises(ProbeError) as failure, podling_api.namespace():
         pass
     assert failure.value.status == 503
+
+
+def test_commands_in_the_environment_reach_only_the_test_s_cluster(podling_api, monkeypatch):
+    def run(handle, script):
+        options = {"env": handle.environment(), "capture_output": True, "text": True}
+        return subprocess.run(["/bin/sh", "-c", script], **options)
+
+    monkeypatch.setenv("PATH", "/usr/bin:/bin")
+    monkeypatch.setenv("HELM_KUBECONTEXT", "production")
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "production")
+    assert "production" not in podling_api.environment().values()
+    assert run(podling_api, "podling kubectl create configmap here").returncode == 0
+    assert podling_api.get("configmap/here")
+    assert str(podling_api.directory) in run(podling_api, "podling status").stderr
+    with podling_api.namespace() as namespace:
+        assert run(namespace, "kubectl create configmap there").returncode == 0
+        assert namespace.get("configmap/there")

@@ -1,0 +1,131 @@
+"""The program that runs one command for `commands.Command`, and outlives all that it starts.
+
+When its standard input is readable, which it also becomes if the parent dies, it kills the command
+and every descendant. On its standard output it reports, a line each: the command's PID or why it
+did not start, the exit status, and the CPU seconds of all. Its standard error is the command's log.
+
+It starts once for each command, so it imports as little as it can, and nothing of Podling.
+"""
+
+import ctypes
+import os
+import select
+import signal
+import sys
+
+PR_SET_CHILD_SUBREAPER = 36
+LOG_BYTES_MAX, LOG_BYTES_KEPT = 64 << 20, 1 << 20
+"""A log that has outgrown the first size is cut to its end, so that it cannot fill the disk."""
+LOG_SECONDS = 0.5
+
+
+class Keeper:
+    def __init__(self, command: list[str]) -> None:
+        """Start the command. Raises OSError."""
+        if sys.platform == "linux":  # Orphans then become our children, instead of init's.
+            ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+        self._signals, wakeup = os.pipe()
+        os.set_blocking(wakeup, False)
+        signal.set_wakeup_fd(wakeup)
+        for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, lambda *_: None)
+        self._running = os.posix_spawnp(
+            command[0],
+            command,
+            os.environ,
+            file_actions=[
+                (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),
+                (os.POSIX_SPAWN_DUP2, 2, 1),
+            ],
+            setpgroup=0,
+            setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),  # Python ignores them.
+        )
+        _report(self._running)
+
+    def watch(self) -> None:
+        """Return when the parent or a signal asks for the end."""
+        while 0 not in (ready := select.select([0, self._signals], [], [], LOG_SECONDS)[0]):
+            if ready and set(os.read(self._signals, 1024)) != {signal.SIGCHLD}:
+                return
+            self._reap()
+            if (size := os.fstat(2).st_size) > LOG_BYTES_MAX:
+                end = os.pread(2, LOG_BYTES_KEPT, size - LOG_BYTES_KEPT)
+                os.ftruncate(2, 0)
+                os.write(2, end)
+
+    def kill(self) -> None:
+        victims = _victims()
+        if self._running:  # All at once, so that none of them reacts to the end of another.
+            _kill(-self._running)
+        while sum(map(_kill, victims)):
+            if select.select([self._signals], [], [], 0.01)[0]:
+                os.read(self._signals, 1024)
+            self._reap()
+            victims = _victims()
+        self._reap()
+        times = os.times()
+        _report(times.children_user + times.children_system)
+
+    def _reap(self) -> None:
+        try:
+            while (ended := os.waitpid(-1, os.WNOHANG))[0]:
+                if ended[0] == self._running:
+                    self._running = 0
+                    _report(os.waitstatus_to_exitcode(ended[1]))
+        except ChildProcessError:
+            return
+
+
+def _victims() -> list[int]:
+    """Return the processes to kill next. On Linux, their children then become ours."""
+    me = os.getpid()
+    try:
+        with open(f"/proc/{me}/task/{me}/children", "rb") as file:
+            return [int(pid) for pid in file.read().split()]
+    except OSError:
+        import subprocess
+
+    command = ["/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "stat="]
+    rows = map(bytes.split, subprocess.run(command, capture_output=True).stdout.splitlines())
+    parents = {
+        int(pid): int(ppid) for pid, ppid, state in rows if state[:1] != b"Z" or int(ppid) == me
+    }
+    found = [pid for pid in parents if pid != me and _is_ours(pid, parents[pid])]
+    for parent in found:
+        found += [pid for pid in parents if parents[pid] == parent and pid not in found]
+    return found
+
+
+def _is_ours(pid: int, parent: int) -> bool:
+    try:
+        return os.getpid() in (os.getsid(pid), parent)
+    except OSError:
+        return False
+
+
+def _kill(pid: int) -> bool:
+    try:
+        os.kill(pid, signal.SIGKILL)
+    except OSError:  # It has ended, or has become another user's.
+        return False
+    return True
+
+
+def _report(value: object) -> None:
+    try:
+        os.write(1, f"{value}\n".encode())
+    except BrokenPipeError:  # The parent has died.
+        return
+
+
+if __name__ == "__main__":
+    try:
+        keeper = Keeper(sys.argv[1:])
+    except OSError as error:
+        _report(error.strerror)
+    else:
+        try:
+            keeper.watch()
+        finally:
+            keeper.kill()
+    os._exit(0)
