@@ -221,5 +221,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
             namespace = "" if name == "podling_api" else fixtures[name].default_namespace
             from podling.testing import reports
 
+            for operator in list(fixtures[name]._operators):
+                report.sections.append((f"Podling: {operator.username}", operator.describe()))
             for title, text in reports.of_namespace(fixtures[name].api, namespace):
                 report.sections.append((f"Podling: {title}", text))

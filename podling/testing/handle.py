@@ -1,12 +1,15 @@
 """What tests can do with every kind of cluster."""
 
 import contextlib
+import functools
 import json
 import os
 import subprocess
 import sys
+import threading
 from abc import abstractmethod
 from collections.abc import AsyncIterator, Iterator, Sequence
+from concurrent import futures
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Generic, NoReturn, Self, TypeVar
@@ -19,6 +22,7 @@ from podling.cluster.client_activity import Rbac, wait_until_quiet
 from podling.cluster.clients import kubectl_program
 from podling.cluster.clients.admin_client import TIMEOUT, AdminClient, Unreachable
 from podling.cluster.clients.api_client import ProbeError
+from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.state.faults import IN_MEMORY, ChaosError
 from podling.kube import kinds
@@ -26,7 +30,8 @@ from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.testing.clock import Clock
-from podling.testing.objects import ObjectHelpers
+from podling.testing.objects import POLL_SECONDS, ObjectHelpers
+from podling.testing.operators import Operator
 from podling.testing.other_clusters import VARIABLES
 from podling.testing.pods import Pods
 
@@ -83,7 +88,29 @@ class ClusterHandle(ObjectHelpers):
         By default, that is 9 seconds more than `seconds`.
         """
         timeout = seconds + 9 if timeout is None else timeout
-        wait_until_quiet(self.api, seconds, timeout, namespace, ignore)
+        quiet: futures.Future[None] = futures.Future()
+
+        def ask() -> None:
+            try:
+                wait_until_quiet(self.api, seconds, timeout, namespace, ignore)
+                quiet.set_result(None)
+            except Exception as error:  # noqa: BLE001 - it is raised below
+                quiet.set_exception(error)
+
+        # The request is abandoned if an operator dies, and must not delay the exit then.
+        threading.Thread(target=ask, daemon=True).start()
+        while futures.wait([quiet], POLL_SECONDS).not_done:
+            self._check_operators()
+        self._check_operators()
+        quiet.result()
+
+    @property
+    def _layout(self) -> Layout:
+        return Layout.at(self.kubeconfig.parent)
+
+    @functools.cached_property
+    def _operators(self) -> dict[Operator, None]:
+        return {}
 
     @abstractmethod
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
@@ -166,7 +193,6 @@ class ClusterHandle(ObjectHelpers):
         return self.environment()
 
     def environment(self) -> dict[str, str]:
-        """Return this process's environment, changed so that clients reach only this cluster."""
         kept = {name: value for name, value in os.environ.items() if not VARIABLES.fullmatch(name)}
         # kubectl and podling may be installed in a virtual environment that is not active.
         path = [*os.get_exec_path(), os.path.dirname(sys.executable)]
@@ -213,6 +239,10 @@ class ClusterFork(ClusterHandle):
         finally:
             await transport.close()
 
+    @property
+    def _layout(self) -> Layout:
+        return self._parent._layout
+
     def _fills_namespaces(self) -> bool:
         return self._parent._fills_namespaces()
 
@@ -255,6 +285,14 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
         """Return the cluster's `environment`, with a kubeconfig that defaults to this namespace."""
         file = self._write_kubeconfig(self.directory / f"kubeconfig_{self.name}", self.name)
         return self.cluster.environment() | {"KUBECONFIG": str(file)}
+
+    @property
+    def _layout(self) -> Layout:
+        return self.cluster._layout
+
+    @property
+    def _operators(self) -> dict[Operator, None]:
+        return self.cluster._operators
 
     def _fills_namespaces(self) -> bool:
         return self.cluster._fills_namespaces()

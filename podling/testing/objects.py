@@ -3,12 +3,13 @@
 import contextlib
 import json
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
 from podling.cluster.clients.admin_client import AdminClient
+from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
@@ -17,6 +18,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, errors, label_selectors, meta
 from podling.kube.objects.meta import Object
 from podling.testing import manifests, port_forward, reports, served_kinds
+from podling.testing.operators import Operator
 
 WAIT_SECONDS = 30.0
 POLL_SECONDS = 0.02
@@ -53,6 +55,20 @@ class ObjectHelpers(ABC):
     @abstractmethod
     def directory(self) -> Path:
         """A private directory for files that are removed together with the cluster."""
+
+    @abstractmethod
+    def environment(self) -> dict[str, str]:
+        """Return this process's environment, changed so that clients reach only this cluster."""
+
+    @property
+    @abstractmethod
+    def _layout(self) -> Layout:
+        """The files of the cluster, or of the one from which it was forked."""
+
+    @property
+    @abstractmethod
+    def _operators(self) -> dict[Operator, None]:
+        """The cluster's operators in their order. A wait fails as soon as one has died."""
 
     @property
     def default_namespace(self) -> str:
@@ -140,6 +156,35 @@ class ObjectHelpers(ABC):
         user = {"name": service_account, "user": {"token": token}}
         return self._write_kubeconfig(file, namespace, user)
 
+    def operator(
+        self,
+        command: str | Sequence[str],
+        *,
+        user: str = "operator",
+        service_account: str | None = None,
+        env: Mapping[str, str] | None = None,
+        cwd: str | Path | None = None,
+        timeout: float = 60.0,
+        webhook_port: int | str | None = None,
+    ) -> Operator:
+        """Return a context manager that starts an operator and waits for its first list or watch.
+
+        It runs as `user` with all rights, or as a `service_account` (`NAMESPACE/NAME`) with only
+        that one's. `env` adds variables. There and in the command, `{port}`, `{port2}` and so on
+        stand for free ports, and `{kubeconfig}` for the value of its $KUBECONFIG. With
+        `webhook_port`, the cluster calls that port instead of webhooks' Services.
+        """
+        return Operator(
+            self,
+            command,
+            user=user,
+            service_account=service_account,
+            env=env,
+            cwd=cwd,
+            timeout=timeout,
+            webhook_port=webhook_port,
+        )
+
     def port_forward(
         self, reference: str, port: int, *, namespace: str = ""
     ) -> contextlib.AbstractContextManager[int]:
@@ -203,6 +248,10 @@ class ObjectHelpers(ABC):
     def _fills_namespaces(self) -> bool:
         """Return whether a controller gives each namespace its ServiceAccount and CA bundle."""
 
+    def _check_operators(self) -> None:
+        for operator in list(self._operators):
+            operator.check()
+
     def _wait(
         self, path: str, is_done: Callable[[Object | None], object], seconds: float, what: str
     ) -> Object | None:
@@ -210,6 +259,7 @@ class ObjectHelpers(ABC):
 
         def look() -> object:
             nonlocal last
+            self._check_operators()
             try:
                 last = self._get(path)
             except errors.NotFound:

@@ -41,6 +41,8 @@ class Suggestions:
             case "DELETE", "":
                 await self._gather({"user": query["user"], "forget": "true"})
                 return json_response({})
+            case "GET", "activity":
+                return json_response(_activity(await self._gather(query)))
             case "GET", "local":
                 return json_response(self._local(query))
         raise errors.MethodNotAllowed(verb=request.method)
@@ -60,7 +62,13 @@ class Suggestions:
             for use, names in used.items()
         ]
         known = sorted({user for user, _ in usage.clients})
-        return {"uses": uses, "users": known, "since": usage.since, "full": usage.has_overflowed}
+        return {
+            "uses": uses,
+            "lists": usage.lists.get(query["user"], 0),
+            "users": known,
+            "since": usage.since,
+            "full": usage.has_overflowed,
+        }
 
     def _suggest(self, query: Mapping[str, str], answers: Mapping[str, Object | None]) -> Object:
         given = [answer for answer in answers.values() if answer is not None]
@@ -98,6 +106,26 @@ class Suggestions:
         for name in (names if is_named else ()) or ("",):
             only = (name,) if name else ()
             yield namespace, PolicyRule((verb,), (group,), (asked.full_resource,), only)
+
+
+def _activity(answers: Mapping[str, Object | None]) -> Object:
+    """Return how often a user has listed or watched, and the Leases that it may hold."""
+    given = [answer for answer in answers.values() if answer is not None]
+    uses = [
+        (verb, namespace, names)
+        for answer in given
+        for allowed, verb, group, resource, _, namespace, names in answer["uses"]
+        if allowed and (group, resource) == ("coordination.k8s.io", "leases")
+    ]
+    # A request to create has no name, but leader election asks for its Lease first.
+    created_in = {namespace for verb, namespace, _ in uses if verb == "create"}
+    leases = {
+        (namespace, name)
+        for verb, namespace, names in uses
+        for name in names
+        if verb in ("update", "patch") or (verb == "get" and namespace in created_in)
+    }
+    return {"lists": sum(answer.get("lists", 0) for answer in given), "leases": sorted(leases)}
 
 
 def _gaps(answers: Mapping[str, Object | None]) -> Iterator[str]:

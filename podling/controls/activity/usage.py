@@ -33,12 +33,18 @@ class Usage:
         self.clients: dict[tuple[str, str], Uses] = {}
         self.has_overflowed = False
         """Whether a client was forgotten for lack of room."""
+        self.lists: dict[str, int] = {}
+        """How many lists and watches each user has asked for."""
         self._count = 0
 
     def note(self, asked: Attributes, allowed: bool) -> None:
         user = asked.user.name
         if user.startswith(NOT_RECORDED):
             return
+        if asked.verb in ("list", "watch") and len(user) <= TEXT_MAX:
+            self.lists[user] = self.lists.pop(user, 0) + 1
+            if len(self.lists) > CLIENTS_MAX:
+                del self.lists[next(iter(self.lists))]
         client, name = (user, user_agent.get()[:AGENT_MAX]), asked.name
         use = (
             allowed,
