@@ -39,6 +39,8 @@ def _running(name: str) -> click.Command:
 def _testing(name: str) -> click.Command:
     command: click.Command
     match name:
+        case "explore":
+            from podling.cli.explore import explore as command
         case "chaos":
             from podling.cli.chaos import chaos as command
         case "clock":
@@ -109,7 +111,7 @@ SECTIONS = {
         _running, "up down status ui kubectl kubeconfig image logs network doctor completion"
     ),
     "Test and inject faults": _section(
-        _testing, "chaos clock snapshot rbac envtest kind conformance simulate"
+        _testing, "explore chaos clock snapshot rbac envtest kind conformance simulate"
     ),
     "Operate machines": _section(
         _operating, "join token machine install supervise upgrade backup encryption unshare"

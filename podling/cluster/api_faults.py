@@ -25,6 +25,7 @@ class Match(TypedDict, total=False):
     resource: str
     namespace: str
     name: str
+    only_changes: bool
     nth: int
     times: int
     probability: float

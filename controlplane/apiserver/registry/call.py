@@ -1,6 +1,6 @@
 """The state that one request carries through the write pipeline."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 
 from podling.controlplane.apiserver.admission.attributes import (
@@ -52,6 +52,11 @@ class Call:
         """Add warnings to the response, skipping those that an earlier attempt already added."""
         if texts:
             self.warnings[:] = dict.fromkeys((*self.warnings, *texts))
+
+    @property
+    def before_change(self) -> Callable[[], Awaitable[None]] | None:
+        """What a fault rule wants to be called just before a change is stored."""
+        return self.origin[0].before_change if self.origin else None
 
     @property
     def manager(self) -> str:

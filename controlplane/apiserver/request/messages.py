@@ -45,6 +45,8 @@ class ApiRequest(Struct, frozen=True):
     """The client's IP address; empty for a caller in the same process."""
     as_of: int = 0
     """The past revision at which a get reads its object, under a fault rule; 0 is now."""
+    before_change: Callable[[], Awaitable[None]] | None = None
+    """Set by a fault rule. It is called just before a change is stored, and may raise ApiError."""
 
     def header(self, name: str) -> str:
         return self.headers.get(name, "")

@@ -63,12 +63,16 @@ class RequestFaults:
             body, sent = body and _ReadBody(data), await self._decoded(request, data)
             call = replace(call, name=_created_name(sent)) if route.verb == "create" else call
         entries = [entry for entry in entries if entry.rule.matches_object(call)]
+        late = [entry for entry in entries if entry.rule.only_changes]
+        entries = [entry for entry in entries if not entry.rule.only_changes]
         for entry in entries:
             request = await self._before(entry, request, call)
         work: Callable[[], Awaitable[ApiResponse]] = partial(serve, request, body)
         # A dry run, a review and a request for a token store nothing.
         is_dry = "dryRun" in request.query or (route.verb != "create" and sent.get("dryRun"))
         if not is_dry and route.subresource != "token" and (not resource or resource.is_stored):
+            if late:
+                work = partial(self._at_change, late, call, request, body, serve)
             for entry in entries:
                 if entry.rule.action == "lose-response":
                     work = partial(self._losing_response, entry, work)
@@ -108,6 +112,28 @@ class RequestFaults:
         if fires:
             audit_annotations.annotate(ANNOTATION, f"{entry.id} {entry.rule.action}")
         return fires
+
+    async def _at_change(
+        self, entries: list[Entry], call: Call, request: ApiRequest, body: Body | None, serve: Serve
+    ) -> ApiResponse:
+        """Serve a request, and count it once it turns out to change an object."""
+        fired = set()
+
+        async def count() -> None:
+            while entries:  # A request that tries again, or changes several objects, counts once.
+                if await self._fires(entry := entries.pop(0)):
+                    if entry.rule.action == "fail":
+                        raise _failure(entry.rule, call)
+                    fired.add(entry.rule.action)
+
+        try:
+            response = await serve(replace(request, before_change=count), body)
+        finally:
+            if "cut-off" in fired:
+                await self._publish()
+        if "lose-response" in fired:
+            raise errors.Timeout(TIMED_OUT)
+        return response
 
     async def _losing_response(
         self, entry: Entry, work: Callable[[], Awaitable[ApiResponse]]

@@ -84,6 +84,7 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
     resource: Text = ""
     namespace: Text = ""
     name: Text = ""
+    only_changes: bool = False
     nth: Count | None = None
     times: Count | None = None
     probability: Annotated[float, Meta(gt=0, le=1)] | None = None
@@ -94,6 +95,8 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
         for option, actions in _OPTIONS.items():
             if getattr(self, option) not in (None, ()) and self.action not in actions:
                 raise ValueError(f"{option.replace('_', ' ')} is only for {' and '.join(actions)}")
+        if self.only_changes and self.action not in ("fail", "lose-response", "cut-off"):
+            raise ValueError("only changes is only for fail, lose-response and cut-off")
         if self.action == "fail" and self.code is None:
             raise ValueError("fail needs a code")
         if self.action == "delay" and self.seconds is None:

@@ -78,6 +78,7 @@ class Trace:
                 "manager": call.options.field_manager or agent.partition("/")[0],
                 "command": request.header("kubectl-command"),
                 "verb": route.verb,
+                "resource": f"{route.resource}.{route.group}".rstrip("."),
                 "subresource": route.subresource,
             }
             cause = None if request.source else causes.current.get()

@@ -1,0 +1,4 @@
+apiVersion: example.podling.dev/v1
+kind: Site
+metadata: {name: shop}
+spec: {host: shop.example.com}

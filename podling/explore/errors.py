@@ -1,0 +1,35 @@
+"""The ways in which an exploration, or one of its runs, ends early."""
+
+
+class ExploreError(Exception):
+    """The operator cannot be judged. The message says why."""
+
+
+class Interrupted(Exception):
+    """The exploration was stopped while this run was waiting."""
+
+
+class Skipped(Exception):
+    """A schedule says nothing about the operator, for the reason in the message."""
+
+    def __init__(self, reason: str, *, is_chance: bool = False) -> None:
+        super().__init__(reason)
+        self.is_chance = is_chance
+        """Whether another attempt may go differently."""
+
+
+class Stuck(Exception):
+    """A run cannot go on. `summary` is the same in each run that is stuck in the same way."""
+
+    def __init__(self, summary: str, details: str = "") -> None:
+        super().__init__(f"{summary}\n{details}".rstrip())
+        self.summary = summary
+        self.details = details
+
+
+class Restless(Stuck):
+    """Objects keep changing."""
+
+
+class Exited(Stuck):
+    """The operator has ended by itself."""

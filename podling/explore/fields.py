@@ -1,0 +1,123 @@
+"""Reduces an object to the fields for which an operator is responsible. Pure."""
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from podling.kube.objects.meta import Object
+
+#: The keys that lead to a field. An item of a list is written as `[0]`, or as `[NAME]`.
+Path = tuple[str, ...]
+Fields = dict[Path, Any]
+
+_BOOKKEEPING = {("", "Event"), ("events.k8s.io", "Event"), ("coordination.k8s.io", "Lease")}
+_LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
+_ALWAYS_DERIVED = {"Endpoints", "EndpointSlice", "IPAddress", "VolumeAttachment"}
+_WORKLOADS = {"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob"}
+_KEPT_STATUS = {
+    "Pod": ("phase",),
+    "PersistentVolumeClaim": ("phase",),
+    "Deployment": ("readyReplicas",),
+    "ReplicaSet": ("readyReplicas",),
+    "StatefulSet": ("readyReplicas",),
+    "DaemonSet": ("numberReady",),
+    "Job": ("succeeded", "failed"),
+    "CronJob": (),
+    "HorizontalPodAutoscaler": (),
+    "Node": (),
+    "PodDisruptionBudget": (),
+}
+"""The rest of these built-in kinds' status tells of their history, which a fault may change."""
+_KEPT_METADATA = ("labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp")
+_DROPPED = {
+    ("metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"),
+    ("metadata", "annotations", "deployment.kubernetes.io/revision"),
+    ("metadata", "annotations", "deprecated.daemonset.template.generation"),
+}
+_ORDERED = ("command", "args")
+
+
+class Key(NamedTuple):
+    """Which object."""
+
+    kind: str
+    group: str
+    namespace: str
+    name: str
+
+    @staticmethod
+    def of(obj: Object) -> "Key":
+        group, metadata = obj.get("apiVersion", "").rpartition("/")[0], obj["metadata"]
+        return Key(obj.get("kind", ""), group, metadata.get("namespace", ""), metadata["name"])
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.namespace}{'/' * bool(self.namespace)}{self.name}"
+
+
+def is_bookkeeping(obj: Object) -> bool:
+    """Whether the object changes all the time, also in a cluster that is at rest."""
+    key = Key.of(obj)
+    annotations = obj["metadata"].get("annotations") or {}
+    return (key.group, key.kind) in _BOOKKEEPING or _LEADER_ANNOTATION in annotations
+
+
+def is_derived(obj: Object) -> bool:
+    """Whether a built-in controller makes the object from others, which are compared instead."""
+    key, metadata = Key.of(obj), obj["metadata"]
+    if not _is_built_in(key.group):
+        return False
+    if key.kind == "PersistentVolume":
+        return "pv.kubernetes.io/provisioned-by" in (metadata.get("annotations") or {})
+    owners = (each for each in metadata.get("ownerReferences") or () if each.get("controller"))
+    return key.kind in _ALWAYS_DERIVED or (
+        key.kind in ("Pod", "ReplicaSet", "ControllerRevision", "Job")
+        and any(
+            each["kind"] in _WORKLOADS and _is_built_in(each["apiVersion"].rpartition("/")[0])
+            for each in owners
+        )
+    )
+
+
+def of(obj: Object) -> Fields:
+    """Return the fields of an object by their paths."""
+    key, metadata = Key.of(obj), obj["metadata"]
+    kept = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind")}
+    kept["metadata"] = {name: metadata.get(name) for name in _KEPT_METADATA}
+    if key.kind in _KEPT_STATUS and _is_built_in(key.group):
+        status = obj.get("status") or {}
+        kept["status"] = {name: status.get(name) for name in _KEPT_STATUS[key.kind]}
+    fields = {path: value for path, value in _leaves(kept, ()) if path not in _DROPPED}
+    for path, value in fields.items():
+        # A fault may add a generation. What matters is whether the last one was observed.
+        if path[-1] == "observedGeneration":
+            fields[path] = "<current>" if value == metadata.get("generation") else "<outdated>"
+    return fields
+
+
+def dotted(path: Path) -> str:
+    return "".join(part if part.startswith("[") else f".{part}" for part in path).lstrip(".")
+
+
+def _is_built_in(group: str) -> bool:
+    return "." not in group or group.endswith(".k8s.io")
+
+
+def _leaves(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
+    if isinstance(value, dict):
+        for name, child in value.items():
+            yield from _leaves(child, (*path, name))
+    elif isinstance(value, list) and any(isinstance(each, dict | list) for each in value):
+        for name, child in zip(_item_names(value), value, strict=True):
+            yield from _leaves(child, (*path, f"[{name}]"))
+    elif isinstance(value, list) and value:
+        yield path, value if path[-1] in _ORDERED else sorted(value, key=str)
+    elif value not in (None, []):
+        yield path, value
+
+
+def _item_names(items: list[Any]) -> list[Any]:
+    """Conditions and containers are the same in any order."""
+    for field in ("name", "type"):
+        names = [each.get(field) if isinstance(each, dict) else None for each in items]
+        if all(isinstance(name, str) for name in names) and len(set(names)) == len(names):
+            return names
+    return list(range(len(items)))

@@ -1,0 +1,168 @@
+"""A report as text, as JSON and as JUnit XML. Pure."""
+
+import json
+import os
+import re
+import textwrap
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Any
+from xml.etree import ElementTree
+
+from podling.explore.fields import dotted
+from podling.explore.results import Finding, Report
+from podling.explore.scenario import Scenario
+from podling.explore.states import Difference
+from podling.kube.objects.meta import Object
+
+LISTED_MAX = 10
+VALUE_MAX = 70
+LINE_MAX = 300
+_CONTROLS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+"""A terminal would obey these characters, and XML cannot hold them."""
+
+
+def as_text(report: Report) -> str:
+    parts = [
+        f"Finding {number}: {_describe(each, report.scenario)}"
+        for number, each in enumerate(report.findings, 1)
+    ]
+    if report.races:
+        races = [f"after step {step}: {_difference(each)}" for step, each in report.races]
+        title = "Races, which are differences between runs without faults, and were not compared:"
+        parts.append(f"{title}\n{_listed(races)}")
+    if report.skipped:
+        reasons = [f"{count}: {why}" for why, count in Counter(report.skipped.values()).items()]
+        parts.append(f"Skipped schedules:\n{_listed(reasons)}")
+    parts += report.notes
+    if report.error:
+        parts.append(f"Could not judge: {report.error}")
+    if report.schedules:
+        parts.append(_summary(report))
+    return _CONTROLS.sub("?", "\n\n".join(parts))
+
+
+def as_json(report: Report) -> Object:
+    return {
+        "status": report.status,
+        "error": report.error or None,
+        "seconds": round(report.seconds, 1),
+        "writes": report.writes,
+        "findings": [
+            {
+                "step": each.problem.step,
+                "schedules": [schedule.id for schedule in each.schedules],
+                "failure": each.problem.stuck and str(each.problem.stuck),
+                "differences": list(map(_difference_as_json, each.problem.differences)),
+                "log": each.log,
+                "repeat": each.repeat or None,
+                "timeline": each.timeline and str(each.timeline),
+            }
+            for each in report.findings
+        ],
+        "races": [{"step": step, **_difference_as_json(each)} for step, each in report.races],
+        "notes": report.notes,
+        "schedules": [
+            {"id": name, "description": description, "result": result, "reason": reason or None}
+            for name, description, result, reason in _results(report)
+        ],
+    }
+
+
+def as_junit(report: Report) -> bytes:
+    """Each schedule is a test case, and so are the runs without faults."""
+    failures = {
+        schedule.id if schedule else "without faults": _describe(each, report.scenario)
+        for each in report.findings
+        for schedule in each.schedules or [None]
+    }
+    plain = "error" if report.error else "failed" if "without faults" in failures else "passed"
+    cases = [("without faults", "", plain, report.error), *_results(report)]
+    tags = {"failed": "failure", "error": "error", "skipped": "skipped", "untried": "skipped"}
+    counts = Counter(tags.get(result) for _, _, result, _ in cases)
+    suite = ElementTree.Element(
+        "testsuite",
+        name="podling explore",
+        tests=str(len(cases)),
+        failures=str(counts["failure"]),
+        errors=str(counts["error"]),
+        skipped=str(counts["skipped"]),
+        time=f"{report.seconds:.1f}",
+    )
+    for name, _, result, reason in cases:
+        case = ElementTree.SubElement(suite, "testcase", classname="podling.explore", name=name)
+        if result in tags:
+            text = _CONTROLS.sub("?", failures.get(name) or reason or "It was not tried.")
+            ElementTree.SubElement(case, tags[result], message=text.partition("\n")[0]).text = text
+    return bytes(ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True))
+
+
+def _results(report: Report) -> Iterator[tuple[str, str, str, str]]:
+    """Yield the ID, description and result of each schedule, and why it was skipped."""
+    results = dict.fromkeys(report.passed, "passed") | dict.fromkeys(report.skipped, "skipped")
+    results |= dict.fromkeys(report.failed, "failed")
+    for each in report.schedules:
+        yield each.id, str(each), results.get(each, "untried"), report.skipped.get(each, "")
+
+
+def _summary(report: Report) -> str:
+    counts = Counter(result for _, _, result, _ in _results(report))
+    results = ", ".join(f"{counts[each]} {each}" for each in sorted(counts))
+    findings = {0: "No findings", 1: "1 finding"}.get(len(report.findings))
+    text = (
+        f"{findings or f'{len(report.findings)} findings'}. The operator makes {report.writes} "
+        f"writes. Schedules: {results}, in {report.seconds:.0f} s."
+    )
+    is_over = counts["untried"] and report.seconds > report.scenario.budget
+    return text + " The time budget ran out." * bool(is_over)
+
+
+def _describe(finding: Finding, scenario: Scenario) -> str:
+    problem, schedules = finding.problem, finding.schedules
+    differences = list(map(_difference, problem.differences))
+    headline = problem.stuck.summary if problem.stuck else differences[0].partition(" instead")[0]
+    fault = f"In {scenario.title(schedules[0].step)}, {schedules[0]}." if schedules else ""
+    outcome = [*str(problem.stuck or "").splitlines(), *differences]
+    sections = {
+        "Fault": fault or "None is needed.",
+        "Result": f"After {scenario.title(problem.step)}:\n{_listed(outcome)}",
+        "Also by": _listed([each.id for each in schedules[1:]], indent=""),
+        "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
+        "Repeat": finding.repeat,
+        "Timeline": str(finding.timeline or ""),
+    }
+    body = (
+        f"  {f'{title}:':10}{textwrap.indent(text, ' ' * 12).lstrip()}"
+        for title, text in sections.items()
+        if text
+    )
+    return "\n".join((headline, *body))
+
+
+def _listed(lines: Sequence[str], indent: str = "  ") -> str:
+    rest = [f"... and {len(lines) - LISTED_MAX} more"] if len(lines) > LISTED_MAX else []
+    return "\n".join(indent + line for line in (*lines[:LISTED_MAX], *rest))
+
+
+def _difference(difference: Difference) -> str:
+    key, path = difference.place
+    if not path:
+        return f"{key} is {difference.change}"
+    actual, expected = map(_value, (difference.actual, difference.expected))
+    # Of long values, show the part in which they begin to differ.
+    start = max(0, len(os.path.commonprefix((actual, expected))) - VALUE_MAX // 2)
+    actual, expected = (
+        text if len(text) <= VALUE_MAX else f"{'...' * bool(start)}{text[start:][:VALUE_MAX]}..."
+        for text in (actual, expected)
+    )
+    return f"{key}: {dotted(path)} is {actual} instead of {expected}"
+
+
+def _value(value: Any) -> str:
+    return "absent" if value is None else json.dumps(value, ensure_ascii=False)
+
+
+def _difference_as_json(difference: Difference) -> Object:
+    key, path = difference.place
+    values = {"field": dotted(path), "expected": difference.expected, "actual": difference.actual}
+    return key._asdict() | {"change": difference.change} | (values if path else {})

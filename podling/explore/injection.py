@@ -1,0 +1,112 @@
+"""Carries out the fault of a schedule."""
+
+import contextlib
+
+from podling.cluster.api_faults import FaultRule, Match
+from podling.explore.errors import Skipped
+from podling.explore.run import Run
+from podling.explore.schedules import Fault, Schedule, Write
+from podling.kube.kinds import Kind
+from podling.kube.objects import errors
+
+LAG_SECONDS = 1.0
+DISCONNECTED_SECONDS = 0.5
+ABSENT_SECONDS = 1.0
+"""How long the cluster must be at rest before an operator that is down or deaf comes back."""
+
+
+def inject(run: Run, schedule: Schedule) -> None:
+    """Begin the schedule's step with its fault, and return when the fault is over.
+
+    An outage ends in the next step. Raises Skipped, and what `Run.wait` raises.
+    """
+    if schedule.write:
+        _at_write(run, schedule, schedule.write)
+    elif schedule.fault is Fault.OUTAGE:
+        run.has_fault = True
+        run.crash()
+        _outage(run, schedule.step)
+    else:
+        _in_watches(run, schedule)
+
+
+def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
+    fault = schedule.fault
+    with _rule(run, fault, write) as rule:
+        run.begin(schedule.step)
+        run.has_fault = True  # The operator may exit for the fault before we see that it fired.
+        run.wait(lambda: rule.fired or run.is_resting(run.scenario.settle))
+        if not rule.fired:
+            raise Skipped("the operator did not make the write in this run", is_chance=True)
+        if fault in (Fault.CRASH, Fault.OUTAGE):
+            run.crash()
+        elif fault is Fault.BROKEN_WATCH:
+            end = run.pace.elapsed + DISCONNECTED_SECONDS
+            run.wait(lambda: run.pace.elapsed >= end)
+    run.pace.idle = 0
+    if fault is Fault.CONFLICT:
+        _touch(run, write)
+    elif fault is Fault.CRASH:
+        run.restart()
+    elif fault is Fault.OUTAGE:
+        run.wait(lambda: run.pace.idle >= (run.scenario.settle if run.is_step_running else 0.2))
+        if not run.is_step_done:
+            raise Skipped("the step does not end without the operator")
+        _outage(run, schedule.step + 1)
+
+
+def _rule(run: Run, fault: Fault, write: Write) -> FaultRule:
+    faults = run.cluster.faults
+    match = Match(user=run.operator.username, verb=write.verb, resource=write.resource)
+    match |= Match(namespace=write.namespace, name=write.name, only_changes=True)
+    if fault in (Fault.ERROR, Fault.CONFLICT):
+        return faults.fail(500 if fault is Fault.ERROR else 409, **match | Match(nth=write.nth))
+    if fault is Fault.LOST_RESPONSE:
+        return faults.lose_response(**match | Match(nth=write.nth))
+    return faults.cut_off(after=write.nth, **match)
+
+
+def _outage(run: Run, step: int) -> None:
+    run.begin(step)
+    _wait_for_step_or_blockage(run)
+    run.restart()
+
+
+def _in_watches(run: Run, schedule: Schedule) -> None:
+    faults, user = run.cluster.faults, run.operator.username
+    lag = min(LAG_SECONDS, run.scenario.settle / 2) if schedule.resource else None
+    run.has_fault = True
+    with faults.stale(lag=lag, user=user, verb="watch", resource=schedule.resource) as rule:
+        run.begin(schedule.step)
+        if lag:
+            run.wait(lambda: run.pace.idle >= 2 * lag and (run.is_step_done or rule.fired))
+        else:
+            _wait_for_step_or_blockage(run)
+            faults.expire(user=user, verb="watch").remove()
+        if not rule.fired:
+            raise Skipped("the operator does not watch the resource")
+    run.pace.idle = 0
+
+
+def _wait_for_step_or_blockage(run: Run) -> None:
+    """A step such as `kubectl delete` may wait for the operator that is missing it."""
+    settle = run.scenario.settle
+    run.wait(lambda: run.pace.idle >= (settle if run.is_step_running else ABSENT_SECONDS))
+
+
+def _touch(run: Run, write: Write) -> None:
+    """A real conflict comes from somebody else's write, of which the operator gets an event.
+
+    This write only adds a field manager, so there is nothing for the operator to act upon.
+    """
+    plural, _, group = write.resource.partition("/")[0].partition(".")
+    entry = {"manager": "podling-explore", "operation": "Update", "fieldsType": "FieldsV1"}
+    entry_fields = {"f:metadata": {"f:annotations": {"f:podling.io/conflict": {}}}}
+    for key, api_version in list(run.journal.versions.items()):
+        if key.group == group and write.is_about(key):
+            kind = Kind(group, api_version.rpartition("/")[2], key.kind, plural, bool(key.namespace))
+            value = entry | {"apiVersion": api_version, "fieldsV1": entry_fields}
+            patch = [{"op": "add", "path": "/metadata/managedFields/-", "value": value}]
+            with contextlib.suppress(errors.ApiError):  # It is gone, or is of another kind.
+                path, media_type = kind.path(key.namespace, key.name), "application/json-patch+json"
+                run.cluster.api.request("PATCH", path, patch, content_type=media_type)

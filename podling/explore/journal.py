@@ -1,0 +1,144 @@
+"""Follows the writes in the cluster of one run: what they leave, and which are the operator's."""
+
+import contextlib
+import hashlib
+from collections import Counter
+from typing import NamedTuple
+
+import orjson
+
+from podling.cluster.clients.admin_client import AdminClient
+from podling.explore import fields
+from podling.explore.fields import Fields, Key
+from podling.explore.ignoring import Ignored
+from podling.explore.states import Snapshot
+from podling.kube import kinds
+from podling.kube.objects import errors
+from podling.kube.objects.meta import Object
+
+SHOWN_MAX = 3
+
+
+class Request(NamedTuple):
+    """A request of the operator that has changed an object."""
+
+    verb: str
+    resource: str
+    """As a fault rule names it: `PLURAL[.GROUP][/SUBRESOURCE]`."""
+    key: Key
+
+
+class Journal:
+    """The objects that have changed since its construction. Requests raise ApiError."""
+
+    def __init__(self, api: AdminClient, ignored: Ignored) -> None:
+        self.snapshot = Snapshot()
+        self.versions: dict[Key, str] = {}
+        """The `apiVersion` of each object in the snapshot."""
+        self._api = api
+        self._ignored = ignored
+        self._revision = int(api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
+        self._step_began = self._revision
+        self._keys: dict[int, Key] = {}
+        """The object that each revision of this step has changed."""
+        self._changed: dict[Key, Counter[str]] = {}
+        """How often each field has changed in this step. The key "" counts the object's changes."""
+
+    @property
+    def touched(self) -> set[Key]:
+        """The objects that have changed in this step."""
+        return set(self._changed)
+
+    def begin_step(self) -> None:
+        self._step_began = self._revision
+        self._keys.clear()
+        self._changed.clear()
+
+    def poll(self) -> tuple[int, bool]:
+        """Read the new writes. Return how many count, and if one is an object's first in the step."""
+        count, known = 0, len(self._changed)
+        for record in self._trace("writes", self._revision):
+            if record["type"] == "write":
+                count += self._take(record)
+            if record["type"] in ("write", "progress"):
+                self._revision = max(self._revision, record["revision"])
+        return count, len(self._changed) > known
+
+    def requests_of(self, user: str) -> list[Request]:
+        """Return a user's writes in this step. The cluster must be recording writers."""
+        found: dict[tuple[float, str], Request] = {}
+        for record in self._trace("writers", self._step_began):
+            key = self._keys.get(record["revision"])
+            if key and record.get("user") == user and "verb" in record:
+                resource = f"{record['resource']}/{record.get('subresource', '')}".rstrip("/")
+                # One request may take several revisions, which all have the time of its arrival.
+                found.setdefault((record["time"], resource), Request(record["verb"], resource, key))
+        return list(found.values())
+
+    def busiest(self) -> dict[Key, tuple[int, list[str]]]:
+        """Return the objects that changed most often in this step: how often, and which fields."""
+        totals: dict[Key, Counter[str]] = {}
+        for key, counts in self._changed.items():
+            name = self.snapshot.aliases.get(key.name, key.name)
+            totals.setdefault(key._replace(name=name), Counter()).update(counts)
+        ranked = sorted(totals.items(), key=lambda each: -each[1][""])[:SHOWN_MAX]
+        return {
+            key: (counts[""], [at for at, n in counts.most_common(SHOWN_MAX + 1) if at and n > 1])
+            for key, counts in ranked
+            if counts[""] * 4 > ranked[0][1][""]
+        }
+
+    def _trace(self, name: str, after: int) -> list[Object]:
+        text = self._api.control("GET", f"{name}?after={after}")
+        return [orjson.loads(line) for line in text.split("\n") if line]
+
+    def _take(self, record: Object) -> bool:
+        """Note one write, and return whether it shows that the cluster is not at rest."""
+        old, new = record["old"], record["new"]
+        obj = new or old
+        key, snapshot = Key.of(obj), self.snapshot
+        if fields.is_bookkeeping(obj) or self._ignored.has_object(key):
+            return False
+        self._note_aliases(obj, is_new=old is None)
+        self._keys[record["revision"]] = key
+        self.versions[key] = obj.get("apiVersion", "")
+        changed = [""]
+        if not fields.is_derived(obj):
+            if key not in snapshot.before:
+                snapshot.before[key] = snapshot.now[key] = old and self._fields(key, old)
+            before = snapshot.now[key]
+            after = snapshot.now[key] = new and self._fields(key, self._with_digests(key, new))
+            if before == after:
+                return False
+            if before and after:
+                paths = (at for at in {**before, **after} if before.get(at) != after.get(at))
+                changed += map(fields.dotted, paths)
+        self._changed.setdefault(key, Counter()).update(changed)
+        return True
+
+    def _fields(self, key: Key, obj: Object) -> Fields:
+        return self._ignored.kept(key, fields.of(obj))
+
+    def _with_digests(self, key: Key, obj: Object) -> Object:
+        """The trace hides the values of a Secret. Digests compare them without showing them."""
+        if (key.group, key.kind) != ("", "Secret"):
+            return obj
+        with contextlib.suppress(errors.NotFound):
+            secret: Object = self._api.request("GET", kinds.SECRET.path(key.namespace, key.name))
+            data = secret.get("data") or {}
+            for name, value in data.items():
+                data[name] = f"<digest {hashlib.sha256(value.encode()).hexdigest()[:8]}>"
+            return secret
+        return obj
+
+    def _note_aliases(self, obj: Object, *, is_new: bool) -> None:
+        metadata, aliases = obj["metadata"], self.snapshot.aliases
+        prefix = metadata.get("generateName")
+        # The pods of a StatefulSet have that field too, although their names are not random.
+        if is_new and prefix and not metadata["name"].removeprefix(prefix).isdigit():
+            aliases[metadata["name"]] = f"{aliases.get(prefix[:-1], prefix[:-1])}{prefix[-1]}*"
+        if obj.get("apiVersion") == "v1":
+            status, spec = obj.get("status") or {}, obj.get("spec") or {}
+            for address in (status.get("podIP"), spec.get("clusterIP")):
+                if address and address != "None":
+                    aliases[address] = "<address>"

@@ -1,0 +1,183 @@
+"""One run of a scenario: a fork of the cluster, with an operator of its own."""
+
+import contextlib
+import threading
+from collections.abc import Callable
+from pathlib import Path
+from typing import Self
+
+from podling.explore import actions
+from podling.explore.actions import Action
+from podling.explore.errors import Exited, Interrupted, Restless, Skipped, Stuck
+from podling.explore.ignoring import Ignored
+from podling.explore.journal import Journal
+from podling.explore.pace import Pace
+from podling.explore.scenario import Scenario
+from podling.testing.handle import ClusterHandle
+from podling.testing.operators import Operator
+from podling.ui.export_of_test import Recording
+
+CHANGES_MAX = 20_000
+RESTARTS_MAX = 3
+
+
+class Run:
+    """Carries out steps, and waits while it looks after the operator and the step.
+
+    The operator is down, starting or up. Step 0 is its first start. A step is done when its
+    command has succeeded and the operator is not starting. Every wait raises Stuck if the run
+    cannot go on, and Interrupted once `stop` is set.
+    """
+
+    def __init__(self, parent: ClusterHandle, scenario: Scenario, stop: threading.Event) -> None:
+        self.scenario = scenario
+        self.step = 0
+        self.pace = Pace()
+        self.step_seconds = 0.0
+        self.seconds_max = scenario.timeout + scenario.settle
+        """How long a step and the wait for rest may take together."""
+        self.has_fault = False
+        """Once there was a fault, an operator that exits is restarted, as its pod would be."""
+        self._stop = stop
+        self._action: Action | None = None
+        self._is_down = True
+        self._is_starting = False
+        self._restarts = 0
+        self._was_down = False
+        """Whether the operator was down at some time during this step."""
+        self._repeated: str | None = None
+        """Why this step is run a second time."""
+        self._is_repeat_due = False
+        with contextlib.ExitStack() as stack:
+            self.cluster = stack.enter_context(parent.fork())
+            self._recording = Recording(self.cluster.api, self.cluster.kubeconfig)
+            stack.callback(self._recording.close)
+            self.operator = Operator(
+                self.cluster,
+                scenario.operator,
+                service_account=scenario.service_account,
+                webhook_port=scenario.webhook_port,
+                env=scenario.env,
+                cwd=scenario.cwd,
+            )
+            stack.callback(self.operator.kill)
+            stack.callback(self._end_action)
+            self.journal = Journal(self.cluster.api, Ignored(scenario.ignore))
+            self._cleanup = stack.pop_all()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._cleanup.close()
+
+    @property
+    def is_step_running(self) -> bool:
+        return self._action is not None
+
+    @property
+    def is_step_done(self) -> bool:
+        return not (self._action or self._is_starting or self._is_repeat_due)
+
+    def begin(self, step: int) -> None:
+        """Begin a step, and do not wait for it."""
+        self.step, self.pace, self._repeated = step, Pace(), None
+        self._was_down = self._is_down
+        self.journal.begin_step()
+        if step:
+            self._begin_action()
+        else:
+            self.restart()
+
+    def crash(self) -> None:
+        self.operator.kill()
+        self._is_down, self._is_starting, self._was_down = True, False, True
+
+    def restart(self) -> None:
+        self.operator.release_leases()
+        self.operator.spawn()
+        self._is_down, self._is_starting, self.pace.idle = False, True, 0
+
+    def is_resting(self, seconds: float) -> bool:
+        return self.is_step_done and self.pace.idle >= seconds
+
+    def wait(self, is_over: Callable[[], object]) -> None:
+        while not is_over():
+            if self._stop.wait(self.pace.interval):
+                raise Interrupted
+            is_busy = self.operator.is_busy() or bool(self._action and self._action.is_busy())
+            # This order makes the poll see all that a step or a start has done once it is over.
+            has_ended = self._check_operator() | self._check_action()
+            changes, is_progress = self.journal.poll()
+            self.pace.advance(changes, is_progress=is_progress, is_busy=is_busy)
+            if has_ended:
+                self.pace.idle = 0
+            self._check_limits()
+
+    def export(self, directory: Path, title: str) -> Path:
+        """Write the timeline of this run, and return its file. Raises LauncherError or OSError."""
+        return self._recording.export(directory, title)
+
+    def hanging(self) -> Stuck:
+        """Return the error for a step that has had enough time."""
+        if self._action:
+            return Stuck("the step does not end", self._action.tail())
+        wanted = "lists or watches anything"
+        wanted += ", or never opens its webhook port" * bool(self.scenario.webhook_port)
+        return Stuck(f"the operator never {wanted}")
+
+    def _begin_action(self) -> None:
+        step = self.scenario.steps[self.step - 1]
+        self._action = actions.begin(step, self.cluster, self.scenario.cwd)
+
+    def _end_action(self) -> None:
+        if self._action:
+            self._action.kill()
+            self._action = None
+
+    def _check_operator(self) -> bool:
+        """Return whether the operator has just finished starting."""
+        if not self._is_down and (status := self.operator.status) is not None:
+            self._restarts += 1
+            if not self.has_fault or self._restarts > RESTARTS_MAX:
+                again = " again and again" * self.has_fault
+                raise Exited(f"the operator exits{again} with status {status}")
+            self.crash()
+            self.restart()
+        was_starting = self._is_starting
+        self._is_starting = was_starting and not self.operator.has_started()
+        return was_starting and not self._is_starting
+
+    def _check_action(self) -> bool:
+        """Return whether the step's command has just ended."""
+        is_up = not (self._is_down or self._is_starting)
+        if self._is_repeat_due and is_up and self.pace.idle >= self.scenario.settle:
+            self._is_repeat_due = False
+            self._begin_action()
+        if self._action is None or (status := self._action.status) is None:
+            return False
+        output, self.step_seconds = self._action.tail(), self.pace.elapsed
+        self._end_action()
+        if status and self._repeated:
+            raise Skipped(f"the step {self._repeated}, and cannot be repeated")
+        # A user would try again, so neither of these failures is held against the operator.
+        if status and self.has_fault and "webhook" in output:
+            self._repeated, self._is_repeat_due = "is refused for lack of the webhook", True
+        elif status and self._was_down and self._is_down:
+            self._repeated, self._is_repeat_due = "fails while the operator is down", True
+        elif status:
+            raise Stuck("the step fails", output)
+        return True
+
+    def _check_limits(self) -> None:
+        pace = self.pace
+        is_late = pace.elapsed > self.seconds_max
+        if is_late and not self.is_step_done:
+            raise self.hanging()
+        if pace.is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
+            busiest = self.journal.busiest()
+            details = [
+                f"{key} changed {count} times{': ' * bool(paths)}{', '.join(paths)}"
+                for key, (count, paths) in busiest.items()
+            ]
+            raise Restless("the cluster never comes to rest", "\n".join(details))

@@ -1,0 +1,147 @@
+"""Which fault falls where. Pure."""
+
+import enum
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from podling.explore.errors import ExploreError
+from podling.explore.fields import Key
+from podling.explore.journal import Request
+from podling.explore.states import Masking
+
+
+class Fault(enum.StrEnum):
+    """Errors come first, because they show how long the operator takes to try again."""
+
+    ERROR = "error"
+    CRASH = "crash"
+    LOST_RESPONSE = "lost-response"
+    OUTAGE = "outage"
+    CONFLICT = "conflict"
+    STALE_WATCH = "stale-watch"
+    BROKEN_WATCH = "broken-watch"
+
+
+class Write(NamedTuple):
+    """One of the operator's writes in a step, in terms that are the same in each run."""
+
+    verb: str
+    resource: str
+    namespace: str
+    name: str
+    """A pattern, with a wildcard for each random part."""
+    nth: int
+
+    @property
+    def target(self) -> str:
+        return f"{self.namespace}/{self.name}".strip("/")
+
+    def is_about(self, key: Key) -> bool:
+        return fnmatchcase(key.namespace, self.namespace) and fnmatchcase(key.name, self.name or "*")
+
+    def matches(self, request: Request) -> bool:
+        return request[:2] == (self.verb, self.resource) and self.is_about(request.key)
+
+    def __str__(self) -> str:
+        number = f" (no. {self.nth})" if self.nth > 1 else ""
+        return f"{self.verb} {self.resource} {self.target}{number}"
+
+
+_AT_WRITE = {
+    Fault.ERROR: "the write `{}` fails with 500",
+    Fault.CONFLICT: "the write `{}` has a conflict",
+    Fault.LOST_RESPONSE: "the write `{}` is stored, but its response is lost",
+    Fault.CRASH: "the operator crashes after the write `{}`, and restarts at once",
+    Fault.OUTAGE: "the operator crashes after the write `{}`, and misses the next step",
+    Fault.BROKEN_WATCH: "the operator's watches and requests fail briefly after the write `{}`",
+}
+_IN_STEP = {
+    Fault.OUTAGE: "the operator is down, and restarts afterwards",
+    Fault.BROKEN_WATCH: "the operator's watches deliver nothing, and then end with 410 Gone",
+    Fault.STALE_WATCH: "the operator's watch of {} lags behind",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """One fault, which falls either at a write or on a whole step."""
+
+    step: int
+    fault: Fault
+    write: Write | None = None
+    resource: str = ""
+    """The resource whose watch is stale."""
+
+    @property
+    def id(self) -> str:
+        write = self.write
+        at = (write.verb, write.resource, write.target, write.nth) if write else (self.resource,)
+        return ":".join(map(str, (self.step, self.fault, *at))).rstrip(":")
+
+    def __str__(self) -> str:
+        if self.write:
+            return _AT_WRITE[self.fault].format(self.write)
+        return _IN_STEP[self.fault].format(self.resource)
+
+
+def writes(requests: Sequence[Request], masking: Masking) -> list[Write]:
+    """Name the requests of one step, so that a fault rule finds each of them in another run."""
+    named, counts = [], Counter[Write]()
+    patterns: set[Write] = set()
+    for number, request in enumerate(requests):
+        key = masking.key(request.key)
+        namespace, name = (re.sub(r"<\w+>", "*", each) for each in (key.namespace, key.name))
+        name = "" if request.verb == "deletecollection" else name
+        write = Write(request.verb, request.resource, namespace, name, 0)
+        # A rule with a wildcard also counts the writes of other objects that it matches.
+        if "*" in write.target and write not in patterns:
+            patterns.add(write)
+            counts[write] = sum(map(write.matches, requests[:number]))
+        counts.update({write, *(each for each in patterns if each.matches(request))})
+        named.append(write._replace(nth=counts[write]))
+    return named
+
+
+def plan(steps: Sequence[Sequence[Write]]) -> list[Schedule]:
+    """Return all schedules for the writes of each step.
+
+    Writes of each kind take turns, so that a budget that ends early has covered every kind.
+    """
+    turns, ranked = Counter[object](), []
+    for step, made in enumerate(steps):
+        for schedule in _of_step(step, made, is_last=step == len(steps) - 1):
+            kind = step, schedule.fault, schedule.write[:2] if schedule.write else schedule.resource
+            ranked.append((turns[kind], list(Fault).index(schedule.fault), len(ranked), schedule))
+            turns[kind] += 1
+    return [each[-1] for each in sorted(ranked)]
+
+
+def _of_step(step: int, made: Sequence[Write], *, is_last: bool) -> Iterator[Schedule]:
+    for write in made:
+        for fault in _AT_WRITE:
+            if fault is Fault.CONFLICT and write.verb not in ("update", "patch"):
+                continue
+            if not (fault is Fault.OUTAGE and is_last):
+                yield Schedule(step, fault, write)
+    for resource in dict.fromkeys(write.resource.partition("/")[0] for write in made):
+        yield Schedule(step, Fault.STALE_WATCH, resource=resource)
+    if step:
+        yield Schedule(step, Fault.OUTAGE)
+        yield Schedule(step, Fault.BROKEN_WATCH)
+
+
+def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]:
+    """Return the schedules with these IDs, or that they match as patterns. Raises ExploreError."""
+    wanted: set[Schedule] = set()
+    for pattern in patterns:
+        found = [each for each in schedules if each.id == pattern]
+        found = found or [each for each in schedules if fnmatchcase(each.id, pattern)]
+        if not found:
+            some = "".join(f"\n  {each.id}" for each in schedules[:20])
+            raise ExploreError(f"no schedule matches {pattern!r}. The first ones are:{some}")
+        wanted.update(found)
+    return [each for each in schedules if each in wanted or not patterns]
