@@ -45,6 +45,7 @@ WORDS = {
     "event types": "--event",
     "a user agent": "--user-agent",
     "a user": "--user",
+    "only changes": "--only-changes",
     "a seed": "--seed",
     "a probability": "--probability",
     "nth": "--nth",
@@ -105,6 +106,9 @@ def api() -> None:
 )
 @click.option("-n", "--namespace", metavar="PATTERN", help="Match this namespace (default: all).")
 @click.option("--name", metavar="PATTERN", help="Match objects of this name (default: all).")
+@click.option(
+    "--only-changes", is_flag=True, help="Match only writes that are about to change an object."
+)
 @click.option(
     "--nth", type=int, metavar="N", help="Fire at the Nth matching call (default: at every one)."
 )

@@ -4,7 +4,7 @@ import dataclasses
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 
@@ -18,6 +18,7 @@ from podling.testing.handle import ClusterFork
 #: A shell command, or a function that is called with the cluster of one run.
 Step = str | Callable[[ClusterFork], object]
 
+VERSION = "1"
 PARALLEL_MAX = 64
 _DURATIONS = ("settle", "patience", "timeout", "budget")
 
@@ -54,8 +55,7 @@ class Scenario:
         if not 1 <= self.parallel <= PARALLEL_MAX:
             raise ExploreError(f"parallel must be between 1 and {PARALLEL_MAX}")
         Ignored(self.ignore)
-        assignments = [f"{name}={value}" for name, value in self.env.items()]
-        for command in (self.operator, assignments, *self.setup, *self.steps):
+        for command in (self.operator, *self.setup, *self.steps):
             try:
                 if not callable(command):
                     refuse_other_clusters(command)
@@ -72,7 +72,7 @@ def name_of(step: Step) -> str:
 
 
 class _File(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):
-    version: Literal["1"]
+    version: str
     operator: str | list[str] = ""
     steps: list[str] = []
     setup: list[str] = []
@@ -91,6 +91,8 @@ def load(path: Path) -> Scenario:
     """Read a scenario file. Its commands run in its directory. Raises ExploreError."""
     try:
         content = config_files.parse(path.read_bytes(), config_files.as_typed, unique=True)
+        if isinstance(content, dict) and content.get("version", VERSION) != VERSION:
+            raise ExploreError(f"the version must be {VERSION}; a later one needs a newer Podling")
         file = msgspec.structs.asdict(msgspec.convert(content, _File, strict=False))
         del file["version"]
         given: dict[str, Any] = {name: value for name, value in file.items() if value or value == 0}

@@ -83,6 +83,25 @@ async def test_a_client_is_cut_off_after_exactly_its_nth_write(cluster):
     await cluster.client.create(MAPS, config_map("z"))
 
 
+@pytest.mark.parametrize(
+    ("action", "status", "stored", "afterwards"),
+    [("fail", 500, "1", 200), ("lose-response", 504, "2", 200), ("cut-off", 200, "2", 503)],
+)
+async def test_a_rule_can_count_only_the_writes_that_change_an_object(
+    cluster, action, status, stored, afterwards
+):
+    code = {"code": 500} if action == "fail" else {}
+    await cluster.rule(action, nth=2, onlyChanges=True, **code)
+    client, path = cluster.client, f"{MAPS}/a"
+    created = await client.create(MAPS, config_map("a", {"k": "1"}))
+    assert (await client.put(path, created)).status == 200
+    assert (await client.put(f"{path}?dryRun=All", config_map("a", {"k": "3"}))).status == 200
+    assert (await client.put(path, config_map("a", {"not valid": ""}))).status == 422
+    assert (await client.put(path, config_map("a", {"k": "2"}))).status == status
+    assert (await cluster.admin.get(path)).json["data"] == {"k": stored}
+    assert (await client.delete(path)).status == afterwards
+
+
 async def test_reads_go_back_to_an_earlier_state_also_on_a_server_that_starts_later(cluster):
     await cluster.admin.create(MAPS, config_map("a", {"k": "old"}))
     then = (await cluster.admin.get(FAULTS)).json["resourceVersion"]

@@ -1,0 +1,127 @@
+import pytest
+
+from podling.explore import fields, schedules
+from podling.explore.baseline import Baseline, Observation
+from podling.explore.errors import ExploreError
+from podling.explore.fields import Key, dotted
+from podling.explore.ignoring import Ignored
+from podling.explore.journal import Request
+from podling.explore.states import Masking, Snapshot
+
+
+def site(name="shop", **content):
+    metadata = {"name": name, "namespace": "default"} | content.pop("metadata", {})
+    return {"apiVersion": "example.com/v1", "kind": "Site", "metadata": metadata, **content}
+
+
+def created(*objects, aliases=None):
+    now = {Key.of(each): fields.of(each) for each in objects}
+    return Snapshot(now, dict.fromkeys(now), aliases or {})
+
+
+def learned(*snapshots):
+    return Baseline([[Observation(each, [], set(), 0)] for each in snapshots])
+
+
+def found(baseline, snapshot):
+    differences = baseline.differences(0, baseline.names.state(snapshot))
+    return [f"{key.name} {dotted(path) or change}" for (key, path), change, *_ in differences]
+
+
+def test_what_is_missing_left_over_or_different_is_found():
+    baseline = learned(*[created(site("a"), site("b", status={"phase": "Done"}))] * 3)
+    assert found(baseline, created(site("b", status={"phase": "Running"}), site("c"))) == [
+        "a missing",
+        "b status.phase",
+        "c left over",
+    ]
+
+
+def test_times_uids_generations_and_the_order_of_conditions_make_no_difference():
+    def variant(n, order):
+        conditions = [{"type": each, "since": f"2026-01-0{n}T00:00:0{n}Z"} for each in order]
+        status = {"conditions": conditions, "observedGeneration": n, "seen": 1_800_000_000 + n}
+        metadata = {"generation": n, "labels": {"id": f"{n:08}-0000-0000-0000-{n:012}"}}
+        return created(site(status=status, metadata=metadata))
+
+    assert found(learned(*[variant(1, "AB")] * 3), variant(2, "BA")) == []
+
+
+def test_a_generation_that_was_never_observed_is_a_difference():
+    current, outdated = (
+        created(site(status={"observedGeneration": n}, metadata={"generation": 2})) for n in (2, 1)
+    )
+    assert found(learned(*[current] * 3), outdated) == ["shop status.observedGeneration"]
+
+
+def test_a_value_that_differs_in_every_run_is_random_and_in_some_runs_a_race():
+    runs = [
+        created(site(status={"token": token, "phase": phase, "size": 1}))
+        for token, phase in [("x", "Running"), ("y", "Pending"), ("z", "Running")]
+    ]
+    baseline = learned(*runs)
+    assert [dotted(place.path) for _, place in baseline.races] == ["status.phase"]
+    other = created(site(status={"token": "w", "phase": "Pending", "size": 2}))
+    assert found(baseline, other) == ["shop status.size"]
+
+
+def test_random_keys_are_learned_without_hiding_their_neighbors():
+    def run(key, size=1):
+        return created(site(status={"workers": {key: {"up": True}}, "size": size}))
+
+    baseline = learned(run("a"), run("b"), run("c"))
+    assert not baseline.races
+    assert found(baseline, run("d", size=2)) == ["shop status.size"]
+
+
+def test_random_names_are_learned_also_where_they_are_mentioned_and_are_counted():
+    def run(*words):
+        workers = [site(f"shop-worker-{word}") for word in words]
+        return created(site(status={"first": f"http://shop-worker-{words[0]}:80"}), *workers)
+
+    baseline = learned(run("k3j", "9fa"), run("p0x", "77b"), run("zz1", "c4d"))
+    assert not baseline.races
+    assert found(baseline, run("new", "old")) == []
+    assert found(baseline, run("new", "old", "odd")) == ["shop-worker-* (no. 3) left over"]
+
+
+def test_an_object_that_only_one_run_has_touched_is_compared_with_how_it_began():
+    key, before, after = Key.of(site()), fields.of(site(size=1)), fields.of(site(size=2))
+    baseline = learned(*[Snapshot()] * 3)
+    assert found(baseline, Snapshot({key: before}, {key: before})) == []
+    assert found(baseline, Snapshot({key: after}, {key: before})) == ["shop size"]
+    assert found(baseline, Snapshot({key: None}, {key: before})) == ["shop missing"]
+
+
+def test_rules_name_objects_and_fields():
+    obj = site(status={"tries": 1, "triesLeft": 2, "conditions": [{"type": "Ready", "text": "x"}]})
+    ignored = Ignored(["sites:status.tries", "Site/sh*:status.conditions[*].text", "*/cache"])
+    kept = ignored.kept(Key.of(obj), fields.of(obj))
+    assert list(map(dotted, kept)) == ["status.triesLeft", "status.conditions[Ready].type"]
+    assert [ignored.has_object(Key.of(site(name))) for name in ("shop", "cache")] == [False, True]
+    with pytest.raises(ExploreError, match=r"write KIND\[/NAME\]\[:FIELD\]"):
+        Ignored(["status.tries"])
+
+
+def test_a_write_is_numbered_as_its_fault_rule_will_count():
+    names = "shop-password", "shop-x7k2p", "shop-password", "shop-b9d4q"
+    requests = [Request("patch", "secrets", Key("Secret", "", "default", each)) for each in names]
+    masking = Masking({"shop-x7k2p": "shop-*", "shop-b9d4q": "shop-*"})
+    assert [each[3:] for each in schedules.writes(requests, masking)] == [
+        ("shop-password", 1),
+        ("shop-*", 2),
+        ("shop-password", 2),
+        ("shop-*", 4),
+    ]
+
+
+def test_each_kind_of_write_is_tried_before_one_of_thousands_has_its_second_turn():
+    many = [schedules.Write("create", "pods", "default", f"p{n}", 1) for n in range(3000)]
+    plan = schedules.plan([[], [*many, schedules.Write("update", "sites", "default", "shop", 1)]])
+    assert {each.write.name for each in plan[:13] if each.write} == {"p0", "shop"}
+    assert len({each.id for each in plan}) == len(plan) == 4 * 3000 + 5 + 2 + 2
+    assert [each.id for each in schedules.chosen(plan, ["*:conflict:*"])] == [
+        "1:conflict:update:sites:default/shop:1"
+    ]
+    with pytest.raises(ExploreError, match="no schedule matches 'x'"):
+        schedules.chosen(plan, ["x"])

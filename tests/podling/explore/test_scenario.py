@@ -1,0 +1,46 @@
+from pathlib import Path
+
+import pytest
+
+from podling.explore import scenario
+from podling.explore.errors import ExploreError
+
+FORMATS = Path(__file__).parents[2] / "releases/formats"
+
+
+def test_a_file_in_the_first_format_is_read():
+    assert scenario.load(FORMATS / "scenario-1.yaml") == scenario.Scenario(
+        operator=["./bin/manager", "--health-probe-bind-address=:{port}"],
+        steps=["kubectl apply -f site.yaml", "kubectl delete -f site.yaml"],
+        setup=["kubectl apply -f config/crd"],
+        ignore=["Site:status.attempts"],
+        env={"WORKERS": "2"},
+        service_account="system/manager",
+        webhook_port="9443",
+        cwd=FORMATS,
+        parallel=4,
+        settle=5,
+        patience=90,
+        timeout=120,
+        budget=3600,
+    )
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("steps: []", "missing required field `version`"),
+        ("version: 2", "newer"),
+        ("version: 1\nstep: [x]", "unknown field `step`"),
+        ("version: 1\nsteps: x", r"Expected `array`, got `str` - at `\$.steps`"),
+        ("version: 1\nsettle: soon", "soon"),
+        ("version: 1\nparallel: 0", "parallel must be between"),
+        ("version: 1\nsteps: [kubectl --context prod get pods]", "another cluster"),
+        ("version: 1\nsetup: [KUBECONFIG=~/prod helm list]", "another cluster"),
+        ("version: 1\noperator: [manager, -kubeconfig, prod]", "another cluster"),
+    ],
+)
+def test_a_bad_file_is_refused_with_its_name(tmp_path, text, message):
+    (tmp_path / "scenario.yaml").write_text(text)
+    with pytest.raises(ExploreError, match=f"scenario.yaml: .*{message}"):
+        scenario.load(tmp_path / "scenario.yaml")
