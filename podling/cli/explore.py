@@ -148,7 +148,9 @@ def explore(
     if junit:
         junit.write_bytes(formats.as_junit(report))
     is_json = output == "json"
-    click.echo(json.dumps(formats.as_json(report), indent=2) if is_json else formats.as_text(report))
+    click.echo(
+        json.dumps(formats.as_json(report), indent=2) if is_json else formats.as_text(report)
+    )
     sys.exit(report.status)
 
 

@@ -199,10 +199,14 @@ class Explorer:
         run.crash()  # Or else a hot loop would go on while the timeline is written.
         with self._lock:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        timeline = run.export(self._timelines, group[0].id if group else f"without faults {id(run)}")
+        timeline = run.export(
+            self._timelines, group[0].id if group else f"without faults {id(run)}"
+        )
         learned = self._patience if self._patience > PATIENCE_MIN else None
         patience = None if self._scenario.patience else learned
-        return Finding(problem, group, log, timeline, self._repeat(group[0].id, patience) if group else "")
+        return Finding(
+            problem, group, log, timeline, self._repeat(group[0].id, patience) if group else ""
+        )
 
     def _each(self, work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
         """Do the work in parallel. If one part fails, or on Ctrl-C, all have ended on return."""

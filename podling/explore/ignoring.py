@@ -31,7 +31,9 @@ class Ignored:
     def kept(self, key: Key, fields: Fields) -> Fields:
         """Return the fields of an object that no rule names."""
         for pattern in filter(None, self._fields_of(key)):
-            fields = {at: value for at, value in fields.items() if not pattern.fullmatch(dotted(at))}
+            fields = {
+                at: value for at, value in fields.items() if not pattern.fullmatch(dotted(at))
+            }
         return fields
 
     def _fields_of(self, key: Key) -> list[re.Pattern[str] | None]:

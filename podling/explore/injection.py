@@ -104,7 +104,9 @@ def _touch(run: Run, write: Write) -> None:
     entry_fields = {"f:metadata": {"f:annotations": {"f:podling.io/conflict": {}}}}
     for key, api_version in list(run.journal.versions.items()):
         if key.group == group and write.is_about(key):
-            kind = Kind(group, api_version.rpartition("/")[2], key.kind, plural, bool(key.namespace))
+            kind = Kind(
+                group, api_version.rpartition("/")[2], key.kind, plural, bool(key.namespace)
+            )
             value = entry | {"apiVersion": api_version, "fieldsV1": entry_fields}
             patch = [{"op": "add", "path": "/metadata/managedFields/-", "value": value}]
             with contextlib.suppress(errors.ApiError):  # It is gone, or is of another kind.

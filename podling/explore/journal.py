@@ -37,7 +37,9 @@ class Journal:
         """The `apiVersion` of each object in the snapshot."""
         self._api = api
         self._ignored = ignored
-        self._revision = int(api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
+        self._revision = int(
+            api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"]
+        )
         self._step_began = self._revision
         self._keys: dict[int, Key] = {}
         """The object that each revision of this step has changed."""

@@ -68,7 +68,9 @@ class Scenario:
 
 
 def name_of(step: Step) -> str:
-    return " ".join(step.split()) if isinstance(step, str) else getattr(step, "__name__", "function")
+    return (
+        " ".join(step.split()) if isinstance(step, str) else getattr(step, "__name__", "function")
+    )
 
 
 class _File(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):

@@ -41,7 +41,9 @@ class Write(NamedTuple):
         return f"{self.namespace}/{self.name}".strip("/")
 
     def is_about(self, key: Key) -> bool:
-        return fnmatchcase(key.namespace, self.namespace) and fnmatchcase(key.name, self.name or "*")
+        return fnmatchcase(key.namespace, self.namespace) and fnmatchcase(
+            key.name, self.name or "*"
+        )
 
     def matches(self, request: Request) -> bool:
         return request[:2] == (self.verb, self.resource) and self.is_about(request.key)

@@ -51,7 +51,9 @@ def observe(run: Run, shift: int) -> list[Observation]:
         run.wait(lambda: run.is_resting(run.scenario.settle))
         journal = run.journal
         requests = journal.requests_of(run.operator.username)
-        seen.append(Observation(journal.snapshot.copy(), requests, journal.touched, run.step_seconds))
+        seen.append(
+            Observation(journal.snapshot.copy(), requests, journal.touched, run.step_seconds)
+        )
     return seen
 
 
@@ -115,7 +117,9 @@ class Trial:
         """Wait until the expected state has lasted for `seconds`, or until patience is at an end."""
         run = self._run
         try:
-            run.wait(lambda: run.is_resting(seconds) and not self._differences() or self._gives_up())
+            run.wait(
+                lambda: run.is_resting(seconds) and not self._differences() or self._gives_up()
+            )
         except Stuck as stuck:
             return self._problem(stuck)
         if not run.is_step_done:
