@@ -9,7 +9,8 @@
 
 `podling_api` is an in-memory cluster for one test alone, forked from one that `podling_prepare` has
 set up. `podling_cluster` has real pods, and is one cluster for the whole run, or one per
-pytest-xdist worker. `podling_namespace` is a new namespace in it.
+pytest-xdist worker. `podling_namespace` is a new namespace in it. `podling_kubeconfig` makes the
+test's cluster the one that client libraries and subprocesses find by themselves.
 
 A test that breaks its cluster asks for its own:
 
@@ -47,6 +48,8 @@ if TYPE_CHECKING:
 REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
 """A failed test's report describes the first of these fixtures that it has."""
 _RECORDINGS: "pytest.StashKey[dict[str, Recording | Exception]]" = pytest.StashKey()
+_IMPLIED: "pytest.StashKey[dict[str, Any]]" = pytest.StashKey()
+"""The fixture that `podling_kubeconfig` uses, which the test need not have named."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -165,6 +168,22 @@ def podling_api(
         yield cluster
 
 
+@pytest.fixture
+def podling_kubeconfig(
+    request: pytest.FixtureRequest, podling_kubernetes_version: str | None
+) -> Iterator[str]:
+    """Points $KUBECONFIG and the client libraries at the test's cluster, and is that file's path.
+
+    The cluster is that of the test's other fixture, or else `podling_api`.
+    """
+    name = next((each for each in REPORTED if each in request.fixturenames), "podling_api")
+    request.node.stash[_IMPLIED] = {name: (cluster := request.getfixturevalue(name))}
+    from podling.testing import default_cluster
+
+    with default_cluster.using(environment := cluster.environment()):
+        yield environment["KUBECONFIG"]
+
+
 def _timelines(config: pytest.Config) -> Path | None:
     """Return the directory for timelines, if they are wanted."""
     if given := config.getoption("podling_timeline"):
@@ -206,14 +225,14 @@ def _export_timelines(item: pytest.Item, directory: Path) -> Iterator[str]:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    """Add the Events, unready pods and logs of a failed test's namespace to its report."""
+    """Add the logs of a failed test's operators and pods, and its Events, to its report."""
     report = (yield).get_result()
     if not report.failed or report.when == "teardown":
         return
     directory = _timelines(item.config)
     if directory and (paths := "\n".join(_export_timelines(item, directory))):
         report.sections.append(("Podling: timeline", paths))
-    fixtures = getattr(item, "funcargs", None) or {}
+    fixtures = item.stash.get(_IMPLIED, {}) | (getattr(item, "funcargs", None) or {})
     name = next((each for each in REPORTED if fixtures.get(each) is not None), None)
     if name is not None:
         # The test may have removed its cluster, and a project may have overridden the fixture.

@@ -1,7 +1,5 @@
 """Runs each test against both variants of the operator, on a cluster of its own."""
 
-import os
-import subprocess
 import sys
 from pathlib import Path
 
@@ -10,34 +8,17 @@ import pytest
 HERE = Path(__file__).parent
 
 
-class Operator:
-    """The operator's process, which runs as its ServiceAccount."""
-
-    user = "system:serviceaccount:default:site-operator"
-
-    def __init__(self, variant, kubeconfig):
-        self._command = [sys.executable, str(HERE / f"{variant}.py")]
-        self._environment = os.environ | {"KUBECONFIG": str(kubeconfig)}
-
-    def start(self):
-        self._process = subprocess.Popen(self._command, env=self._environment)
-
-    def kill(self):
-        self._process.kill()
-        self._process.wait()
-
-
 @pytest.fixture(scope="session")
 def podling_prepare():
     return lambda cluster: cluster.apply(HERE / "manifests.yaml")
 
 
 @pytest.fixture(params=["buggy", "fixed"])
-def operator(request, podling_api):
-    running = Operator(request.param, podling_api.kubeconfig_for("site-operator"))
-    running.start()
-    yield running
-    running.kill()
+def operator(request, podling_api, podling_kubeconfig):
+    """The running operator. Through `podling_kubeconfig`, any client finds the same cluster."""
+    command = [sys.executable, HERE / f"{request.param}.py"]
+    with podling_api.operator(command, service_account="default/site-operator") as running:
+        yield running
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ def test_a_lost_response_creates_nothing_twice(podling_api, operator, create_sit
 
 @pytest.mark.parametrize("writes", [1, 2])
 def test_a_restart_after_any_write_leaks_nothing(podling_api, operator, create_site, writes):
-    with podling_api.faults.cut_off(user=operator.user, after=writes) as rule:
+    with podling_api.faults.cut_off(user=operator.username, after=writes) as rule:
         create_site("shop", wait=False)
         rule.wait_until_fired()
         operator.kill()
@@ -40,8 +40,8 @@ def test_it_works_with_the_suggested_roles(podling_api, operator, create_site):
 
     use("first")
     operator.kill()
-    podling_api.apply(podling_api.rbac.suggest(operator.user).yaml)
+    podling_api.apply(podling_api.rbac.suggest(operator.username).yaml)
     podling_api.delete("clusterrolebinding/site-operator")
     operator.start()
     use("second")
-    assert podling_api.rbac.suggest(operator.user).warnings == []
+    assert podling_api.rbac.suggest(operator.username).warnings == []

@@ -83,6 +83,11 @@ class Layout:
         return self.root / "kubeconfig"
 
     @property
+    def fork(self) -> Path:
+        """The file that only a test's fork has, with its URL and its parent's directory."""
+        return self.root / "fork.json"
+
+    @property
     def roster(self) -> Path:
         return self.root / "machines.json"
 

@@ -41,6 +41,11 @@ def reported(what: Callable[[], str], say: Callable[[str], None]) -> Iterator[No
         thread.join()
 
 
+def _now() -> float:
+    """A test may have stopped `time.monotonic` with freezegun, which leaves this clock alone."""
+    return time.clock_gettime(time.CLOCK_MONOTONIC)
+
+
 class Deadline:
     """One timeout, in seconds from now, for everything that a command waits for.
 
@@ -50,19 +55,19 @@ class Deadline:
     def __init__(self, seconds: float, say: Callable[[str], None] | None = None) -> None:
         self._seconds = seconds
         self._say = say
-        self._end = time.monotonic() + seconds
+        self._end = _now() + seconds
 
     @property
     def remaining(self) -> float:
         """The seconds that are left; 0 after the deadline."""
-        return max(0.0, self._end - time.monotonic())
+        return max(0.0, self._end - _now())
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
         """Do not count the time that the block takes."""
         remaining = self.remaining
         yield
-        self._end = time.monotonic() + remaining
+        self._end = _now() + remaining
 
     def wait_for(
         self,

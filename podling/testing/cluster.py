@@ -22,6 +22,7 @@ from podling.testing.handle import ClusterHandle
 from podling.testing.handle import ClusterNamespace as ClusterNamespace
 from podling.testing.handle import KubectlError as KubectlError
 from podling.testing.manifests import ManifestError as ManifestError
+from podling.testing.objects import KubeconfigPath
 from podling.testing.objects import WaitError as WaitError
 from podling.testing.served_kinds import UnknownKind as UnknownKind
 
@@ -51,7 +52,7 @@ class TestCluster(ClusterHandle):
     @property
     def kubeconfig(self) -> Path:
         """The path of the administrator's kubeconfig, which works with any client."""
-        return self.launcher.layout.kubeconfig
+        return KubeconfigPath(self.launcher.layout.kubeconfig)
 
     @functools.cached_property
     def api(self) -> AdminClient:

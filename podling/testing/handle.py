@@ -30,7 +30,7 @@ from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.testing.clock import Clock
-from podling.testing.objects import POLL_SECONDS, ObjectHelpers
+from podling.testing.objects import POLL_SECONDS, KubeconfigPath, ObjectHelpers
 from podling.testing.operators import Operator
 from podling.testing.other_clusters import VARIABLES
 from podling.testing.pods import Pods
@@ -135,6 +135,8 @@ class ClusterHandle(ObjectHelpers):
         try:
             fork.directory.mkdir(mode=0o700)
             write_private(fork.kubeconfig, json.dumps(created["kubeconfig"]))
+            origin = {"server": created["server"], "root": str(self._layout.root)}
+            write_private(Layout(fork.directory).fork, json.dumps(origin))
             yield fork
         finally:
             with contextlib.suppress(errors.NotFound):  # The test may have ended it.
@@ -168,7 +170,7 @@ class ClusterHandle(ObjectHelpers):
         """Run the real kubectl and return its standard output. Raises KubectlError."""
         done = subprocess.run(
             self.kubectl_command(*arguments),
-            env=self.kubectl_environment(),
+            env=self.environment(),
             input=stdin,
             capture_output=True,
             text=True,
@@ -221,7 +223,7 @@ class ClusterFork(ClusterHandle):
 
     @property
     def kubeconfig(self) -> Path:
-        return self._directory / "kubeconfig"
+        return KubeconfigPath(self._directory / "kubeconfig")
 
     @property
     def api(self) -> AdminClient:

@@ -1,16 +1,25 @@
-"""Reads the objects of manifests: files, directories, YAML or JSON text, and dicts."""
+"""Reads the objects of manifests: files, directories, YAML or JSON text, dicts and models."""
 
+import datetime
 import os
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 from podling.aiokit import user_paths
+from podling.kube import kinds
 from podling.kube.encoding import config_files, strict_yaml
 from podling.kube.objects.meta import Object
 
-Source = str | Path | Mapping[str, Any]
+
+class Model(Protocol):
+    """An object of a client library, such as the official client's `V1ConfigMap`."""
+
+    def to_dict(self) -> Any: ...
+
+
+Source = str | Path | Mapping[str, Any] | Model
 
 SUFFIXES = (".yaml", ".yml", ".json")
 FIRST = ("CustomResourceDefinition", "Namespace")
@@ -30,12 +39,40 @@ def read(*sources: Source) -> list[Object]:
 
 def _objects(source: Source) -> Iterator[Object]:
     if isinstance(source, Mapping):
-        yield from _items(source, "the object")
+        yield from _items(_plain(source), "the object")
+    elif hasattr(source, "to_dict"):
+        name = type(source).__name__
+        yield from _items(_type_of_model(name) | _plain(source), f"the {name}")
+    elif not isinstance(source, str | os.PathLike):
+        raise ManifestError(
+            f"a {type(source).__name__} is no manifest: pass paths, YAML text, dicts or the models "
+            "of a client library, each as an argument of its own"
+        )
     elif isinstance(source, str) and ("\n" in source or source.lstrip().startswith("{")):
         yield from _documents(source, "the text")
     else:
         for file in _files(user_paths.beside(Path(), os.fspath(source))):
             yield from _documents(config_files.decode(file.read_bytes()), str(file))
+
+
+def _plain(value: Any) -> Any:
+    """Return a value with the models in it as dicts."""
+    if names := getattr(type(value), "attribute_map", None):  # Its `to_dict` has Python's names.
+        fields = {key: getattr(value, name) for name, key in names.items()}
+        return {key: _plain(each) for key, each in fields.items() if each is not None}
+    if isinstance(value, Mapping):
+        return {key: _plain(each) for key, each in value.items()}
+    if isinstance(value, list | tuple):
+        return [_plain(each) for each in value]
+    if isinstance(value, datetime.datetime):
+        return value.isoformat()
+    return value.to_dict() if hasattr(value, "to_dict") else value
+
+
+def _type_of_model(name: str) -> Object:
+    """Return the apiVersion and kind that a name such as `V1ConfigMap` stands for, if any."""
+    found = (each for each in kinds.BUILT_IN if f"{each.version.capitalize()}{each.kind}" == name)
+    return next(({"apiVersion": each.api_version, "kind": each.kind} for each in found), {})
 
 
 def _files(path: Path) -> list[Path]:

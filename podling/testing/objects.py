@@ -4,7 +4,7 @@ import contextlib
 import json
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PosixPath
 from typing import Any
 from urllib.parse import urlencode
 
@@ -24,9 +24,22 @@ WAIT_SECONDS = 30.0
 POLL_SECONDS = 0.02
 TOKEN_SECONDS = 365 * 24 * 3600
 MANAGER = "podling-test"
+INSTEAD_OF_READY = {
+    ("apps/v1", "Deployment"): '"Available"',
+    ("apps/v1", "StatefulSet"): 'a function of its status["readyReplicas"]',
+    ("apps/v1", "DaemonSet"): 'a function of its status["numberReady"]',
+    ("batch/v1", "Job"): '"Complete"',
+}
 
 #: A condition's type, such as `Ready` or `Ready=False`, or a function of the object.
 Condition = str | Callable[[Object], object]
+
+
+class KubeconfigPath(PosixPath):
+    """A path that the official client's `load_kube_config` accepts, though it expects a string."""
+
+    def split(self, separator: str) -> list[str]:
+        return [str(self)]
 
 
 class WaitError(AssertionError):
@@ -76,7 +89,7 @@ class ObjectHelpers(ABC):
         return "default"
 
     def apply(self, *sources: manifests.Source, namespace: str = "") -> list[Object]:
-        """Apply files, directories, YAML text or dicts, and return the stored objects.
+        """Apply files, directories, YAML text, dicts or models, and return the stored objects.
 
         This is a server-side apply. It waits until CRDs are served and new namespaces are usable.
         """
@@ -124,8 +137,18 @@ class ObjectHelpers(ABC):
         wanted = "to exist" if condition is bool else "to meet the condition"
         wanted = f"to be {condition}" if isinstance(condition, str) else wanted
         path = self._path(reference, namespace)
+        if isinstance(condition, str):
+            condition = condition.removeprefix("condition=")  # as `kubectl wait` takes it
+
+        def is_done(obj: Object | None) -> bool:
+            if _meets(obj, condition):
+                return True
+            if obj and condition == "Ready" and (better := _instead_of_ready(obj)):
+                raise WaitError(f"a {obj['kind']} has no condition Ready: wait for {better}")
+            return False
+
         found = self._wait(
-            path, lambda obj: _meets(obj, condition), timeout, f"{reference} {wanted}"
+            path, is_done, timeout, f"{reference} {wanted}", lambda obj: _why_not(obj, condition)
         )
         assert found is not None
         return found
@@ -206,7 +229,7 @@ class ObjectHelpers(ABC):
         for entry in content["contexts"]:
             entry["context"] |= {"user": content["users"][0]["name"], "namespace": namespace}
         write_private(file, json.dumps(content))
-        return file
+        return KubeconfigPath(file)
 
     def _get(self, path: str) -> Object:
         return dict(self.api.request("GET", path))
@@ -253,7 +276,12 @@ class ObjectHelpers(ABC):
             operator.check()
 
     def _wait(
-        self, path: str, is_done: Callable[[Object | None], object], seconds: float, what: str
+        self,
+        path: str,
+        is_done: Callable[[Object | None], object],
+        seconds: float,
+        what: str,
+        why_not: Callable[[Object], str] = lambda _: "",
     ) -> Object | None:
         last: Object | None = None
 
@@ -269,7 +297,9 @@ class ObjectHelpers(ABC):
         try:
             Deadline(seconds).wait_for(look, lambda: what, POLL_SECONDS)
         except WaitTimeout:
-            state = "It does not exist." if last is None else reports.of_object(self.api, last)
+            state = "It does not exist."
+            if last is not None:
+                state = f"{why_not(last)}\n\n{reports.of_object(self.api, last)}".lstrip()
             raise WaitError(
                 f"timed out after {seconds:g} s waiting for {what}\n\n{state}"
             ) from None
@@ -303,6 +333,26 @@ def _meets(obj: Object | None, condition: Condition) -> bool:
     # A condition from before the latest change of the spec says nothing about that change.
     observed = found.get("observedGeneration", obj["status"].get("observedGeneration"))
     return not isinstance(observed, int) or observed >= obj["metadata"].get("generation", 0)
+
+
+def _why_not(obj: Object, condition: Condition) -> str:
+    """Return what a mistyped condition would need to be told."""
+    if isinstance(condition, str):
+        found = (obj.get("status") or {}).get("conditions") or ()
+        names = ", ".join(f"{each.get('type')}={each.get('status')}" for each in found)
+        return f"Its conditions are {names}." if names else "It has no conditions."
+    try:
+        condition(obj)
+    except LookupError as error:
+        return f"The condition raises {error!r}."
+    return ""
+
+
+def _instead_of_ready(obj: Object) -> str:
+    """Return what to wait for, if this is a built-in workload without the condition Ready."""
+    if conditions.of(obj, "Ready"):
+        return ""
+    return INSTEAD_OF_READY.get((obj["apiVersion"], obj["kind"]), "")
 
 
 def _target_port(service: Object, pod: Object, port: int) -> int:

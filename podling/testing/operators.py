@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Self
 from urllib.parse import urlencode
 
 from podling.aiokit import ids
-from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.portable import LOCALHOST
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.state import cluster_file
@@ -118,8 +117,9 @@ class Operator:
             raise OperatorError("the operator is already running: use restart()")
         self.kill()  # Its children may have outlived it.
         self._directory.mkdir(mode=0o700, exist_ok=True)
-        layout = self._cluster._layout
-        signer = Authority.load(layout.certificate("ca"), layout.key("ca"), system_wall_clock)
+        files = self._cluster._layout.certificate("ca"), self._cluster._layout.key("ca")
+        # Certificates are dated like their CA, since a test may have changed this process's time.
+        signer = Authority.load(*files, lambda: files[0].stat().st_mtime)
         kubeconfig = str(self._write_kubeconfig(signer))
         environment = self._cluster.environment()
         environment |= {"KUBECONFIG": kubeconfig, "PYTHONUNBUFFERED": "1"}

@@ -1,4 +1,4 @@
-# What the webhooks of go/greeter look after. The test fills in the URL and the CA bundle.
+# What the webhooks of go/greeter look after.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -11,7 +11,7 @@ spec:
     strategy: Webhook
     webhook:
       conversionReviewVersions: [v1]
-      clientConfig: {url: $URL/convert, caBundle: $BUNDLE}
+      clientConfig: {service: {namespace: default, name: greeter, path: /convert}}
   versions:
     - name: v1
       served: true
@@ -37,7 +37,7 @@ webhooks:
   - name: maddress-v1.kb.io
     admissionReviewVersions: [v1]
     sideEffects: None
-    clientConfig: {url: $URL/mutate-test-podling-dev-v1-address, caBundle: $BUNDLE}
+    clientConfig: {service: {namespace: default, name: greeter, path: /mutate-test-podling-dev-v1-address}}
     rules:
       - {apiGroups: [test.podling.dev], apiVersions: [v1], resources: [addresses], operations: [CREATE, UPDATE]}
 ---
@@ -49,6 +49,6 @@ webhooks:
   - name: vaddress-v1.kb.io
     admissionReviewVersions: [v1]
     sideEffects: None
-    clientConfig: {url: $URL/validate-test-podling-dev-v1-address, caBundle: $BUNDLE}
+    clientConfig: {service: {namespace: default, name: greeter, path: /validate-test-podling-dev-v1-address}}
     rules:
       - {apiGroups: [test.podling.dev], apiVersions: [v1], resources: [addresses], operations: ["*"]}

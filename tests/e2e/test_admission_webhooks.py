@@ -1,14 +1,8 @@
 """The admission webhooks of real operators, and a webhook that runs in the cluster."""
 
 import base64
-import contextlib
 import json
-import shutil
-import socket
-import string
-import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -16,10 +10,9 @@ import pytest
 from podling.cluster.identity.certificates import Subject
 from podling.testing.cluster import ClusterNamespace, KubectlError
 from tests.controlplane.apiserver.admission.dynamic.hooks import rule
-from tests.controlplane.apiserver.server import HOST, Certificates
+from tests.controlplane.apiserver.server import Certificates
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
-from tests.ports import free_ports
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.e2e
@@ -42,16 +35,6 @@ server = http.server.HTTPServer((os.environ["POD_IP"], 9443), Handler)
 server.socket = context.wrap_socket(server.socket, server_side=True)
 server.serve_forever()
 """
-
-
-@contextlib.contextmanager
-def running(namespace: ClusterNamespace, *command: object, **variables: str) -> Iterator[None]:
-    environment = namespace.cluster.kubectl_environment() | variables
-    with subprocess.Popen(list(map(str, command)), env=environment) as operator:
-        try:
-            yield
-        finally:
-            operator.terminate()
 
 
 def refusal(namespace: ClusterNamespace, obj: dict) -> str:
@@ -85,7 +68,7 @@ def test_a_kopf_operator_defaults_and_validates(
     namespace.kubectl("apply", "-f", str(HERE / "greetings.yaml"))
     namespace.kubectl("wait", "--for=condition=Established", "crd/greetings.test.podling.dev")
     command = kopf, "run", "--standalone", f"--namespace={namespace.name}", HERE / "gatekeeper.py"
-    with running(namespace, *command, CERTIFICATES=str(tmp_path)):
+    with namespace.operator(command, env={"CERTIFICATES": str(tmp_path)}):
         for phase in ("mutating", "validating"):
             configuration = f"{phase}webhookconfiguration/gatekeeper.test.podling.dev"
             for condition in ("create", "jsonpath={.webhooks[0].rules[0]}"):
@@ -99,22 +82,13 @@ def test_a_kopf_operator_defaults_and_validates(
 @pytest.mark.foreign("operator")
 @pytest.mark.podling(fresh=True, replicas=1, nodes=0)
 def test_a_controller_runtime_operator_defaults_validates_and_converts(
-    podling_namespace: ClusterNamespace, tmp_path: Path
+    podling_namespace: ClusterNamespace,
 ) -> None:
-    kubectl, certificates, [port] = podling_namespace.kubectl, Certificates(tmp_path), free_ports(1)
-    for suffix in ("crt", "key"):
-        shutil.copy(tmp_path / f"server.{suffix}", tmp_path / f"tls.{suffix}")
-    template = string.Template((HERE / "addresses.yaml").read_text())
-    manifests = template.substitute(URL=f"https://{HOST}:{port}", BUNDLE=bundle(certificates))
-    kubectl("apply", "-f", str(HERE / "greetings.yaml"), "-f", "-", stdin=manifests)
-    kubectl("wait", "--for=condition=Established", "crd", "--all")
-
-    def listens() -> bool:
-        with socket.create_connection((HOST, port)):
-            return True
-
-    with running(podling_namespace, go_program("greeter"), podling_namespace.name, tmp_path, port):
-        eventually(listens, 60, lambda: "the webhook server")
+    kubectl = podling_namespace.kubectl
+    podling_namespace.apply(HERE / "greetings.yaml", HERE / "addresses.yaml")
+    # Without a directory, it looks for its certificate where controller-runtime does by default.
+    command = [go_program("greeter"), podling_namespace.name, "", "{port}"]
+    with podling_namespace.operator(command, webhook_port="{port}"):
         for name, version, fields in (("a", "v1", {"host": "a"}), ("b", "v2", {"hostPort": "b:"})):
             kind = {"apiVersion": f"test.podling.dev/{version}", "kind": "Address"}
             body = json.dumps({**kind, "metadata": {"name": name}, **fields})

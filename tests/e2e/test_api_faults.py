@@ -1,8 +1,6 @@
 """Fault rules and role suggestions with real replicas and real clients."""
 
 import json
-import os
-import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
@@ -144,31 +142,23 @@ def test_an_operator_recovers_from_each_fault(
         lambda: faults.expire(**once),
         lambda: faults.stale(lag=0.3, resource="greetings"),
     ]
-    with subprocess.Popen(command("default"), env=podling_api.kubectl_environment()) as operator:
-        try:
-            for number, set_rule in enumerate(rules):
-                with set_rule() as rule:
-                    greet(f"guest-{number}")
-                    rule.wait_until_fired(timeout=50)
-                    answered(f"guest-{number}")
-        finally:
-            operator.kill()
+    with podling_api.operator(command("default")):
+        for number, set_rule in enumerate(rules):
+            with set_rule() as rule:
+                greet(f"guest-{number}")
+                rule.wait_until_fired(timeout=50)
+                answered(f"guest-{number}")
 
 
 @pytest.mark.foreign("operator")
 def test_a_go_operator_works_with_only_the_suggested_roles(podling_api: ClusterHandle) -> None:
-    environment = os.environ | {"KUBECONFIG": str(podling_api.kubeconfig_for("default"))}
-
     def live_through_a_greeting() -> None:
-        with subprocess.Popen(controller_runtime("default"), env=environment) as operator:
-            try:
-                podling_api.apply(GREETING)
-                podling_api.wait_for("greeting/a", lambda obj: "answer" in obj.get("status", {}))
-                podling_api.delete("greeting/a")
-                podling_api.wait_for_deletion("greeting/a")
-            finally:
-                operator.kill()
-        podling_api.kubectl("delete", "leases", "--all")
+        with podling_api.operator(controller_runtime("default"), service_account="default") as one:
+            podling_api.apply(GREETING)
+            podling_api.wait_for("greeting/a", lambda obj: "answer" in obj.get("status", {}))
+            podling_api.delete("greeting/a")
+            podling_api.wait_for_deletion("greeting/a")
+        one.release_leases()
 
     podling_api.apply(Path(__file__).with_name("greetings.yaml"))
     podling_api.kubectl(*GRANT_EVERYTHING)

@@ -1,13 +1,14 @@
 """The helpers of clusters and namespaces: apply, wait, logs, kubeconfigs and port-forwards."""
 
 import subprocess
+import time
 import urllib.request
 
 import pytest
 
 from podling.cluster.clients.api_client import ProbeError
 from podling.kube.objects import errors, meta
-from podling.testing.cluster import ManifestError, UnknownKind, WaitError
+from podling.testing import ManifestError, UnknownKind, WaitError
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, pod, workload
 
 pytestmark = pytest.mark.e2e
@@ -72,6 +73,7 @@ def test_applying_again_removes_what_the_manifest_dropped(podling_api):
         ("missing.yaml", ManifestError, "missing.yaml does not exist"),
         ("a: [\n", ManifestError, "the text is not YAML"),
         ("metadata: {name: a}\n", ManifestError, "without apiVersion or kind"),
+        ([GREETING], ManifestError, "a list is no manifest"),
         (GREETING, UnknownKind, "no kind 'Greeting' in version 'example.com/v1'"),
         (config_map(name="a") | {"date": {}}, errors.ApiError, "date"),
     ],
@@ -90,6 +92,40 @@ def test_a_timeout_shows_the_object_and_its_events(podling_api):
         assert part in str(failure.value)
     with pytest.raises(WaitError, match="It does not exist"):
         podling_api.wait_for("pod/other", timeout=0)
+
+
+def test_a_mistyped_condition_is_explained(podling_api):
+    podling_api.apply(workload("Deployment"))
+    podling_api.wait_for("deploy/web", "condition=Available")
+    with pytest.raises(WaitError, match='no condition Ready: wait for "Available"'):
+        podling_api.wait_for("deploy/web", "Ready", timeout=600)
+    with pytest.raises(WaitError, match=r"Its conditions are .*Available=True"):
+        podling_api.wait_for("deploy/web", "Availabel", timeout=0)
+    with pytest.raises(WaitError, match=r"The condition raises KeyError\('stauts'\)"):
+        podling_api.wait_for("deploy/web", lambda found: found["stauts"], timeout=0)
+
+
+def test_a_wait_ends_although_the_test_has_frozen_time(podling_api, monkeypatch):
+    monkeypatch.setattr(time, "monotonic", lambda: 0.0)
+    with pytest.raises(WaitError):
+        podling_api.wait_for("pod/never", timeout=0.05)
+
+
+@pytest.mark.slow
+def test_the_models_of_client_libraries_are_applied(podling_api):
+    from kubernetes.client import V1ConfigMap, V1ObjectMeta
+    from lightkube.models.meta_v1 import ObjectMeta
+    from lightkube.resources.core_v1 import ConfigMap
+
+    official = V1ConfigMap(metadata=V1ObjectMeta(generate_name="a-"), binary_data={"a": "YQ=="})
+    first, second = podling_api.apply(official, ConfigMap(metadata=ObjectMeta(name="b")))
+    assert (first["binaryData"], meta.name(first)[:2]) == ({"a": "YQ=="}, "a-")
+    assert (second["kind"], meta.name(second)) == ("ConfigMap", "b")
+
+
+def test_a_wrong_verb_of_a_fault_is_answered_with_the_right_ones(podling_api):
+    with pytest.raises(errors.BadRequest, match=r"'post'.*; choose from create, delete, "):
+        podling_api.faults.fail(500, verb="post")
 
 
 @pytest.mark.podling(nodes=0, controllers="")
@@ -149,6 +185,7 @@ def test_a_namespace_that_cannot_be_created_raises_the_error_of_earlier_releases
     assert failure.value.status == 503
 
 
+@pytest.mark.slow
 def test_commands_in_the_environment_reach_only_the_test_s_cluster(podling_api, monkeypatch):
     def run(handle, script):
         options = {"env": handle.environment(), "capture_output": True, "text": True}
@@ -160,6 +197,8 @@ def test_commands_in_the_environment_reach_only_the_test_s_cluster(podling_api, 
     assert "production" not in podling_api.environment().values()
     assert run(podling_api, "podling kubectl create configmap here").returncode == 0
     assert podling_api.get("configmap/here")
+    assert run(podling_api, "podling clock advance 1h").returncode == 0
+    assert podling_api.clock.offset()
     assert str(podling_api.directory) in run(podling_api, "podling status").stderr
     with podling_api.namespace() as namespace:
         assert run(namespace, "kubectl create configmap there").returncode == 0

@@ -1,6 +1,5 @@
 """Operators of both great frameworks, each looking after a custom resource."""
 
-import subprocess
 from collections.abc import Callable, Iterator
 from functools import partial
 
@@ -22,13 +21,9 @@ def namespace(
     """A namespace that one of the operators looks after."""
     command: Callable[[str], list[str]] = request.param
     arguments = command(podling_namespace.name)
-    podling_namespace.kubectl("apply", "-f", str(HERE / "greetings.yaml"))
-    crd = "crd/greetings.test.podling.dev"
-    podling_namespace.kubectl("wait", "--for=condition=Established", crd, "--timeout=60s")
-    environment = podling_namespace.cluster.kubectl_environment()
-    with subprocess.Popen(arguments, env=environment) as operator:
+    podling_namespace.apply(HERE / "greetings.yaml")
+    with podling_namespace.operator(arguments):
         yield podling_namespace
-        operator.terminate()
 
 
 def test_an_operator_answers_reports_and_says_farewell(namespace: ClusterNamespace) -> None:

@@ -27,8 +27,15 @@ async def test_a_namespace_is_filled_and_deleted_without_kubectl(
 
 
 FAILING = """
+import pytest
+
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"},
        "spec": {"restartPolicy": "Never", "containers": [{"name": "app", "image": "app"}]}}
+
+@pytest.fixture(autouse=True)
+def operator(podling_api):
+    with podling_api.operator("echo reconciling; kubectl get pods --watch"):
+        yield
 
 def test_it(podling_api):
     podling_api.pods.fail(exit_code=3, logs="no database")
@@ -63,6 +70,7 @@ def test_it(podling_api):
 def test_the_report_of_a_failed_test_has_events_unready_pods_and_logs(tmp_path):
     with inner_pytest(tmp_path, FAILING) as (inner, _):
         report, _ = inner.communicate(timeout=120)
+    assert "The operator's log ends with:\nreconciling\n" in report
     assert "Normal Pod/web Scheduled" in report
     assert "default/web is Failed: app is terminated (Error, 3)" in report
     assert "log of default/web, container app" in report and "\nno database\n" in report

@@ -3,6 +3,7 @@
 `podling.controls.table` has the table of these paths.
 """
 
+import re
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final, TypeVar
 
@@ -53,7 +54,18 @@ def decode(request: ApiRequest, expected: type[T]) -> T:
     try:
         return msgspec.json.decode(request.body or b"{}", type=expected)
     except msgspec.DecodeError as error:
-        raise errors.BadRequest(f"the request body is not valid: {error}") from None
+        text = f"the request body is not valid: {error}{_choices(expected, str(error))}"
+        raise errors.BadRequest(text) from None
+
+
+def _choices(expected: type[object], message: str) -> str:
+    """Return the values of the field that `message` is about, since msgspec does not name them."""
+    if about := re.search(r"^Invalid enum value .* - at `\$\.(\w+)(\[\d+\])?`$", message):
+        _, types = msgspec.json.schema_components([expected])
+        field = types.get(expected.__name__, {}).get("properties", {}).get(about[1], {})
+        if values := field.get("items", field).get("enum"):
+            return f"; choose from {', '.join(values)}"
+    return ""
 
 
 def not_found(text: str) -> errors.ApiError:

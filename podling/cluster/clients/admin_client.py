@@ -3,6 +3,7 @@
 import http.client
 import json
 import ssl
+from pathlib import Path
 from typing import Any, Self
 from urllib.parse import urlsplit
 
@@ -35,6 +36,9 @@ class AdminClient:
     @classmethod
     def of(cls, layout: Layout) -> Self:
         """Return the client of the cluster in `layout`. Raises LauncherError if there is none."""
+        if layout.fork.exists():
+            fork = json.loads(layout.fork.read_bytes())
+            return cls(fork["server"], ApiProbe.of(Layout(Path(fork["root"]))).tls, one_server=True)
         cluster = cluster_file.load(layout.cluster_file)
         one_server = cluster.machine is None and len(cluster.replicas) <= 1
         return cls(cluster.api_url, ApiProbe.of(layout).tls, one_server=one_server)
