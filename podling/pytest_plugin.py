@@ -33,13 +33,15 @@ nothing but pytest until a fixture is used.
 
 import contextlib
 import os
-from collections.abc import Generator, Iterator
+import shlex
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 if TYPE_CHECKING:
+    from podling.explore.results import Report
     from podling.testing.cluster import ClusterNamespace, TestCluster
     from podling.testing.clusters import Clusters, Prepare
     from podling.testing.handle import ClusterFork
@@ -59,6 +61,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "Versions of Kubernetes to run each test on, such as 1.31,1.34 (default: the newest)."
     parser.getgroup("podling").addoption("--podling-versions", metavar="VERSION,...", help=text)
     parser.addini("podling_versions", text, type="args")
+    group = parser.getgroup("podling")
+    text = "ID or pattern of the schedules that podling_explore tries (default: all). Repeatable."
+    group.addoption("--podling-only", action="append", metavar="SCHEDULE", help=text)
+    text = "Time without a change after which podling_explore takes a wrong state as final."
+    group.addoption("--podling-patience", type=float, metavar="SECONDS", help=text)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -182,6 +189,37 @@ def podling_kubeconfig(
 
     with default_cluster.using(environment := cluster.environment()):
         yield environment["KUBECONFIG"]
+
+
+@pytest.fixture
+def podling_explore(
+    request: pytest.FixtureRequest, podling_api: "ClusterFork", podling_kubeconfig: str
+) -> "Callable[..., Report]":
+    """A function that explores an operator in forks of `podling_api`, and fails for any finding.
+
+    Its arguments are those of `Scenario`: the operator's command, the steps, and options.
+    """
+    from podling.aiokit.clock import system_wall_clock
+    from podling.explore import formats
+    from podling.explore.explorer import Explorer
+    from podling.explore.scenario import Scenario
+
+    def repeat(schedule: str, patience: float | None) -> str:
+        longer = [f"--podling-patience={patience:.0f}"] if patience else []
+        return shlex.join(["pytest", request.node.nodeid, f"--podling-only={schedule}", *longer])
+
+    def explore(*arguments: Any, **options: Any) -> "Report":
+        for name in ("only", "patience"):
+            if given := request.config.getoption(f"podling_{name}"):
+                options[name] = given
+        scenario = Scenario(*arguments, **options)
+        explorer = Explorer(scenario, _timelines(request.config), repeat, system_wall_clock)
+        if (report := explorer.explore(podling_api)).status:
+            pytest.fail(formats.as_text(report), pytrace=False)
+        print(formats.as_text(report))  # noqa: T201 - `pytest -rP` shows races and skipped schedules
+        return report
+
+    return explore
 
 
 def _timelines(config: pytest.Config) -> Path | None:

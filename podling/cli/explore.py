@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from podling.aiokit.clock import system_wall_clock
 from podling.cli import progress
 from podling.cli.options import duration, output_format
 from podling.cli.value_types import UserPath
@@ -130,7 +131,7 @@ def explore(
     The exit status is 0 for no findings, 1 for findings, and 2 if the operator could not be judged.
     """
     try:
-        explorer = Explorer(_scenario(file, options), timelines, _repeat)
+        explorer = Explorer(_scenario(file, options), timelines, _repeat, system_wall_clock)
         if junit:
             junit.touch()
     except (ExploreError, OSError) as error:

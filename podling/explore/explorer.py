@@ -3,13 +3,13 @@
 import contextlib
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.explore import preparation, schedules, trials
 from podling.explore.baseline import Baseline, Observation
@@ -37,18 +37,21 @@ Repeat = Callable[[str, float | None], str]
 class Explorer:
     """One exploration, whose runs are threads. `report` and `activity` show how far it has come."""
 
-    def __init__(self, scenario: Scenario, timelines: Path | None, repeat: Repeat) -> None:
+    def __init__(
+        self, scenario: Scenario, timelines: Path | None, repeat: Repeat, clock: WallClock
+    ) -> None:
         self.report = Report(scenario)
         self.activity = "setting up"
         self._scenario = scenario
         self._timelines = timelines
         self._repeat = repeat
+        self._clock = clock
         self._parallel = 1 if str(scenario.webhook_port).isdigit() else scenario.parallel
         self._patience = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
         self._suspects: dict[Schedule, Problem] = {}
         self._stop = threading.Event()
         self._lock = threading.Lock()
-        self._began = time.monotonic()
+        self._began = self._clock()
 
     @property
     def progress(self) -> str:
@@ -67,7 +70,7 @@ class Explorer:
         except (ExploreError, LauncherError, ApiError) as error:
             report.error = str(error)
         finally:
-            report.seconds = time.monotonic() - self._began
+            report.seconds = self._clock() - self._began
         return report
 
     def _learn(self) -> Baseline | None:
@@ -118,7 +121,7 @@ class Explorer:
             raise ExploreError("no schedule could be judged")
 
     def _try(self, baseline: Baseline, schedule: Schedule, *, is_last: bool = False) -> None:
-        if time.monotonic() > self._began + self._scenario.budget:
+        if self._clock() > self._began + self._scenario.budget:
             return
         try:
             with Run(self._parent, self._scenario, self._stop) as run:

@@ -1,11 +1,11 @@
 """A report as text, as JSON and as JUnit XML. Pure."""
 
 import json
-import os
 import re
 import textwrap
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import zip_longest
 from typing import Any
 from xml.etree import ElementTree
 
@@ -150,7 +150,8 @@ def _difference(difference: Difference) -> str:
         return f"{key} is {difference.change}"
     actual, expected = map(_value, (difference.actual, difference.expected))
     # Of long values, show the part in which they begin to differ.
-    start = max(0, len(os.path.commonprefix((actual, expected))) - VALUE_MAX // 2)
+    pairs = enumerate(zip_longest(actual, expected))
+    start = max(0, next((at for at, (a, b) in pairs if a != b), 0) - VALUE_MAX // 2)
     actual, expected = (
         text if len(text) <= VALUE_MAX else f"{'...' * bool(start)}{text[start:][:VALUE_MAX]}..."
         for text in (actual, expected)

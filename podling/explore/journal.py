@@ -57,7 +57,7 @@ class Journal:
         self._changed.clear()
 
     def poll(self) -> tuple[int, bool]:
-        """Read the new writes. Return how many count, and if one is an object's first in the step."""
+        """Return how many new writes count, and whether one is an object's first in this step."""
         count, known = 0, len(self._changed)
         for record in self._trace("writes", self._revision):
             if record["type"] == "write":

@@ -11,7 +11,7 @@ from podling.explore.scenario import Scenario, Step, name_of
 from podling.testing.handle import ClusterFork, ClusterHandle
 
 _HINTS = {
-    "failed calling webhook": "To send the calls of webhooks to the operator, give its webhook port.",
+    "failed calling webhook": "To have webhooks call the operator, name its webhook port.",
     "forbidden": "The operator's ServiceAccount may lack a right.",
 }
 

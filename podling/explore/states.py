@@ -1,6 +1,5 @@
 """Makes the objects of different runs comparable, and compares them. Pure."""
 
-import json
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,12 +13,12 @@ Objects = dict[Key, Fields | None]
 
 _MASKS = {
     "uid": r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
-    "time": r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?|(?<!\w)1[7-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?\b",
+    "time": r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?"
+    r"|(?<!\w)1[7-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?\b",
     "random": r"(?<=kube-api-access-)\w{5}",
 }
 _MASKED = re.compile("|".join(f"(?P<{name}>{pattern})" for name, pattern in _MASKS.items()))
 _WORD = re.compile(r"[^-.:]+")
-_UNIX_TIMES = range(1_700_000_000, 2_000_000_000)
 
 
 @dataclass(slots=True)
@@ -73,8 +72,8 @@ class Masking:
     def _value(self, value: Any) -> Any:
         if isinstance(value, list):
             return [self._value(each) for each in value]
-        if isinstance(value, int | float) and value >= _UNIX_TIMES.start:
-            return "<time>" if _MASKED.fullmatch(json.dumps(value)) else value
+        if isinstance(value, int | float):
+            return "<time>" if _MASKED.fullmatch(str(value)) else value
         return self.text(value) if isinstance(value, str) else value
 
 

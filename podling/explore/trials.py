@@ -114,11 +114,11 @@ class Trial:
         self._excused = touched[step] - touched[step + 1]
 
     def _judge(self, seconds: float) -> Problem | None:
-        """Wait until the expected state has lasted for `seconds`, or until patience is at an end."""
+        """Wait until the expected state has lasted for `seconds`, or patience is at an end."""
         run = self._run
         try:
             run.wait(
-                lambda: run.is_resting(seconds) and not self._differences() or self._gives_up()
+                lambda: (run.is_resting(seconds) and not self._differences()) or self._gives_up()
             )
         except Stuck as stuck:
             return self._problem(stuck)
