@@ -78,7 +78,7 @@ _REPLACED = ("--only", "--junit")
     "--budget",
     type=duration,
     metavar="DURATION",
-    help="Time after which no further schedule is begun (default: 10m).",
+    help="Time after which no further run is begun, apart from the repeats of findings (default: 10m).",
 )
 @click.option(
     "--settle",

@@ -46,7 +46,12 @@ class Baseline:
 
     def differences(self, step: int, state: State) -> list[Difference]:
         """Return how a state differs from the one that was expected after a step."""
-        return self.unexplained(step, states.compare(self._expected[step], state))
+        earlier = self._expected[step].before | (self._expected[step - 1].now if step else {})
+        found = []
+        for each in self.unexplained(step, states.compare(self._expected[step], state)):
+            old = (earlier.get(each.place.key) or {}).get(each.place.path)
+            found.append(each._replace(is_old=old is not None and old == each.actual))
+        return found
 
     def unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
         return [each for each in differences if not self._varies(step, each.place)]

@@ -21,6 +21,7 @@ from podling.explore.schedules import Schedule
 from podling.explore.trials import PATIENCE_MAX, PATIENCE_MIN, Problem, Trial
 from podling.kube.objects.errors import ApiError
 from podling.testing.handle import ClusterHandle
+from podling.testing.operators import OperatorError
 
 REFERENCES = 3
 """Runs without faults. Two could not tell a random value from a race."""
@@ -49,16 +50,19 @@ class Explorer:
         self._parallel = 1 if str(scenario.webhook_port).isdigit() else scenario.parallel
         self._patience = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
         self._suspects: dict[Schedule, Problem] = {}
+        self._reserve = 0.0
+        """The part of the budget that is kept for repeating the suspects."""
+        self._done = self._total = 0
         self._stop = threading.Event()
         self._lock = threading.Lock()
         self._began = self._clock()
 
     @property
     def progress(self) -> str:
-        report, suspects = self.report, len(self._suspects)
-        done = len(report.passed) + len(report.skipped) + suspects
-        counts = f": {done} of {len(report.schedules)} schedules tried, {suspects} differed"
-        return self.activity + counts * bool(report.schedules)
+        text = (
+            f"{self.activity}: {self._done} of {self._total} runs" if self._total else self.activity
+        )
+        return text + f", {len(self._suspects)} differed so far" * bool(self._suspects)
 
     def explore(self, cluster: ClusterHandle) -> Report:
         """Explore in forks of an in-memory cluster. After Ctrl-C, `report` has what is known."""
@@ -67,7 +71,7 @@ class Explorer:
             with preparation.prepared(cluster, self._scenario) as self._parent:
                 if baseline := self._learn():
                     self._try_all(baseline)
-        except (ExploreError, LauncherError, ApiError) as error:
+        except (ExploreError, OperatorError, LauncherError, ApiError) as error:
             report.error = str(error)
         finally:
             report.seconds = self._clock() - self._began
@@ -113,7 +117,7 @@ class Explorer:
         self.activity = "trying faults"
         try:
             self._each(lambda schedule: self._try(baseline, schedule), report.schedules)
-            self.activity = "repeating the runs that differed"
+            self.activity = "confirming"
             self._confirm_all(baseline)
         finally:
             report.races = [(step, each) for (step, _), each in baseline.races.items()]
@@ -121,7 +125,9 @@ class Explorer:
             raise ExploreError("no schedule could be judged")
 
     def _try(self, baseline: Baseline, schedule: Schedule, *, is_last: bool = False) -> None:
-        if self._clock() > self._began + self._scenario.budget:
+        began = self._clock()
+        if began + self._reserve > self._began + self._scenario.budget:
+            self.report.is_out_of_time = True
             return
         try:
             with Run(self._parent, self._scenario, self._stop) as run:
@@ -137,6 +143,7 @@ class Explorer:
             self._patience = max(self._patience, min(PATIENCE_MAX, 1.5 * trial.back_off))
             if problem:
                 self._suspects[schedule] = problem
+                self._reserve = max(self._reserve, self._clock() - began)
             else:
                 self.report.passed.append(schedule)
 
@@ -144,7 +151,7 @@ class Explorer:
         """Repeat a schedule of each group, and beside it run to the same step without a fault."""
         report, groups = self.report, dict[object, list[Schedule]]()
         for schedule in filter(self._suspects.__contains__, report.schedules):
-            groups.setdefault(self._suspects[schedule].signature, []).append(schedule)
+            groups.setdefault(self._suspects[schedule].cause(schedule), []).append(schedule)
         if len(groups) > FINDINGS_MAX:
             report.notes.append(f"Only {FINDINGS_MAX} of {len(groups)} differences were repeated.")
         chosen = list(groups.values())[:FINDINGS_MAX]
@@ -160,7 +167,7 @@ class Explorer:
             problem.differences = baseline.unexplained(problem.step, problem.differences)
             if (control := controls.get(problem.step)) and control.stuck:
                 problem.stuck, problem.differences = None, []
-            if problem.signature:
+            if problem.differences or problem.stuck:
                 self._add(finding)
             else:
                 reason = "a run without the fault has the same difference"
@@ -169,14 +176,15 @@ class Explorer:
     def _add(self, finding: Finding) -> None:
         """Repeats leave out what differed by chance, which may show that two groups are one."""
         for known in self.report.findings:
-            if known.problem.signature == finding.problem.signature:
-                known.schedules += finding.schedules
+            if known.cause == finding.cause:
+                known.schedules |= finding.schedules
                 return
         self.report.findings.append(finding)
 
     def _confirm(self, baseline: Baseline, group: list[Schedule]) -> Finding | None:
         for number, schedule in enumerate(group[:REPEATS_MAX]):
             with contextlib.suppress(Skipped), Run(self._parent, self._scenario, self._stop) as run:
+                run.record()
                 again = Trial(run, baseline, self._patience).attempt(schedule)
                 if problem := again and again.shared_with(self._suspects[schedule]):
                     return self._finding(run, problem, group[number:])
@@ -202,13 +210,17 @@ class Explorer:
         run.crash()  # Or else a hot loop would go on while the timeline is written.
         with self._lock:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        timeline = run.export(
+        timeline = run.record().export(
             self._timelines, group[0].id if group else f"without faults {id(run)}"
         )
         learned = self._patience if self._patience > PATIENCE_MIN else None
         patience = None if self._scenario.patience else learned
         return Finding(
-            problem, group, log, timeline, self._repeat(group[0].id, patience) if group else ""
+            problem,
+            {each: self._suspects[each] for each in group},
+            log,
+            timeline,
+            self._repeat(group[0].id, patience) if group else "",
         )
 
     def _each(self, work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
@@ -217,8 +229,10 @@ class Explorer:
         with ThreadPoolExecutor(self._parallel, "explore") as threads:
             futures = [threads.submit(work, item) for item in items]
             try:
+                self._done, self._total = 0, len(futures)
                 for future in as_completed(futures):
                     future.result()
+                    self._done += 1
             except BaseException:
                 self._stop.set()
                 threads.shutdown(cancel_futures=True)

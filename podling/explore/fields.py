@@ -54,10 +54,11 @@ class Key(NamedTuple):
 
 
 def is_bookkeeping(obj: Object) -> bool:
-    """Whether the object changes all the time, also in a cluster that is at rest."""
+    """Whether the object only records what has happened, or who is alive."""
     key = Key.of(obj)
     annotations = obj["metadata"].get("annotations") or {}
-    return (key.group, key.kind) in _BOOKKEEPING or _LEADER_ANNOTATION in annotations
+    is_own = key == ("ConfigMap", "", "kube-system", "garbage-collector-owner-kinds.v1")
+    return is_own or (key.group, key.kind) in _BOOKKEEPING or _LEADER_ANNOTATION in annotations
 
 
 def is_derived(obj: Object) -> bool:

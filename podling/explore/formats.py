@@ -10,9 +10,11 @@ from typing import Any
 from xml.etree import ElementTree
 
 from podling.explore.fields import dotted
+from podling.explore.journal import DIGEST
 from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
 from podling.explore.states import Difference
+from podling.explore.trials import Problem
 from podling.kube.objects.meta import Object
 
 LISTED_MAX = 10
@@ -72,9 +74,9 @@ def as_json(report: Report) -> Object:
 def as_junit(report: Report) -> bytes:
     """Each schedule is a test case, and so are the runs without faults."""
     failures = {
-        schedule.id if schedule else "without faults": _describe(each, report.scenario)
+        name: _describe(each, report.scenario)
         for each in report.findings
-        for schedule in each.schedules or [None]
+        for name in [schedule.id for schedule in each.schedules] or ["without faults"]
     }
     plain = "error" if report.error else "failed" if "without faults" in failures else "passed"
     cases = [("without faults", "", plain, report.error), *_results(report)]
@@ -113,20 +115,24 @@ def _summary(report: Report) -> str:
         f"{findings or f'{len(report.findings)} findings'}. The operator makes {report.writes} "
         f"writes. Schedules: {results}, in {report.seconds:.0f} s."
     )
-    is_over = counts["untried"] and report.seconds > report.scenario.budget
-    return text + " The time budget ran out." * bool(is_over)
+    return text + " The time budget ran out." * report.is_out_of_time
 
 
 def _describe(finding: Finding, scenario: Scenario) -> str:
-    problem, schedules = finding.problem, finding.schedules
-    differences = list(map(_difference, problem.differences))
-    headline = problem.stuck.summary if problem.stuck else differences[0].partition(" instead")[0]
+    problem, schedules = finding.problem, list(finding.schedules)
+    headline = _headline(problem)
     fault = f"In {scenario.title(schedules[0].step)}, {schedules[0]}." if schedules else ""
-    outcome = [*str(problem.stuck or "").splitlines(), *differences]
+    fault += " The operator never makes it again." * problem.is_unrepeated
+    rest = f", and {problem.seconds_idle:.0f} s without a change" * (problem.seconds_idle >= 1)
+    outcome = [*str(problem.stuck or "").splitlines(), *map(_difference, problem.differences)]
+    others = [
+        schedule.id + f" ({_headline(each)})" * (_headline(each) != headline)
+        for schedule, each in finding.schedules.items()
+    ]
     sections = {
         "Fault": fault or "None is needed.",
-        "Result": f"After {scenario.title(problem.step)}:\n{_listed(outcome)}",
-        "Also by": _listed([each.id for each in schedules[1:]], indent=""),
+        "Result": f"After {scenario.title(problem.step)}{rest}:\n{_listed(outcome)}",
+        "Also by": _listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
         "Repeat": finding.repeat,
         "Timeline": str(finding.timeline or ""),
@@ -139,6 +145,12 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     return "\n".join((headline, *body))
 
 
+def _headline(problem: Problem) -> str:
+    if problem.stuck:
+        return problem.stuck.summary
+    return _difference(problem.differences[0]).partition(" instead of ")[0]
+
+
 def _listed(lines: Sequence[str], indent: str = "  ") -> str:
     rest = [f"... and {len(lines) - LISTED_MAX} more"] if len(lines) > LISTED_MAX else []
     return "\n".join(indent + line for line in (*lines[:LISTED_MAX], *rest))
@@ -148,6 +160,9 @@ def _difference(difference: Difference) -> str:
     key, path = difference.place
     if not path:
         return f"{key} is {difference.change}"
+    verb = "is still" if difference.is_old else "is"
+    if str(difference.actual).startswith(DIGEST) and str(difference.expected).startswith(DIGEST):
+        return f"{key}: {dotted(path)} {verb} {'the old' if difference.is_old else 'another'} value"
     actual, expected = map(_value, (difference.actual, difference.expected))
     # Of long values, show the part in which they begin to differ.
     pairs = enumerate(zip_longest(actual, expected))
@@ -156,7 +171,7 @@ def _difference(difference: Difference) -> str:
         text if len(text) <= VALUE_MAX else f"{'...' * bool(start)}{text[start:][:VALUE_MAX]}..."
         for text in (actual, expected)
     )
-    return f"{key}: {dotted(path)} is {actual} instead of {expected}"
+    return f"{key}: {dotted(path)} {verb} {actual} instead of {expected}"
 
 
 def _value(value: Any) -> str:

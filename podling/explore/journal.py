@@ -17,6 +17,7 @@ from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 SHOWN_MAX = 3
+DIGEST = "<digest "
 
 
 class Request(NamedTuple):
@@ -129,7 +130,7 @@ class Journal:
             secret: Object = self._api.request("GET", kinds.SECRET.path(key.namespace, key.name))
             data = secret.get("data") or {}
             for name, value in data.items():
-                data[name] = f"<digest {hashlib.sha256(value.encode()).hexdigest()[:8]}>"
+                data[name] = f"{DIGEST}{hashlib.sha256(value.encode()).hexdigest()[:8]}>"
             return secret
         return obj
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.05, 0.5
+POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.2, 1.0
 BUSY_WEIGHT = 0.1
 """How much a moment counts in which the operator computes or waits for a CPU. It is not zero, so
 that every wait ends even if the operator spins."""
@@ -27,7 +27,7 @@ class Pace:
     @property
     def interval(self) -> float:
         """Seconds until the next poll."""
-        return min(POLL_SECONDS_MAX, max(POLL_SECONDS_MIN, self.idle / 3))
+        return min(POLL_SECONDS_MAX, max(POLL_SECONDS_MIN, self.idle / 2))
 
     @property
     def is_hot(self) -> bool:

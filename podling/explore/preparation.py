@@ -8,6 +8,9 @@ from podling.explore import actions
 from podling.explore.errors import ExploreError, Stuck
 from podling.explore.run import Run
 from podling.explore.scenario import Scenario, Step, name_of
+from podling.kube import kinds
+from podling.kube.client.discovery import AGGREGATED
+from podling.kube.objects import errors
 from podling.testing.handle import ClusterFork, ClusterHandle
 
 _HINTS = {
@@ -51,7 +54,15 @@ def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:
 
 def _warm_up(parent: ClusterFork) -> None:
     """Have the server load and compute once what each fork would otherwise do again."""
-    parent.faults.rules()
-    for path in ("writers", "writes?last=1"):
-        parent.api.control("GET", path)
-    parent.api.request("GET", "/openapi/v3")
+    api = parent.api
+    for path in ("faults", "writers", "writes?last=1", "rbac/activity?user=nobody"):
+        api.control("GET", path)
+    for path in ("/api", "/apis"):
+        api.request("GET", path, accept=AGGREGATED)
+    definitions = api.request("GET", kinds.CUSTOM_RESOURCE_DEFINITION.path())["items"]
+    groups = {"api", "apis/apps", *(f"apis/{each['spec']['group']}" for each in definitions)}
+    for name, document in api.request("GET", "/openapi/v3")["paths"].items():
+        if name.rpartition("/")[0] in groups:
+            api.request("GET", document["serverRelativeURL"])
+    with contextlib.suppress(errors.NotFound):  # Its controller may be turned off.
+        parent.kubeconfig_for("default")

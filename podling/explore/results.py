@@ -14,12 +14,16 @@ class Finding:
     """A problem that two runs with the same fault had, and a run without it did not."""
 
     problem: Problem
-    schedules: list[Schedule]
-    """All that led to this problem. The first was repeated. None means that no fault is needed."""
+    schedules: dict[Schedule, Problem]
+    """The first was repeated, and the others ended alike. It is empty if no fault is needed."""
     log: str
     timeline: Path | None
     repeat: str = ""
     """The command that runs the first schedule again."""
+
+    @property
+    def cause(self) -> object:
+        return self.problem.cause(next(iter(self.schedules)))
 
 
 @dataclass(slots=True)
@@ -36,6 +40,7 @@ class Report:
     notes: list[str] = field(default_factory=list)
     error: str = ""
     """Why the operator could not be judged."""
+    is_out_of_time: bool = False
     writes: int = 0
     seconds: float = 0.0
 

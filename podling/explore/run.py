@@ -3,7 +3,6 @@
 import contextlib
 import threading
 from collections.abc import Callable
-from pathlib import Path
 from typing import Self
 
 from podling.explore import actions
@@ -48,10 +47,9 @@ class Run:
         self._repeated: str | None = None
         """Why this step is run a second time."""
         self._is_repeat_due = False
+        self._recording: Recording | None = None
         with contextlib.ExitStack() as stack:
             self.cluster = stack.enter_context(parent.fork())
-            self._recording = Recording(self.cluster.api, self.cluster.kubeconfig)
-            stack.callback(self._recording.close)
             self.operator = Operator(
                 self.cluster,
                 scenario.operator,
@@ -78,6 +76,13 @@ class Run:
     @property
     def is_step_done(self) -> bool:
         return not (self._action or self._is_starting or self._is_repeat_due)
+
+    def record(self) -> Recording:
+        """From now on, have the cluster record who writes. That costs a little for each write."""
+        if self._recording is None:
+            self._recording = Recording(self.cluster.api, self.cluster.kubeconfig)
+            self._cleanup.callback(self._recording.close)
+        return self._recording
 
     def begin(self, step: int) -> None:
         """Begin a step, and do not wait for it."""
@@ -113,10 +118,6 @@ class Run:
             if has_ended:
                 self.pace.idle = 0
             self._check_limits()
-
-    def export(self, directory: Path, title: str) -> Path:
-        """Write the timeline of this run, and return its file. Raises LauncherError or OSError."""
-        return self._recording.export(directory, title)
 
     def hanging(self) -> Stuck:
         """Return the error for a step that has had enough time."""

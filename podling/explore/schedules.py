@@ -84,6 +84,11 @@ class Schedule:
         at = (write.verb, write.resource, write.target, write.nth) if write else (self.resource,)
         return ":".join(map(str, (self.step, self.fault, *at))).rstrip(":")
 
+    @property
+    def misses_step(self) -> bool:
+        """Whether the operator sees none of the events of some step."""
+        return self.fault is Fault.OUTAGE or (self.fault is Fault.BROKEN_WATCH and not self.write)
+
     def __str__(self) -> str:
         if self.write:
             return _AT_WRITE[self.fault].format(self.write)

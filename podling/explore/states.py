@@ -140,6 +140,8 @@ class Difference(NamedTuple):
     change: Literal["missing", "left over", "different"]
     expected: Any = None
     actual: Any = None
+    is_old: bool = False
+    """Whether the field still has the value that it had after the step before."""
 
 
 def compare(expected: State, actual: State) -> Iterator[Difference]:

@@ -1,6 +1,6 @@
 """The three kinds of run: to observe the operator, to try a fault, and to control a finding."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from podling.explore import injection
 from podling.explore.baseline import Baseline, Observation
@@ -22,12 +22,15 @@ class Problem:
     step: int
     differences: list[Difference] = field(default_factory=list)
     stuck: Stuck | None = None
+    seconds_idle: float = 0.0
+    is_unrepeated: bool = False
+    """Whether the fault failed a write, and the operator has not made it again."""
 
-    @property
-    def signature(self) -> object:
-        """Equal for problems that probably have one cause."""
-        places = frozenset((each.place, each.change) for each in self.differences)
-        return places or (self.stuck and self.stuck.summary)
+    def cause(self, schedule: Schedule) -> object:
+        """Return a value that is equal for problems which probably have one cause."""
+        kinds = {(key.kind, path, change) for (key, path), change, *_ in self.differences}
+        symptom = frozenset(kinds) or (self.stuck and self.stuck.summary)
+        return symptom, self.is_unrepeated, schedule.misses_step
 
     def shared_with(self, other: "Problem") -> "Problem | None":
         """Return the part of this problem that another run has too."""
@@ -36,12 +39,13 @@ class Problem:
         is_stuck = self.stuck and other.stuck and self.stuck.summary == other.stuck.summary
         if self.step != other.step or not (differences or is_stuck):
             return None
-        return Problem(self.step, differences, self.stuck if is_stuck else None)
+        return replace(self, differences=differences, stuck=self.stuck if is_stuck else None)
 
 
 def observe(run: Run, shift: int) -> list[Observation]:
     """Run all steps without faults. Raises what `Run.wait` raises."""
     seen = []
+    run.record()
     for step in range(len(run.scenario.steps) + 1):
         # Rules take revisions too. An operator that copies resource versions must not find the
         # same ones in each of these runs, or they would be expected under a fault.
@@ -79,12 +83,13 @@ class Trial:
         """Try a schedule. Raises Skipped, also if the run goes wrong before the fault."""
         run, scenario = self._run, self._run.scenario
         self._reach(schedule.step)
+        if schedule.fault in (Fault.ERROR, Fault.CONFLICT):
+            self._failed = schedule
+            run.record()
         try:
             injection.inject(run, schedule)
         except Stuck as stuck:
             return self._problem(stuck)
-        if schedule.fault in (Fault.ERROR, Fault.CONFLICT) and scenario.patience is None:
-            self._failed = schedule
         if run.step > schedule.step:
             self._excuse_uncreated(schedule.step)
         problem = self._judge(scenario.settle)
@@ -124,30 +129,32 @@ class Trial:
             return self._problem(stuck)
         if not run.is_step_done:
             return self._problem(run.hanging())
-        if self._failed and self._has_repeated(self._failed):
+        if self._failed and not self._is_unrepeated():
             self.back_off = run.pace.longest_pause
         return self._problem(None) if self._differences() else None
 
     def _gives_up(self) -> bool:
         run, pace = self._run, self._run.pace
-        patience = max(self._patience, 1.5 * pace.longest_pause if self._failed else 0)
+        patience = run.scenario.patience or max(self._patience, 1.5 * pace.longest_pause)
         if not run.is_step_done:
             patience += 2 * self._baseline.seconds[run.step]
         if pace.idle < patience and (pace.stalled < 2 * patience or not self._differences()):
             return False
         if not (run.is_step_done or run.is_step_running):
             return False  # An operator that is starting has until the step's timeout.
-        if self._failed and not self._has_repeated(self._failed):
+        if run.scenario.patience is None and self._is_unrepeated():
             return pace.idle >= PATIENCE_MAX or pace.stalled >= 2 * PATIENCE_MAX
         return True
 
-    def _has_repeated(self, schedule: Schedule) -> bool:
-        write, run = schedule.write, self._run
-        assert write is not None
-        return sum(map(write.matches, run.journal.requests_of(run.operator.username))) >= write.nth
+    def _is_unrepeated(self) -> bool:
+        if not (write := self._failed and self._failed.write):
+            return False
+        requests = self._run.journal.requests_of(self._run.operator.username)
+        return sum(map(write.matches, requests)) < write.nth
 
     def _problem(self, stuck: Stuck | None) -> Problem:
-        return Problem(self._run.step, self._differences(), stuck)
+        run = self._run
+        return Problem(run.step, self._differences(), stuck, run.pace.idle, self._is_unrepeated())
 
     def _differences(self) -> list[Difference]:
         run, baseline = self._run, self._baseline

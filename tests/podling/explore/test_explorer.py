@@ -1,0 +1,221 @@
+"""Explorations of variants of examples/buggy-operator, through the pytest fixture."""
+
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+EXAMPLE = Path(__file__).parents[3] / "examples/buggy-operator"
+QUICK = {"settle": 1, "patience": 3}
+
+
+def install(cluster):
+    cluster.apply(EXAMPLE / "manifests.yaml")
+
+
+@pytest.fixture(scope="session")
+def podling_prepare():
+    return install
+
+
+def create(cluster):
+    cluster.apply(EXAMPLE / "site.yaml")
+
+
+def move(cluster):
+    cluster.patch("site/shop", {"spec": {"host": "store.example.com"}})
+
+
+async def delete(cluster):
+    cluster.delete("site/shop")
+
+
+@pytest.fixture
+def explore(podling_explore, tmp_path, request, monkeypatch):
+    """A function that explores a program which has `sites` and the corrected `reconcile`."""
+    monkeypatch.setattr(request.config.option, "podling_timeline", str(tmp_path))
+
+    def run(program, steps=(create, delete), **options):
+        head = "import json, os, random, sys, time\nimport sites\nfrom fixed import reconcile\n"
+        (file := tmp_path / "main.py").write_text(head + textwrap.dedent(program))
+        environment = {"PYTHONPATH": str(EXAMPLE)}
+        return podling_explore([sys.executable, file], steps, env=environment, **QUICK | options)
+
+    return run
+
+
+def failure_of(explore, *arguments, **options):
+    with pytest.raises(pytest.fail.Exception) as caught:
+        explore(*arguments, **options)
+    return str(caught.value)
+
+
+def test_a_correct_operator_passes_every_kind_of_fault_despite_its_random_names(explore):
+    report = explore(
+        """
+        def with_worker(site):
+            reconcile(site)
+            path = "/api/v1/namespaces/default/configmaps"
+            if not site.is_deleted and not sites.request("GET", path + "?labelSelector=w")["items"]:
+                metadata = {"name": f"worker-{random.getrandbits(40):x}", "labels": {"w": ""}}
+                sites.request("POST", path, {"metadata": metadata, "data": {"at": str(time.time())}})
+
+        sites.run(with_worker)
+        """,
+        only=["*worker*", "1:conflict:*", "1:stale-watch:sites*", "2:outage", "2:broken-watch"],
+        patience=10,
+    )
+    assert not report.races
+    assert not report.skipped
+    assert len({each.fault for each in report.passed}) == 7
+    assert "1:crash:create:configmaps:default/worker-*:1" in [each.id for each in report.passed]
+
+
+def test_an_operator_that_relies_on_events_is_found_out_by_a_broken_watch(explore):
+    text = failure_of(
+        explore,
+        """
+        while True:
+            for event in sites.call("GET", f"/apis/{sites.API_VERSION}/sites?watch=true"):
+                if event["type"] == "ADDED":
+                    sites.Site("default", "shop").create_route()
+                elif event["type"] == "DELETED":
+                    sites.request("DELETE", f"{sites.ROUTES}/default.shop")
+        """,
+        only=["2:broken-watch", "2:outage"],
+    )
+    assert text.startswith("Finding 1: ConfigMap gateway/default.shop is left over\n")
+    assert "In step 2 (delete), the operator is down, and restarts afterwards." in text
+    assert "Also by:  2:broken-watch\n" in text
+    assert "Repeat:   pytest tests/podling/explore/test_explorer.py::test_an_operator" in text
+
+
+def test_an_operator_that_trusts_its_cache_is_found_out_by_a_stale_watch(explore):
+    text = failure_of(
+        explore,
+        """
+        import threading
+        seen, PATH = [], "/api/v1/namespaces/default/secrets"
+        threading.Thread(target=seen.extend, args=[sites.call("GET", PATH + "?watch=true")]).start()
+
+        def once(site):
+            while not seen:
+                site.create_secret(generateName="shop-")
+                time.sleep(0.7)
+
+        sites.run(once)
+        """,
+        [create],
+        only=["1:stale-watch:secrets"],
+        settle=2,
+    )
+    assert "the operator's watch of secrets lags behind" in text
+    assert "Secret default/shop-* (no. 2) is left over" in text
+
+
+def test_a_write_that_is_never_repeated_is_named_with_the_field_that_it_leaves_old(explore):
+    text = failure_of(
+        explore,
+        """
+        def careless(site):
+            site.create_route()
+            with sites.tolerating(500):
+                sites.request("PATCH", f"{sites.ROUTES}/default.shop", {"data": site.spec})
+
+        sites.run(careless)
+        """,
+        [create, move],
+        only=["2:error:*"],
+    )
+    assert "fails with 500. The operator never makes it again." in text
+    assert 'data.host is still "shop.example.com" instead of "store.example.com"' in text
+
+
+def test_an_operator_that_backs_off_for_long_is_waited_for(explore):
+    program = "sites.RETRY_SECONDS = 12\nsites.run(reconcile)"
+    only = ["1:error:create:secrets*", "1:lost-response:create:secrets*"]
+    assert len(explore(program, [create], only=only, patience=None, parallel=1).passed) == 2
+
+
+def test_a_conflict_comes_with_an_event_and_an_exit_after_a_fault_with_a_restart(explore):
+    program = """
+        for event in sites.call("GET", f"/apis/{sites.API_VERSION}/sites?watch=true"):
+            with sites.tolerating(409):
+                reconcile(sites.Site("default", "shop"))
+        """
+    only = ["1:conflict:*", "1:error:create:secrets*"]
+    assert len(explore(program, [create], only=only, patience=10).passed) == 3
+
+
+def test_a_difference_between_runs_without_faults_is_a_race_and_no_finding(explore, tmp_path):
+    program = f"""
+        try:
+            os.mkdir({str(tmp_path / "first")!r})
+            name = "first"
+        except FileExistsError:
+            name = "later"
+        sites.run(lambda site: site.set_status(secretName=name))
+        """
+    report = explore(program, [create], only=["1:crash:*"])
+    assert [(step, each.place.path) for step, each in report.races] == [
+        (1, ("status", "secretName"))
+    ]
+    assert len(report.passed) == 1
+
+
+def test_an_operator_with_a_fixed_port_runs_alone(explore):
+    program = """
+        import socket
+        server = socket.socket(socket.AF_UNIX)
+        server.bind(sys.argv[0] + ".sock" if sys.platform == "darwin" else "\\0" + sys.argv[0][-90:])
+        sites.run(reconcile)
+        """
+    report = explore(program, [create], only=["1:lost-response:create:secrets*"])
+    assert len(report.passed) == 1
+    assert "the runs took turns" in report.notes[0]
+
+
+def test_the_budget_ends_the_exploration_of_thousands_of_writes(explore):
+    program = """
+        def many(site):
+            if not site.status:
+                for number in range(1000):
+                    with sites.tolerating(409):
+                        sites.request("POST", sites.ROUTES, {"metadata": {"name": f"r{number}"}})
+                site.set_status(secretName="none")
+
+        sites.run(many)
+        """
+    text = failure_of(explore, program, [create], budget=0.1, timeout=300)
+    assert "Could not judge: no schedule could be judged" in text
+    assert "makes 1001 writes. Schedules: 4009 untried" in text
+    assert "The time budget ran out." in text
+
+
+def hang(cluster):
+    cluster.wait_for("site/never", timeout=600)
+
+
+@pytest.mark.parametrize(
+    ("program", "step", "message"),
+    [
+        (
+            "sys.exit('no licence')",
+            create,
+            "exits with status 1\n\nThe operator's log ends with:\nno",
+        ),
+        ("time.sleep(600)", create, "start, the operator never lists or watches anything"),
+        ("sites.run(reconcile)", "echo oops; false", "(echo oops; false), the step fails\noops"),
+        ("sites.run(reconcile)", move, 'sites.example.podling.dev "shop" not found'),
+        ("sites.run(reconcile)", "sleep 600", "step 1 (sleep 600), the step does not end"),
+        ("sites.run(reconcile)", hang, "step 1 (hang), the step does not end"),
+        ("sites.run(print)", create, "the operator has changed no object in any step"),
+    ],
+)
+def test_a_scenario_that_does_not_work_is_not_judged(explore, program, step, message):
+    text = failure_of(explore, program, [step], timeout=4)
+    assert text.startswith("Could not judge: without any fault")
+    assert message in text
