@@ -106,13 +106,14 @@ def podling_kubernetes_version(request: pytest.FixtureRequest) -> str | None:
 
 
 @pytest.fixture(scope="session")
-def podling_clusters() -> "Iterator[Clusters]":
+def podling_clusters(request: pytest.FixtureRequest) -> "Iterator[Clusters]":
     """All clusters of this pytest process; use `podling_cluster` instead."""
     if not hasattr(os, "fork"):
         pytest.fail("Podling does not run on Windows itself: install it in WSL 2", pytrace=False)
     from podling.testing.clusters import Clusters
 
-    clusters = Clusters()
+    names = (getattr(item, "fixturenames", ()) for item in request.session.items)
+    clusters = Clusters(set_kubeconfig=any("podling_kubeconfig" in each for each in names))
     yield clusters
     clusters.close()
 

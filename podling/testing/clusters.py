@@ -17,6 +17,7 @@ from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.launcher.local_cluster import LocalCluster
+from podling.testing import default_cluster
 from podling.testing.cluster import TestCluster
 
 Prepare = Callable[[TestCluster], object]
@@ -25,7 +26,9 @@ Prepare = Callable[[TestCluster], object]
 class Clusters:
     """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, set_kubeconfig: bool = False) -> None:
+        """With `set_kubeconfig`, $KUBECONFIG names a cluster while its `prepare` function runs."""
+        self._sets_kubeconfig = set_kubeconfig
         # Every fork server inherits the read end. The kernel closes the write end when we exit, ...
         self._read, write = os.pipe()
         self._write: int | None = write
@@ -100,14 +103,20 @@ class Clusters:
         try:
             cluster.up(spec)
             if prepare is not None:
-                if inspect.iscoroutine(result := prepare(cluster)):
-                    with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
-                        thread.submit(asyncio.run, result).result()
-                cluster.clock.wait_until_idle()  # Or else each fork would repeat the rest.
+                self._prepare(cluster, prepare)
         except BaseException:
             cluster.remove()
             raise
         return cluster
+
+    def _prepare(self, cluster: TestCluster, prepare: Prepare) -> None:
+        with contextlib.ExitStack() as stack:
+            if self._sets_kubeconfig:
+                stack.enter_context(default_cluster.using(cluster.environment()))
+            if inspect.iscoroutine(result := prepare(cluster)):
+                with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
+                    thread.submit(asyncio.run, result).result()
+        cluster.clock.wait_until_idle()  # Or else each fork would repeat the rest.
 
 
 def _quiet(_: str) -> None:

@@ -29,6 +29,7 @@ class Keeper:
         signal.set_wakeup_fd(wakeup)
         for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, lambda *_: None)
+        signal.pthread_sigmask(signal.SIG_SETMASK, ())  # The parent's thread may have blocked some.
         self._running = os.posix_spawnp(
             command[0],
             command,

@@ -165,7 +165,8 @@ class Operator:
     def kill(self) -> None:
         """End the process and its descendants with SIGKILL, as a crash would."""
         if self._process:
-            self._was_killed |= self._process.status is None
+            # A death that nobody has heard of must still be reported.
+            self._was_killed |= self._is_reported or self._process.status is None
             self._process.kill()
 
     def restart(self) -> None:

@@ -31,6 +31,10 @@ def create(name):
     body = {"metadata": {"name": name, "labels": {"watched": "yes"}}}
     kubernetes.client.CoreV1Api().create_namespaced_config_map("default", body)
 
+@pytest.fixture(scope="session")
+def podling_prepare():
+    return lambda _: create("prepared")
+
 @pytest.mark.parametrize("turn", range(2))
 def test_clients(podling_kubeconfig, podling_api, turn):
     create("without-loading")
@@ -39,7 +43,7 @@ def test_clients(podling_kubeconfig, podling_api, turn):
     kubernetes.config.load_kube_config(podling_api.kubeconfig)
     create("by-path")
     subprocess.run(["kubectl", "create", "configmap", "by-kubectl"], check=True)
-    for name in ("without-loading", "after-loading", "by-path", "by-kubectl"):
+    for name in ("prepared", "without-loading", "after-loading", "by-path", "by-kubectl"):
         assert podling_api.get(f"configmap/{name}")
     assert list(kr8s.get("configmaps", "by-path"))
     assert lightkube.Client().get(ConfigMap, "by-path")

@@ -59,6 +59,7 @@ def test_one_that_does_not_start_fails_with_its_log(podling_api):
     with pytest.raises(OperatorError, match="did not list or watch anything as operator"):
         silent.start()
     assert silent.status == -9
+    podling_api.wait_for("namespace/default")  # Those failures are not reported again.
 
 
 def test_waits_fail_at_once_when_it_has_died(podling_api):

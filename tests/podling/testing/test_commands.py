@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from podling.aiokit.portable import process_states
-from podling.testing import keeper
+from podling.testing import commands, keeper
 from podling.testing.commands import Command, CommandError
 from tests.waiting import eventually
 
@@ -78,6 +78,20 @@ def test_kill_ends_all_descendants_from_any_thread(log):
     assert command.status == -signal.SIGKILL
 
 
+def test_without_linux_it_finds_orphans_by_session_and_others_by_parent(log, tmp_path, monkeypatch):
+    other_system = tmp_path / "other_system.py"
+    other_system.write_text(
+        "import ctypes, runpy, sys; sys.platform = 'darwin'\n"
+        "def no_proc(*_): raise FileNotFoundError\n"
+        f"runpy.run_path({str(commands.KEEPER)!r}, {{'open': no_proc}}, '__main__')"
+    )
+    monkeypatch.setattr(commands, "KEEPER", other_system)
+    script = "setsid sleep 600 & echo $!; bash -mc 'sleep 600 & echo $!' 2>&-; echo $$; wait"
+    with Command(script, os.environ, log):
+        pids = family(log)
+    soon(lambda: not alive(pids))
+
+
 def test_nothing_survives_a_killed_parent(log):
     program = (
         "import os, pathlib, sys; from podling.testing.commands import Command\n"
@@ -88,6 +102,22 @@ def test_nothing_survives_a_killed_parent(log):
         pids = family(log)
         parent.kill()
     soon(lambda: not alive(pids))
+
+
+def test_a_command_that_keeps_forking_and_one_that_is_stopped_are_ended(log):
+    script = "for _ in $(seq 300); do (setsid sleep 600 & echo $!); done & kill -STOP $$"
+    with Command(script, os.environ, log) as command:
+        soon(lambda: len(log.read_text().split()) > 5)
+    assert command.status == -signal.SIGKILL
+    assert not process_states([int(pid) for pid in log.read_text().split()])
+
+
+def test_a_command_whose_keeper_was_killed_counts_as_ended(log):
+    with Command("echo $PPID; exec sleep 600", os.environ, log) as command:
+        soon(command.tail)
+        os.kill(int(command.tail()), signal.SIGKILL)
+        assert ended(command) == -signal.SIGKILL
+    soon(lambda: not alive([command.pid]))
 
 
 def test_a_computing_descendant_is_busy_and_its_time_is_counted(log):

@@ -87,6 +87,15 @@ async def test_options_narrow_and_widen_the_suggestion(cluster):
     assert "no request of 'operator' is recorded" in (await suggested(cluster))["message"]
 
 
+def test_lists_are_counted_for_a_bounded_number_of_users():
+    record = usage.Usage(lambda: 0.0)
+    for number in range(usage.CLIENTS_MAX + 10):
+        record.note(Attributes(User(f"user-{number}"), "list", "", True, "", "pods"), True)
+        record.note(Attributes(OPERATOR, "watch", "", True, "", "pods"), True)
+    assert len(record.lists) == usage.CLIENTS_MAX
+    assert record.lists[OPERATOR.name] == usage.CLIENTS_MAX + 10
+
+
 def test_a_flood_is_bounded_and_does_not_displace_other_clients():
     record = usage.Usage(lambda: 0.0)
     record.note(Attributes(OPERATOR, "get", "/metrics"), True)
