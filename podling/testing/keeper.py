@@ -10,8 +10,13 @@ It starts once for each command, so it imports as little as it can, and nothing 
 import ctypes
 import os
 import select
-import signal
 import sys
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    import signal
+else:  # The public module only adds enums, whose import would take a third of our time.
+    import _signal as signal
 
 PR_SET_CHILD_SUBREAPER = 36
 LOG_BYTES_MAX, LOG_BYTES_KEPT = 64 << 20, 1 << 20

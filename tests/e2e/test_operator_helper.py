@@ -114,6 +114,21 @@ def test_webhooks_reach_each_of_several_operators_and_are_put_back(podling_api):
         assert len({port for ports in threads.map(refusal, range(2)) for port in ports}) == 4
 
 
+@pytest.mark.slow
+@pytest.mark.podling(fresh=True, replicas=1, nodes=0)
+def test_a_webhook_that_something_real_serves_is_left_alone(podling_cluster):
+    metadata = {"name": "guard", "labels": {"kubernetes.io/service-name": "guard"}}
+    head = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": metadata}
+    endpoints = {"addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"]}]}
+    before, _ = podling_cluster.apply(WEBHOOK, head | endpoints)
+    command = [*OPERATOR, "--webhook-port", "{port}"]
+    with podling_cluster.operator(command, webhook_port="{port}") as first:
+        assert podling_cluster.get("validatingwebhookconfiguration/guard") == before
+        second = Operator(podling_cluster, command, webhook_port=first.ports["port"])
+        with pytest.raises(OperatorError, match="another program listens on the webhook port"):
+            second.start()
+
+
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
