@@ -59,6 +59,7 @@ def test_one_that_does_not_start_fails_with_its_log(podling_api):
     with pytest.raises(OperatorError, match="did not list or watch anything as operator"):
         silent.start()
     assert silent.status == -9
+    podling_api.wait_for("namespace/default")  # Those failures are not reported again.
 
 
 def test_waits_fail_at_once_when_it_has_died(podling_api):
@@ -111,6 +112,21 @@ def test_webhooks_reach_each_of_several_operators_and_are_put_back(podling_api):
     before = podling_api.apply(WEBHOOK)[0]["webhooks"]
     with ThreadPoolExecutor(2) as threads:
         assert len({port for ports in threads.map(refusal, range(2)) for port in ports}) == 4
+
+
+@pytest.mark.slow
+@pytest.mark.podling(fresh=True, replicas=1, nodes=0)
+def test_a_webhook_that_something_real_serves_is_left_alone(podling_cluster):
+    metadata = {"name": "guard", "labels": {"kubernetes.io/service-name": "guard"}}
+    head = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": metadata}
+    endpoints = {"addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"]}]}
+    before, _ = podling_cluster.apply(WEBHOOK, head | endpoints)
+    command = [*OPERATOR, "--webhook-port", "{port}"]
+    with podling_cluster.operator(command, webhook_port="{port}") as first:
+        assert podling_cluster.get("validatingwebhookconfiguration/guard") == before
+        second = Operator(podling_cluster, command, webhook_port=first.ports["port"])
+        with pytest.raises(OperatorError, match="another program listens on the webhook port"):
+            second.start()
 
 
 @pytest.mark.parametrize(
