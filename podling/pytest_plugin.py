@@ -33,6 +33,7 @@ nothing but pytest until a fixture is used.
 
 import contextlib
 import os
+import re
 import shlex
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
@@ -205,16 +206,18 @@ def podling_explore(
     from podling.explore.explorer import Explorer
     from podling.explore.scenario import Scenario
 
-    def repeat(schedule: str, patience: float | None) -> str:
-        longer = [f"--podling-patience={patience:.0f}"] if patience else []
-        return shlex.join(["pytest", request.node.nodeid, f"--podling-only={schedule}", *longer])
+    def repeat(schedule: str, patience: float) -> str:
+        options = f"--podling-only={schedule}", f"--podling-patience={patience:.3g}"
+        return shlex.join(["pytest", request.node.nodeid, *options])
 
     def explore(*arguments: Any, **options: Any) -> "Report":
         for name in ("only", "patience"):
             if given := request.config.getoption(f"podling_{name}"):
                 options[name] = given
         scenario = Scenario(*arguments, **options)
-        explorer = Explorer(scenario, _timelines(request.config), repeat, system_wall_clock)
+        if timelines := _timelines(request.config):
+            timelines /= re.sub(r"\W+", "-", request.node.nodeid)[-120:]
+        explorer = Explorer(scenario, timelines, repeat, system_wall_clock)
         if (report := explorer.explore(podling_api)).status:
             pytest.fail(formats.as_text(report), pytrace=False)
         print(formats.as_text(report))  # noqa: T201 - `pytest -rP` shows races and skipped schedules

@@ -22,7 +22,7 @@ from podling.explore.errors import ExploreError
 from podling.explore.explorer import Explorer
 from podling.testing.clusters import Clusters
 
-_REPLACED = ("--only", "--junit")
+_REPLACED = ("--only", "--patience", "--junit")
 """The options that the command which repeats a finding leaves out."""
 
 
@@ -78,7 +78,7 @@ _REPLACED = ("--only", "--junit")
     "--budget",
     type=duration,
     metavar="DURATION",
-    help="Time after which no further run is begun, apart from the repeats of findings (default: 10m).",
+    help="Time after which no further run is begun, except to repeat a finding (default: 10m).",
 )
 @click.option(
     "--settle",
@@ -176,7 +176,7 @@ def _showing(explorer: Explorer) -> contextlib.AbstractContextManager[None]:
     )
 
 
-def _repeat(schedule: str, patience: float | None) -> str:
+def _repeat(schedule: str, patience: float) -> str:
     """Return this command with only one schedule."""
     words = sys.argv[sys.argv.index("explore") + 1 :]
     kept: list[str] = []
@@ -185,5 +185,5 @@ def _repeat(schedule: str, patience: float | None) -> str:
         if words[0].partition("=")[0] not in _REPLACED:
             kept += words[:length]
         words = words[length:]
-    added = ["--only", schedule, *([f"--patience={patience:.0f}s"] if patience else ())]
+    added = ["--only", schedule, f"--patience={patience:.3g}s"]
     return shlex.join(["podling", "explore", *kept, *added, *words])

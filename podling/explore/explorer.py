@@ -17,7 +17,7 @@ from podling.explore.errors import Exited, ExploreError, Restless, Skipped, Stuc
 from podling.explore.results import Finding, Report
 from podling.explore.run import Run
 from podling.explore.scenario import Scenario
-from podling.explore.schedules import Schedule
+from podling.explore.schedules import Fault, Schedule
 from podling.explore.trials import PATIENCE_MAX, PATIENCE_MIN, Problem, Trial
 from podling.kube.objects.errors import ApiError
 from podling.testing.handle import ClusterHandle
@@ -30,9 +30,10 @@ REPEATS_MAX = 2
 FINDINGS_MAX = 20
 LOG_LINES = 12
 
-Item, Result = TypeVar("Item"), TypeVar("Result")
-#: Returns the command that repeats the schedule with an ID, given the patience if that was learned.
-Repeat = Callable[[str, float | None], str]
+Item = TypeVar("Item")
+Result = TypeVar("Result")
+#: Returns the command that repeats the schedule with an ID, with this patience.
+Repeat = Callable[[str, float], str]
 
 
 class Explorer:
@@ -52,9 +53,11 @@ class Explorer:
         self._suspects: dict[Schedule, Problem] = {}
         self._reserve = 0.0
         """The part of the budget that is kept for repeating the suspects."""
+        self._erratic = 0
+        """How many schedules were skipped because their runs went differently each time."""
         self._done = self._total = 0
         self._stop = threading.Event()
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._began = self._clock()
 
     @property
@@ -69,16 +72,17 @@ class Explorer:
         report = self.report
         try:
             with preparation.prepared(cluster, self._scenario) as self._parent:
-                if baseline := self._learn():
-                    self._try_all(baseline)
+                self._try_all(self._learn())
+        except Restless:
+            report.notes.append("No fault was tried, since there is no state to compare with.")
         except (ExploreError, OperatorError, LauncherError, ApiError) as error:
             report.error = str(error)
         finally:
             report.seconds = self._clock() - self._began
         return report
 
-    def _learn(self) -> Baseline | None:
-        """Run without faults. Returns None if that is enough for a finding."""
+    def _learn(self) -> Baseline:
+        """Run without faults. Raises Restless if that is enough for a finding."""
         self.activity = "running the steps without faults"
         try:
             runs = self._each(self._observe, range(REFERENCES))
@@ -91,38 +95,48 @@ class Explorer:
                 "The operator exits beside another copy of itself, so the runs took turns. If it "
                 "listens on a port, write {port} in the place of that port's number."
             )
-        findings = [each for each in runs if isinstance(each, Finding)]
-        observed = [each for each in runs if not isinstance(each, Finding)]
-        if findings:
-            self.report.findings.append(findings[0])
-            self.report.notes.append("No fault was tried, since there is no state to compare with.")
-        return None if findings else Baseline(observed)
+        return Baseline(runs)
 
-    def _observe(self, number: int) -> list[Observation] | Finding:
+    def _observe(self, number: int) -> list[Observation]:
         with Run(self._parent, self._scenario, self._stop) as run:
             try:
                 seen = trials.observe(run, number)
                 if not any(each.requests for each in seen):
                     raise Stuck("the operator has changed no object in any step")
-                return seen
             except Restless as stuck:
-                return self._finding(run, Problem(run.step, [], stuck), [])
+                with self._lock:
+                    if not self.report.findings:
+                        problem = Problem(run.step, [], stuck)
+                        self.report.findings.append(self._finding(run, problem, []))
+                raise
             except Stuck as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
+            if not number:
+                self.report.notes += preparation.refusals(self._parent, run.cluster)
+            return seen
 
     def _try_all(self, baseline: Baseline) -> None:
         report = self.report
         report.writes = sum(map(len, baseline.writes))
-        report.schedules = schedules.chosen(schedules.plan(baseline.writes), self._scenario.only)
-        self.activity = "trying faults"
+        plan = schedules.plan(baseline.writes)
+        report.schedules = schedules.chosen(plan, self._scenario.only)
+        self.activity, learning = "trying faults", self._clock() - self._began
         try:
             self._each(lambda schedule: self._try(baseline, schedule), report.schedules)
+            tried = {*report.passed, *report.skipped, *self._suspects}
+            if not tried:
+                raise ExploreError(
+                    f"the budget ended during the runs without faults, which took {learning:.0f} s"
+                )
+            if any(each.fault is Fault.ERROR and each not in tried for each in plan):
+                # The operator's longest back-off may not have been seen.
+                self._patience = self._scenario.patience or max(self._patience, PATIENCE_MAX)
             self.activity = "confirming"
             self._confirm_all(baseline)
         finally:
             report.races = [(step, each) for (step, _), each in baseline.races.items()]
-        if not report.passed and not report.findings:
-            raise ExploreError("no schedule could be judged")
+        if not report.findings and len(report.passed) <= self._erratic:
+            raise ExploreError("too few of the schedules ran as planned")
 
     def _try(self, baseline: Baseline, schedule: Schedule, *, is_last: bool = False) -> None:
         began = self._clock()
@@ -138,6 +152,7 @@ class Explorer:
                 self._try(baseline, schedule, is_last=True)
             else:
                 self.report.skipped[schedule] = str(skipped)
+                self._erratic += skipped.is_chance
             return
         with self._lock:
             self._patience = max(self._patience, min(PATIENCE_MAX, 1.5 * trial.back_off))
@@ -210,17 +225,11 @@ class Explorer:
         run.crash()  # Or else a hot loop would go on while the timeline is written.
         with self._lock:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        timeline = run.record().export(
-            self._timelines, group[0].id if group else f"without faults {id(run)}"
-        )
-        learned = self._patience if self._patience > PATIENCE_MIN else None
-        patience = None if self._scenario.patience else learned
+        name = group[0].id if group else "without faults"
+        timeline = run.record().export(self._timelines, name)
+        repeat = self._repeat(name, self._patience) if group else ""
         return Finding(
-            problem,
-            {each: self._suspects[each] for each in group},
-            log,
-            timeline,
-            self._repeat(group[0].id, patience) if group else "",
+            problem, {each: self._suspects[each] for each in group}, log, timeline, repeat
         )
 
     def _each(self, work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:

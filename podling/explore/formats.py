@@ -111,10 +111,9 @@ def _summary(report: Report) -> str:
     counts = Counter(result for _, _, result, _ in _results(report))
     results = ", ".join(f"{counts[each]} {each}" for each in sorted(counts))
     findings = {0: "No findings", 1: "1 finding"}.get(len(report.findings))
-    text = (
-        f"{findings or f'{len(report.findings)} findings'}. The operator makes {report.writes} "
-        f"writes. Schedules: {results}, in {report.seconds:.0f} s."
-    )
+    text = f"{findings or f'{len(report.findings)} findings'}. " * (report.status != 2)
+    text += f"The operator makes {report.writes} writes. "
+    text += f"Schedules: {results}, in {report.seconds:.0f} s."
     return text + " The time budget ran out." * report.is_out_of_time
 
 

@@ -8,6 +8,7 @@ from podling.explore.run import Run
 from podling.explore.schedules import Fault, Schedule, Write
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
+from podling.kube.objects.meta import Object
 
 LAG_SECONDS = 1.0
 DISCONNECTED_SECONDS = 0.5
@@ -101,7 +102,7 @@ def _touch(run: Run, write: Write) -> None:
     """
     plural, _, group = write.resource.partition("/")[0].partition(".")
     entry = {"manager": "podling-explore", "operation": "Update", "fieldsType": "FieldsV1"}
-    entry_fields = {"f:metadata": {"f:annotations": {"f:podling.io/conflict": {}}}}
+    entry_fields: Object = {"f:metadata": {"f:annotations": {"f:podling.io/conflict": {}}}}
     for key, api_version in list(run.journal.versions.items()):
         if key.group == group and write.is_about(key):
             kind = Kind(

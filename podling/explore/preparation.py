@@ -1,6 +1,8 @@
 """Makes the cluster from which all runs are forked, and explains a scenario that does not work."""
 
 import contextlib
+import re
+from collections import Counter
 from collections.abc import Iterator
 
 from podling.cluster.waiting import Deadline, WaitTimeout
@@ -13,6 +15,8 @@ from podling.kube.client.discovery import AGGREGATED
 from podling.kube.objects import errors
 from podling.testing.handle import ClusterFork, ClusterHandle
 
+_REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
+_REFUSALS = ("400", "403", "422")
 _HINTS = {
     "failed calling webhook": "To have webhooks call the operator, name its webhook port.",
     "forbidden": "The operator's ServiceAccount may lack a right.",
@@ -38,6 +42,25 @@ def explain(run: Run, stuck: Stuck) -> str:
     if log := run.operator.log():
         text += f"\n\nThe operator's log ends with:\n{log}"
     return "\n\n".join((text, *(hint for sign, hint in _HINTS.items() if sign in text)))
+
+
+def refusals(parent: ClusterFork, cluster: ClusterFork) -> list[str]:
+    """Warn of requests that a run without faults was refused, since it may have done too little."""
+    counts = _refused(cluster) - _refused(parent)
+    return [
+        f"Warning: without any fault, `{verb} {resource}` was refused with status {code}. "
+        "If that is not intended, the steps do not reach all that the operator does."
+        for verb, resource, code in sorted(counts)
+    ]
+
+
+def _refused(cluster: ClusterFork) -> Counter[tuple[str, str, str]]:
+    counts: Counter[tuple[str, str, str]] = Counter()
+    for labels, count in _REQUESTS.findall(cluster.api.request("GET", "/metrics")):
+        label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
+        if label["code"] in _REFUSALS and label["resource"]:
+            counts[label["verb"], label["resource"], label["code"]] += int(float(count))
+    return counts
 
 
 def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:

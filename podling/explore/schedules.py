@@ -15,10 +15,10 @@ from podling.explore.states import Masking
 
 
 class Fault(enum.StrEnum):
-    """Errors come first, because they show how long the operator takes to try again."""
+    """They are tried in this order, which begins with those that find the most."""
 
-    ERROR = "error"
     CRASH = "crash"
+    ERROR = "error"
     LOST_RESPONSE = "lost-response"
     OUTAGE = "outage"
     CONFLICT = "conflict"
@@ -118,7 +118,8 @@ def plan(steps: Sequence[Sequence[Write]]) -> list[Schedule]:
 
     Writes of each kind take turns, so that a budget that ends early has covered every kind.
     """
-    turns, ranked = Counter[object](), []
+    turns: Counter[object] = Counter()
+    ranked: list[tuple[int, int, int, Schedule]] = []
     for step, made in enumerate(steps):
         for schedule in _of_step(step, made, is_last=step == len(steps) - 1):
             kind = step, schedule.fault, schedule.write[:2] if schedule.write else schedule.resource

@@ -9,7 +9,7 @@ import pytest
 pytestmark = pytest.mark.slow
 
 EXAMPLE = Path(__file__).parents[3] / "examples/buggy-operator"
-QUICK = {"settle": 1, "patience": 3}
+QUICK = {"settle": 1, "patience": 3, "service_account": "default/site-operator"}
 
 
 def install(cluster):
@@ -61,7 +61,7 @@ def test_a_correct_operator_passes_every_kind_of_fault_despite_its_random_names(
             path = "/api/v1/namespaces/default/configmaps"
             if not site.is_deleted and not sites.request("GET", path + "?labelSelector=w")["items"]:
                 metadata = {"name": f"worker-{random.getrandbits(40):x}", "labels": {"w": ""}}
-                sites.request("POST", path, {"metadata": metadata, "data": {"at": str(time.time())}})
+                sites.request("POST", path, {"metadata": metadata})
 
         sites.run(with_worker)
         """,
@@ -170,7 +170,7 @@ def test_an_operator_with_a_fixed_port_runs_alone(explore):
     program = """
         import socket
         server = socket.socket(socket.AF_UNIX)
-        server.bind(sys.argv[0] + ".sock" if sys.platform == "darwin" else "\\0" + sys.argv[0][-90:])
+        server.bind("\\0" + sys.argv[0][-90:])
         sites.run(reconcile)
         """
     report = explore(program, [create], only=["1:lost-response:create:secrets*"])
@@ -190,9 +190,22 @@ def test_the_budget_ends_the_exploration_of_thousands_of_writes(explore):
         sites.run(many)
         """
     text = failure_of(explore, program, [create], budget=0.1, timeout=300)
-    assert "Could not judge: no schedule could be judged" in text
+    assert "Could not judge: the budget ended during the runs without faults" in text
     assert "makes 1001 writes. Schedules: 4009 untried" in text
     assert "The time budget ran out." in text
+
+
+def test_a_write_that_is_refused_without_any_fault_gets_a_warning(explore):
+    program = """
+        def invalid(site):
+            with sites.tolerating(422):
+                site.create_secret(name="NOT VALID")
+            site.create_route()
+
+        sites.run(invalid)
+        """
+    (note,) = explore(program, [create], only=["1:crash:*"]).notes
+    assert "`create secrets` was refused with status 422" in note
 
 
 def hang(cluster):
