@@ -78,7 +78,7 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--budget",
     type=duration,
     metavar="DURATION",
-    help="Time after which no further run is begun, except to repeat a finding (default: 10m).",
+    help="Time limit, which only the repeats of findings may exceed (default: 10m).",
 )
 @click.option(
     "--settle",
@@ -104,7 +104,7 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--timelines",
     type=UserPath(path_type=Path, file_okay=False),
     metavar="DIRECTORY",
-    help="Directory for the findings' timelines (default: a new temporary one).",
+    help="Directory for the findings' timelines and logs (default: a new temporary one).",
 )
 @click.option(
     "--junit",

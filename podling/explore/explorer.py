@@ -1,9 +1,10 @@
 """Runs an exploration: the runs without faults, each schedule, and the repeats of what failed."""
 
 import contextlib
+import shutil
 import tempfile
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from functools import partial
 from pathlib import Path
@@ -13,7 +14,7 @@ from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.explore import preparation, schedules, trials
 from podling.explore.baseline import Baseline, Observation
-from podling.explore.errors import Exited, ExploreError, Restless, Skipped, Stuck
+from podling.explore.errors import Exited, ExploreError, Interrupted, Restless, Skipped, Stuck
 from podling.explore.results import Finding, Report
 from podling.explore.run import Run
 from podling.explore.scenario import Scenario
@@ -122,11 +123,12 @@ class Explorer:
         report.schedules = schedules.chosen(plan, self._scenario.only)
         self.activity, learning = "trying faults", self._clock() - self._began
         try:
-            self._each(lambda schedule: self._try(baseline, schedule), report.schedules)
+            with self._within_budget():
+                self._each(partial(self._try, baseline), report.schedules)
             tried = {*report.passed, *report.skipped, *self._suspects}
             if not tried:
                 raise ExploreError(
-                    f"the budget ended during the runs without faults, which took {learning:.0f} s"
+                    f"the budget ended too soon; the runs without faults took {learning:.0f} s"
                 )
             if any(each.fault is Fault.ERROR and each not in tried for each in plan):
                 # The operator's longest back-off may not have been seen.
@@ -138,6 +140,16 @@ class Explorer:
         if not report.findings and len(report.passed) <= self._erratic:
             raise ExploreError("too few of the schedules ran as planned")
 
+    @contextlib.contextmanager
+    def _within_budget(self) -> Iterator[None]:
+        timer = threading.Timer(self._began + self._scenario.budget - self._clock(), self._stop.set)
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            timer.join()
+
     def _try(self, baseline: Baseline, schedule: Schedule, *, is_last: bool = False) -> None:
         began = self._clock()
         if began + self._reserve > self._began + self._scenario.budget:
@@ -147,6 +159,9 @@ class Explorer:
             with Run(self._parent, self._scenario, self._stop) as run:
                 trial = Trial(run, baseline, self._patience)
                 problem = trial.attempt(schedule)
+        except Interrupted:
+            self.report.is_out_of_time = self._clock() >= self._began + self._scenario.budget
+            return
         except Skipped as skipped:
             if skipped.is_chance and not is_last:
                 self._try(baseline, schedule, is_last=True)
@@ -200,13 +215,20 @@ class Explorer:
         for number, schedule in enumerate(group[:REPEATS_MAX]):
             with contextlib.suppress(Skipped), Run(self._parent, self._scenario, self._stop) as run:
                 run.record()
-                again = Trial(run, baseline, self._patience).attempt(schedule)
+                trial = Trial(run, baseline, self._patience)
+                again = trial.attempt(schedule)
                 if problem := again and again.shared_with(self._suspects[schedule]):
-                    return self._finding(run, problem, group[number:])
-            self.report.skipped[schedule] = "it differed once, but not when it was repeated"
-        reason = "it differed once, as others did that did not differ when they were repeated"
-        self.report.skipped |= dict.fromkeys(group[REPEATS_MAX:], reason)
+                    finding = self._finding(run, problem, group[number:])
+                    finding.extra_writes, finding.omitted_writes = trial.compare_writes()
+                    return finding
+            self._dismiss(schedule)
+        for schedule in group[REPEATS_MAX:]:
+            self._dismiss(schedule)
         return None
+
+    def _dismiss(self, schedule: Schedule) -> None:
+        self.report.skipped[schedule] = "it differed, but no repeat confirmed that"
+        self.report.unconfirmed[schedule] = self._suspects[schedule]
 
     def _control(self, baseline: Baseline, step: int) -> Problem | None:
         with contextlib.suppress(Skipped), Run(self._parent, self._scenario, self._stop) as run:
@@ -227,10 +249,10 @@ class Explorer:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
         name = group[0].id if group else "without faults"
         timeline = run.record().export(self._timelines, name)
+        log_file = shutil.copyfile(run.operator.log_file, timeline.with_suffix(".log"))
         repeat = self._repeat(name, self._patience) if group else ""
-        return Finding(
-            problem, {each: self._suspects[each] for each in group}, log, timeline, repeat
-        )
+        problems = {each: self._suspects[each] for each in group}
+        return Finding(problem, problems, log, log_file, timeline, repeat)
 
     def _each(self, work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
         """Do the work in parallel. If one part fails, or on Ctrl-C, all have ended on return."""

@@ -30,6 +30,7 @@ _KEPT_STATUS = {
 _KEPT_METADATA = ("labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp")
 _DROPPED = {
     ("metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"),
+    ("metadata", "annotations", "kopf.zalando.org/last-handled-configuration"),
     ("metadata", "annotations", "deployment.kubernetes.io/revision"),
     ("metadata", "annotations", "deprecated.daemonset.template.generation"),
 }

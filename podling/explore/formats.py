@@ -9,7 +9,7 @@ from itertools import zip_longest
 from typing import Any
 from xml.etree import ElementTree
 
-from podling.explore.fields import dotted
+from podling.explore.fields import Path, dotted
 from podling.explore.journal import DIGEST
 from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
@@ -18,7 +18,7 @@ from podling.explore.trials import Problem
 from podling.kube.objects.meta import Object
 
 LISTED_MAX = 10
-VALUE_MAX = 70
+VALUE_MAX = 160
 LINE_MAX = 300
 _CONTROLS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """A terminal would obey these characters, and XML cannot hold them."""
@@ -33,9 +33,16 @@ def as_text(report: Report) -> str:
         races = [f"after step {step}: {_difference(each)}" for step, each in report.races]
         title = "Races, which are differences between runs without faults, and were not compared:"
         parts.append(f"{title}\n{_listed(races)}")
-    if report.skipped:
-        reasons = [f"{count}: {why}" for why, count in Counter(report.skipped.values()).items()]
-        parts.append(f"Skipped schedules:\n{_listed(reasons)}")
+    if report.unconfirmed:
+        lines = [f"{each.id} ({_headline(it)})" for each, it in report.unconfirmed.items()]
+        parts.append(
+            f"Differences that no repeat confirmed, which may be rare races:\n{_listed(lines)}"
+        )
+    skipped = Counter(why for each, why in report.skipped.items() if each not in report.unconfirmed)
+    if skipped:
+        parts.append(
+            "\n".join(f"Skipped {count}, because {why}." for why, count in skipped.items())
+        )
     parts += report.notes
     if report.error:
         parts.append(f"Could not judge: {report.error}")
@@ -57,8 +64,11 @@ def as_json(report: Report) -> Object:
                 "failure": each.problem.stuck and str(each.problem.stuck),
                 "differences": list(map(_difference_as_json, each.problem.differences)),
                 "log": each.log,
+                "logFile": str(each.log_file),
+                "extraWrites": each.extra_writes,
+                "omittedWrites": each.omitted_writes,
                 "repeat": each.repeat or None,
-                "timeline": each.timeline and str(each.timeline),
+                "timeline": str(each.timeline),
             }
             for each in report.findings
         ],
@@ -123,7 +133,9 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     fault = f"In {scenario.title(schedules[0].step)}, {schedules[0]}." if schedules else ""
     fault += " The operator never makes it again." * problem.is_unrepeated
     rest = f", and {problem.seconds_idle:.0f} s without a change" * (problem.seconds_idle >= 1)
-    outcome = [*str(problem.stuck or "").splitlines(), *map(_difference, problem.differences)]
+    outcome = [*str(problem.stuck or "").splitlines(), *_explained(problem.differences)]
+    writes = [f"only with the fault: {each}" for each in finding.extra_writes]
+    writes += [f"only without it: {each}" for each in finding.omitted_writes]
     others = [
         schedule.id + f" ({_headline(each)})" * (_headline(each) != headline)
         for schedule, each in finding.schedules.items()
@@ -131,10 +143,12 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     sections = {
         "Fault": fault or "None is needed.",
         "Result": f"After {scenario.title(problem.step)}{rest}:\n{_listed(outcome)}",
+        "Writes": _listed(writes, indent=""),
         "Also by": _listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
         "Repeat": finding.repeat,
-        "Timeline": str(finding.timeline or ""),
+        "Full log": str(finding.log_file) if finding.log else "",
+        "Timeline": str(finding.timeline),
     }
     body = (
         f"  {f'{title}:':10}{textwrap.indent(text, ' ' * 12).lstrip()}"
@@ -147,7 +161,28 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
 def _headline(problem: Problem) -> str:
     if problem.stuck:
         return problem.stuck.summary
-    return _difference(problem.differences[0]).partition(" instead of ")[0]
+    return _explained(problem.differences)[0].partition(" instead of ")[0]
+
+
+def _explained(differences: Sequence[Difference]) -> list[str]:
+    """Return a line for each difference but those of owned objects, the most telling first."""
+    whole = {(key.kind, key.name, change) for (key, path), change, *_ in differences if not path}
+    owned, shown = Counter[tuple[str, ...]](), []
+    for each in differences:
+        owners = whole & {(*owner, each.change) for owner in each.owners}
+        owned.update(owners)
+        if not owners:
+            shown.append(each)
+    lines = []
+    for each in sorted(shown or differences, key=lambda each: _rank(each.place.path)):
+        key = each.place.key
+        count = owned[key.kind, key.name, each.change]
+        lines.append(_difference(each) + f", with {count} of its objects" * bool(count))
+    return lines
+
+
+def _rank(path: Path) -> tuple[bool, ...]:
+    return bool(path), path[:1] == ("metadata",), path[:2] == ("metadata", "annotations")
 
 
 def _listed(lines: Sequence[str], indent: str = "  ") -> str:

@@ -6,7 +6,7 @@ POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.2, 1.0
 BUSY_WEIGHT = 0.1
 """How much a moment counts in which the operator computes or waits for a CPU. It is not zero, so
 that every wait ends even if the operator spins."""
-HOT_CHANGES, HOT_SECONDS = 200, 5.0
+HOT_CHANGES, HOT_SECONDS = 100, 5.0
 
 
 @dataclass(slots=True)

@@ -17,9 +17,14 @@ class Finding:
     schedules: dict[Schedule, Problem]
     """The first was repeated, and the others ended alike. It is empty if no fault is needed."""
     log: str
-    timeline: Path | None
+    """The last lines of the operator's log."""
+    log_file: Path
+    timeline: Path
     repeat: str = ""
     """The command that runs the first schedule again."""
+    extra_writes: list[str] = field(default_factory=list)
+    """What the operator has written in the problem's step, but does not write without the fault."""
+    omitted_writes: list[str] = field(default_factory=list)
 
     @property
     def cause(self) -> object:
@@ -34,6 +39,8 @@ class Report:
     schedules: list[Schedule] = field(default_factory=list)
     passed: list[Schedule] = field(default_factory=list)
     skipped: dict[Schedule, str] = field(default_factory=dict)
+    unconfirmed: dict[Schedule, Problem] = field(default_factory=dict)
+    """The skipped schedules whose problem did not occur again."""
     findings: list[Finding] = field(default_factory=list)
     races: list[tuple[int, Difference]] = field(default_factory=list)
     """The differences between runs without faults, each with its step."""

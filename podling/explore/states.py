@@ -142,6 +142,8 @@ class Difference(NamedTuple):
     actual: Any = None
     is_old: bool = False
     """Whether the field still has the value that it had after the step before."""
+    owners: frozenset[tuple[str, str]] = frozenset()
+    """The kind and name of each owner of an object that is missing or left over."""
 
 
 def compare(expected: State, actual: State) -> Iterator[Difference]:
@@ -152,8 +154,19 @@ def compare(expected: State, actual: State) -> Iterator[Difference]:
         if wanted == found:
             continue
         if wanted is None or found is None:
-            yield Difference(Place(key, ()), "left over" if wanted is None else "missing")
+            owners = _owners(wanted or found or {})
+            yield Difference(
+                Place(key, ()), "missing" if found is None else "left over", owners=owners
+            )
             continue
         for path in {**wanted, **found}:
             if wanted.get(path) != found.get(path):
                 yield Difference(Place(key, path), "different", wanted.get(path), found.get(path))
+
+
+def _owners(fields: Fields) -> frozenset[tuple[str, str]]:
+    return frozenset(
+        (value, fields.get((*path[:-1], "name"), ""))
+        for path, value in fields.items()
+        if path[:2] == ("metadata", "ownerReferences") and path[-1] == "kind"
+    )

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field, replace
 
-from podling.explore import injection
+from podling.explore import injection, schedules
 from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import Skipped, Stuck
 from podling.explore.fields import Key
@@ -104,6 +104,19 @@ class Trial:
         self._reach(step)
         self._run.begin(step)
         return self._judge(self._patience)
+
+    def compare_writes(self) -> tuple[list[str], list[str]]:
+        """Return the writes of this step that only this run has made, and those that it has not."""
+        run, baseline = self._run, self._baseline
+        requests = run.journal.requests_of(run.operator.username)
+        made = schedules.writes(requests, baseline.names.masking(run.journal.snapshot))
+        actual, usual = (
+            dict.fromkeys(str(write._replace(nth=1)) for write in each)
+            for each in (made, baseline.writes[run.step])
+        )
+        return [each for each in actual if each not in usual], [
+            each for each in usual if each not in actual
+        ]
 
     def _reach(self, step: int) -> None:
         for earlier in range(step):

@@ -89,6 +89,7 @@ def test_an_operator_that_relies_on_events_is_found_out_by_a_broken_watch(explor
     )
     assert text.startswith("Finding 1: ConfigMap gateway/default.shop is left over\n")
     assert "In step 2 (delete), the operator is down, and restarts afterwards." in text
+    assert "only without it: delete configmaps gateway/default.shop" in text
     assert "Also by:  2:broken-watch\n" in text
     assert "Repeat:   pytest tests/podling/explore/test_explorer.py::test_an_operator" in text
 
@@ -190,7 +191,7 @@ def test_the_budget_ends_the_exploration_of_thousands_of_writes(explore):
         sites.run(many)
         """
     text = failure_of(explore, program, [create], budget=0.1, timeout=300)
-    assert "Could not judge: the budget ended during the runs without faults" in text
+    assert "Could not judge: the budget ended too soon" in text
     assert "makes 1001 writes. Schedules: 4009 untried" in text
     assert "The time budget ran out." in text
 

@@ -1,0 +1,47 @@
+from pathlib import Path
+from xml.etree import ElementTree
+
+from podling.explore import formats
+from podling.explore.fields import Key
+from podling.explore.results import Finding, Report
+from podling.explore.scenario import Scenario
+from podling.explore.schedules import Fault, Schedule
+from podling.explore.states import Difference, Place
+from podling.explore.trials import Problem
+
+OUTAGE, BROKEN = Schedule(1, Fault.OUTAGE), Schedule(1, Fault.BROKEN_WATCH)
+
+
+def at(kind, *path):
+    return Place(Key(kind, "", "default", "shop"), path)
+
+
+def report_of(*differences, log=""):
+    problem = Problem(1, list(differences))
+    finding = Finding(problem, {OUTAGE: problem}, log, Path("a.log"), Path("a.html"))
+    return Report(Scenario("manager", ["make"]), [OUTAGE, BROKEN], findings=[finding])
+
+
+def test_the_most_telling_difference_comes_first_and_an_owner_stands_for_its_objects():
+    text = formats.as_text(
+        report_of(
+            Difference(at("Job", "metadata", "annotations", "a"), "different", None, "x"),
+            Difference(at("Secret", "data", "key"), "different", "<digest 1>", "<digest 2>", True),
+            Difference(at("Service"), "left over", owners=frozenset({("Site", "shop")})),
+            Difference(at("Site"), "left over"),
+        )
+    )
+    assert [line.strip() for line in text.splitlines()[3:6]] == [
+        "Site default/shop is left over, with 1 of its objects",
+        "Secret default/shop: data.key is still the old value",
+        'Job default/shop: metadata.annotations.a is "x" instead of absent',
+    ]
+    assert "Schedules: 1 failed, 1 untried" in text
+
+
+def test_an_operators_log_stays_text_in_a_terminal_and_in_xml():
+    report = report_of(Difference(at("Site"), "missing"), log="\x1b]0;title\x07 </failure>\x00")
+    assert "?]0;title? </failure>?" in formats.as_text(report)
+    suite = ElementTree.fromstring(formats.as_junit(report))
+    assert [suite.get(each) for each in ("tests", "failures", "skipped")] == ["3", "1", "1"]
+    assert "</failure>" in suite.find("*/failure").text
