@@ -141,7 +141,7 @@ class ApiCore:
             dependencies.ids,
         )
         detours = None if config.has_pod_network else self._tunnels_to
-        self._webhooks = WebhookClient(self._cluster_ip, detours)
+        self._webhooks = WebhookClient(self._cluster_ip, detours, self.hooks.webhooks)
         self.registry = self._registry()
         self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)

@@ -6,6 +6,7 @@ from podling.controlplane.apiserver.registry.registry import WriteObserver
 from podling.controlplane.apiserver.rest.controls import ControlPaths
 from podling.controlplane.apiserver.rest.request_handler import Interceptor
 from podling.controlplane.apiserver.watch_cache.watch_streams import Disturb
+from podling.controlplane.apiserver.webhook_client import StandIn
 
 
 class ControlHooks:
@@ -22,3 +23,5 @@ class ControlHooks:
         """Learns which permissions clients need, to suggest roles."""
         self.writes: Hook[WriteObserver] = Hook()
         """Learns who made each write, for the timeline."""
+        self.webhooks: Hook[StandIn] = Hook()
+        """Responds in place of every admission and conversion webhook, for a preview."""

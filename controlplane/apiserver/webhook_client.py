@@ -21,6 +21,7 @@ from podling.aiokit.kept_connections import ConnectError, ExchangeError, KeptCon
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
 from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.tls import verifying_context
+from podling.controlplane.apiserver.hook import Hook
 from podling.kube.objects.meta import Object
 
 CONVERSION_SECONDS = 30
@@ -49,6 +50,9 @@ ClusterIp = Callable[[str, str], str]
 #: OSError.
 Detours = Callable[[Object], Awaitable[Sequence[tuple[str, int]]]]
 
+#: A `clientConfig` and a review -> the review with the response, in place of the webhook's.
+StandIn = Callable[[Mapping[str, Any], Object], Object]
+
 
 class WebhookError(Exception):
     """A webhook gave no usable response. The message is shown to clients."""
@@ -64,8 +68,14 @@ class WebhookClient:
 
     name = "webhook-client"
 
-    def __init__(self, cluster_ip: ClusterIp, detours: Detours | None = None) -> None:
+    def __init__(
+        self,
+        cluster_ip: ClusterIp,
+        detours: Detours | None = None,
+        stand_in: Hook[StandIn] | None = None,
+    ) -> None:
         """`detours` is for a machine that has no service proxy."""
+        self._stand_in = stand_in or Hook()
         self._detours = detours
         self._cluster_ip = cluster_ip
         self._tasks = TaskSet(self.name, contain)
@@ -114,6 +124,8 @@ class WebhookClient:
         self, config: Mapping[str, Any], body: bytes, seconds: int, limit: int
     ) -> bytes:
         """Post JSON, and return a response of at most `limit` bytes. Raises WebhookError."""
+        if stand_in := self._stand_in.attached:
+            return orjson.dumps(stand_in(config, orjson.loads(body)))
         service, bundle = config.get("service"), config.get("caBundle") or ""
         if service is None:
             address = config["url"]

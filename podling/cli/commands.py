@@ -45,6 +45,8 @@ def _testing(name: str) -> click.Command:
             from podling.cli.clock import clock as command
         case "snapshot":
             from podling.cli.snapshot import snapshot as command
+        case "preview":
+            from podling.cli.preview import preview as command
         case "rbac":
             from podling.cli.rbac import rbac as command
         case "envtest":
@@ -109,7 +111,7 @@ SECTIONS = {
         _running, "up down status ui kubectl kubeconfig image logs network doctor completion"
     ),
     "Test and inject faults": _section(
-        _testing, "chaos clock snapshot rbac envtest kind conformance simulate"
+        _testing, "chaos clock snapshot preview rbac envtest kind conformance simulate"
     ),
     "Operate machines": _section(
         _operating, "join token machine install supervise upgrade backup encryption unshare"

@@ -25,6 +25,8 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
+from podling.preview.report import Report
+from podling.testing import previews
 from podling.testing.clock import Clock
 from podling.testing.objects import ObjectHelpers
 from podling.testing.other_clusters import VARIABLES
@@ -84,6 +86,20 @@ class ClusterHandle(ObjectHelpers):
         """
         timeout = seconds + 9 if timeout is None else timeout
         wait_until_quiet(self.api, seconds, timeout, namespace, ignore)
+
+    def preview(
+        self, quiet: float = 1.0, *, timeout: float = 60.0, namespace: str = ""
+    ) -> contextlib.AbstractContextManager[Report]:
+        """Yield a report that says afterwards what the block did to the objects and pods.
+
+        Before and after the block, it waits as `wait_until_quiet(quiet)` does.
+        """
+
+        def settle() -> None:
+            self.wait_until_quiet(quiet, timeout=timeout, namespace=namespace)
+            self.clock.wait_until_idle(timeout)
+
+        return previews.recording(self.client, settle, namespace)
 
     @abstractmethod
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:
@@ -247,6 +263,12 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
     def clock(self) -> Clock:
         """The cluster's own time, which can be advanced."""
         return Clock(self.api)
+
+    def preview(
+        self, quiet: float = 1.0, *, timeout: float = 60.0
+    ) -> contextlib.AbstractContextManager[Report]:
+        """Like the cluster's `preview`, for the objects in this namespace."""
+        return self.cluster.preview(quiet, timeout=timeout, namespace=self.name)
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         return self.cluster.kubectl("--namespace", self.name, *arguments, stdin=stdin)

@@ -28,8 +28,9 @@ class MemoryCluster:
         wanted: ManagersConfig,
         node_names: tuple[str, ...],
         loop: ForkableLoop,
+        pods: SimulatedPods | None = None,
     ) -> None:
-        pods = SimulatedPods()
+        pods = pods or SimulatedPods()
         self.server = server = MemoryServer(api, loop, pods)
         wanted = replace(wanted, folders=_NoFolders(Path()))
         managers = Managers(wanted, server.core, server.clock, server.rng, server.stop.fail)

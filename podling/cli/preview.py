@@ -1,0 +1,122 @@
+"""The command `podling preview`."""
+
+import json
+import signal
+import traceback
+from pathlib import Path
+from typing import NoReturn
+
+import click
+
+from podling.cli.options import directory, output_format
+from podling.cli.value_types import Timeout, UserPath
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError
+from podling.preview import limits
+from podling.preview.report import Report
+from podling.preview.secrecy import Secrecy
+from podling.programs.preview import copies, sources
+from podling.testing import commands, previews
+
+INTERRUPTS_PODS, UNKNOWN = 1, 2
+"""Exit statuses."""
+SHOWN_LINES, READ_LINES = 20, 10_000
+
+
+class _Unknown(click.ClickException):
+    exit_code = UNKNOWN
+
+
+@click.command(context_settings={"allow_interspersed_args": False})
+@directory
+@click.option(
+    "--from-kubeconfig",
+    type=UserPath(path_type=Path),
+    metavar="FILE",
+    help="Copy the cluster of this kubeconfig's current context, which may be any Kubernetes "
+    "(default: the Podling cluster).",
+)
+@click.option(
+    "--timeout",
+    type=Timeout(),
+    default="2m",
+    show_default=True,
+    help="Time after which COMMAND is killed.",
+)
+@output_format
+@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
+@click.pass_obj
+def preview(
+    layout: Layout,
+    from_kubeconfig: Path | None,
+    timeout: float,
+    output: str,
+    command: tuple[str, ...],
+) -> None:
+    """Show what a command would change, and which pods it would replace.
+
+    COMMAND runs against an in-memory copy of the cluster, which itself is only read. For example:
+    `podling preview -- helm upgrade shop ./chart`. Its output is shown only if it fails.
+
+    The exit status is 0 if all running pods would keep running, 1 if some would be replaced,
+    restarted or deleted, and 2 if the command or the preview failed.
+    """
+    if not timeout > 0:
+        raise click.BadParameter("must be more than 0", param_hint="--timeout")
+    for number in signal.SIGINT, signal.SIGTERM:
+        signal.signal(number, _interrupt)
+    try:
+        commands.refuse_other_clusters(command)
+        source = (
+            sources.of_kubeconfig(from_kubeconfig) if from_kubeconfig else sources.of_layout(layout)
+        )
+        report, failure = _preview(source, command, timeout)
+    except (LauncherError, ApiError, TransportError, OSError) as error:
+        raise _Unknown(str(error)) from None
+    except Exception:  # noqa: BLE001 - Python's own status, 1, would claim a result
+        raise _Unknown(f"the preview has failed:\n{traceback.format_exc()}") from None
+    if output == "json":
+        click.echo(json.dumps(report.to_json() | {"failure": failure or None}, indent=2))
+    elif not failure or report.objects or report.pods:
+        click.echo(str(report))
+    if failure:
+        raise _Unknown(failure)
+    raise SystemExit(INTERRUPTS_PODS if report.interrupted else 0)
+
+
+def _preview(
+    source: sources.Source, command: tuple[str, ...], timeout: float
+) -> tuple[Report, str]:
+    """Return the report, and what went wrong with the command, if anything."""
+    with copies.running(source) as copy:
+        before, log = previews.read(copy.client), copy.directory / "command.log"
+        with commands.Command(command, copy.environment(), log) as running:
+            try:
+                wait_for(lambda: running.status is not None, timeout, lambda: command[0])
+            except WaitTimeout:
+                failure = f"did not end within {timeout:g} s (--timeout), and was killed"
+            else:
+                failure = f"ended with status {running.status}" if running.status else ""
+        copy.clock.wait_until_idle()
+        after, printed = previews.read(copy.client), running.tail(READ_LINES)
+        notes = sorted(set(copy.notes.read_text().splitlines()))
+    report = Report()
+    report.fill(before, after)
+    found = limits.not_imitated(report, source.objects, before, after)
+    report.not_imitated = [*source.notes, *found, *notes]
+    if failure:
+        lines = Secrecy(before, after).output(printed).splitlines()[-SHOWN_LINES:]
+        failure = f"{command[0]} {failure}, so the preview is incomplete."
+        failure = "\n  ".join([f"{failure} Its last output:", *lines]) if lines else failure
+    return report, failure
+
+
+def _interrupt(number: int, _: object) -> NoReturn:
+    """Unwind once: a second signal must not cut the cleanup short."""
+    for each in signal.SIGINT, signal.SIGTERM:
+        signal.signal(each, signal.SIG_IGN)
+    click.echo("The preview was interrupted. The cluster is unchanged.", err=True)
+    raise SystemExit(128 + number)

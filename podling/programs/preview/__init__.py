@@ -1,0 +1,1 @@
+"""The in-memory copy of another cluster, against which `podling preview` runs a command."""

@@ -1,0 +1,91 @@
+"""Reads the cluster that is to be copied. This is all that a preview does to that cluster."""
+
+import asyncio
+import ipaddress
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import orjson
+
+from podling.cluster.errors import LauncherError
+from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file
+from podling.kube import kinds, versions
+from podling.kube.client import kubeconfig
+from podling.kube.client.client import Client
+from podling.kube.client.transport import TransportError
+from podling.kube.objects.errors import ApiError
+from podling.preview import state
+
+INHERITED = (
+    "network",
+    "timings",
+    "controllers",
+    "scheduler_config",
+    "enable_admission_plugins",
+    "disable_admission_plugins",
+    "admission_control_config_file",
+    "load_balancer_pool",
+    "kubernetes_version",
+    "feature_gates",
+)
+"""The settings of a Podling cluster that decide what happens to objects."""
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """What is known about the real cluster."""
+
+    objects: state.State
+    namespace: str
+    """The namespace of the kubeconfig's context."""
+    settings: dict[str, Any]
+    """Fields of `Cluster`."""
+    notes: tuple[str, ...] = ()
+    """Sentences on what is not known."""
+
+
+def of_layout(layout: Layout) -> Source:
+    """Read a Podling cluster. Raises LauncherError."""
+    cluster = cluster_file.load(layout.cluster_file)
+    objects, namespace, _ = _read(layout.kubeconfig)
+    return Source(objects, namespace, {name: getattr(cluster, name) for name in INHERITED})
+
+
+def of_kubeconfig(path: Path) -> Source:
+    """Read any cluster. Raises LauncherError."""
+    objects, namespace, version = _read(path)
+    found = re.match(r"v1\.(\d+)(\.\d+)?", version)
+    if not found or not versions.OLDEST <= int(found[1]) <= versions.NEWEST:
+        raise LauncherError(
+            f"the cluster has Kubernetes {version}, but Podling can imitate only "
+            f"1.{versions.OLDEST} to 1.{versions.NEWEST}"
+        )
+    api = objects.get(state.key_of(kinds.SERVICE, "default", "kubernetes"))
+    address = api["spec"]["clusterIP"] if api else "10.96.0.1"
+    if ":" in address:
+        raise LauncherError("the cluster's Services have IPv6 addresses, which Podling lacks")
+    network = str(ipaddress.ip_network(f"{address}/16", strict=False))
+    settings = {"network": network, "timings": "upstream", "kubernetes_version": found[0]}
+    note = "The copy has the default admission plugins, feature gates and scheduler profile."
+    return Source(objects, namespace, settings, (note,))
+
+
+def _read(path: Path) -> tuple[state.State, str, str]:
+    """Return the objects, the context's namespace, and the version."""
+
+    async def read(config: kubeconfig.Kubeconfig) -> tuple[state.State, str, str]:
+        transport = kubeconfig.transport(config)
+        try:
+            client = Client(transport, user_agent="podling")
+            version = orjson.loads((await client.raw("GET", "/version")).body)["gitVersion"]
+            return await state.read(client), config.namespace, version
+        finally:
+            await transport.close()
+
+    try:
+        return asyncio.run(read(kubeconfig.load(path)))
+    except (ApiError, TransportError, ValueError) as error:
+        raise LauncherError(f"cannot read the cluster of {path}: {error}") from None

@@ -1,0 +1,33 @@
+"""Reports what a block of a test does to its cluster."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from podling.kube.client.client import Client
+from podling.preview import state
+from podling.preview.report import Report
+
+Connect = Callable[[], contextlib.AbstractAsyncContextManager[Client]]
+
+
+def read(connect: Connect, namespace: str = "") -> state.State:
+    """Return the objects of a cluster, or of one namespace. Raises ApiError or TransportError."""
+
+    async def connected() -> state.State:
+        async with connect() as client:
+            return await state.read(client, namespace)
+
+    with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
+        return thread.submit(asyncio.run, connected()).result()
+
+
+@contextlib.contextmanager
+def recording(connect: Connect, settle: Callable[[], None], namespace: str) -> Iterator[Report]:
+    """Yield a report, and fill it when the block has ended and the cluster has settled."""
+    settle()
+    report, before = Report(), read(connect, namespace)
+    yield report
+    settle()
+    report.fill(before, read(connect, namespace))
