@@ -31,6 +31,7 @@ nav:
   - Testing:
       - docs/guide/testing.md
       - docs/guide/helm-and-operators.md
+      - docs/guide/preview.md
       - docs/guide/ci.md
       - docs/guide/chaos.md
       - docs/reference/in-memory.md

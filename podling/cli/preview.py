@@ -19,11 +19,14 @@ from podling.preview import limits
 from podling.preview.report import Report
 from podling.preview.secrecy import Secrecy
 from podling.programs.preview import copies, sources
-from podling.testing import commands, previews
+from podling.testing import clock, commands, previews
 
 INTERRUPTS_PODS, UNKNOWN = 1, 2
 """Exit statuses."""
 SHOWN_LINES, READ_LINES = 20, 10_000
+OUTPUT_MAX = 64 << 20
+SETTLE_MAX = 3600.0
+"""The longest wait for an idle cluster that the API accepts, in seconds."""
 
 
 class _Unknown(click.ClickException):
@@ -94,13 +97,8 @@ def _preview(
     with copies.running(source) as copy:
         before, log = previews.read(copy.client), copy.directory / "command.log"
         with commands.Command(command, copy.environment(), log) as running:
-            try:
-                wait_for(lambda: running.status is not None, timeout, lambda: command[0])
-            except WaitTimeout:
-                failure = f"did not end within {timeout:g} s (--timeout), and was killed"
-            else:
-                failure = f"ended with status {running.status}" if running.status else ""
-        copy.clock.wait_until_idle()
+            failure = _wait(running, timeout)
+        copy.clock.wait_until_idle(min(max(timeout, clock.TIMEOUT), SETTLE_MAX))
         after, printed = previews.read(copy.client), running.tail(READ_LINES)
         notes = sorted(set(copy.notes.read_text().splitlines()))
     report = Report()
@@ -114,9 +112,24 @@ def _preview(
     return report, failure
 
 
+def _wait(running: commands.Command, timeout: float) -> str:
+    """Wait for a command, and return what went wrong, if anything."""
+
+    def is_over() -> bool:
+        return running.status is not None or running.log.stat().st_size > OUTPUT_MAX
+
+    try:
+        wait_for(is_over, timeout, str)
+    except WaitTimeout:
+        return f"was killed after {timeout:g} s (--timeout)"
+    if running.status is None:
+        return f"was killed after printing {OUTPUT_MAX >> 20} MiB"
+    return f"ended with status {running.status}" if running.status else ""
+
+
 def _interrupt(number: int, _: object) -> NoReturn:
     """Unwind once: a second signal must not cut the cleanup short."""
     for each in signal.SIGINT, signal.SIGTERM:
         signal.signal(each, signal.SIG_IGN)
-    click.echo("The preview was interrupted. The cluster is unchanged.", err=True)
+    click.echo("The preview was interrupted.", err=True)
     raise SystemExit(128 + number)

@@ -8,7 +8,7 @@ from podling.kube import kinds
 from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.preview.pods import PodChanges, workload_of
-from podling.preview.state import Key, State, key_of, of_kind
+from podling.preview.state import Key, State, controller_of, key_of, of_kind
 
 _SOURCES = {
     **dict.fromkeys(("configMap", "configMapRef", "configMapKeyRef"), kinds.CONFIG_MAP),
@@ -30,10 +30,14 @@ def warnings(before: State, after: State, pods: PodChanges) -> Iterator[str]:
         found[workload_of(pod, after), text].append(pod)
     for (workload, text), some in sorted(found.items(), key=lambda item: item[0]):
         yield f"{workload}: {counted(len(set(map(meta.uid, some))), 'pod')} {text}"
-    for key, event in of_kind(after, kinds.EVENT).items():
-        if key not in before:
-            about = event["involvedObject"]
-            yield f"{about['kind']} {key.namespace}/{about['name']}: {event.get('message')}"
+    refusals = {
+        event["involvedObject"].get("uid"): event.get("message")
+        for key, event in of_kind(after, kinds.EVENT).items()
+        if event != before.get(key)
+    }
+    for key, obj in after.items():
+        if meta.uid(obj) in refusals and _lacks_pods(obj):  # Otherwise a retry has succeeded.
+            yield f"{controller_of(obj) or key}: {refusals[meta.uid(obj)]}"
 
 
 def counted(count: int, noun: str) -> str:
@@ -59,6 +63,14 @@ def _about_pods(before: State, after: State, pods: PodChanges) -> Iterator[tuple
                 yield pod, f"cannot start without {use.source}"
             elif not use.is_optional and (lacking := set(use.keys) - _content(use, after).keys()):
                 yield pod, f"cannot start without the key {min(lacking)} of {use.source}"
+
+
+def _lacks_pods(workload: Object) -> bool:
+    spec, status = workload.get("spec") or {}, workload.get("status") or {}
+    if "desiredNumberScheduled" in status:
+        return bool(status["currentNumberScheduled"] < status["desiredNumberScheduled"])
+    existing = sum(status.get(count, 0) for count in ("replicas", "active", "succeeded"))
+    return bool(existing < spec.get("replicas", 1))
 
 
 def _uses(pod: Object) -> Iterator[_Use]:

@@ -14,7 +14,7 @@ from podling.preview.fields import Field
 from podling.preview.state import Key, State, of_kind
 
 LENGTH_MIN = 6
-"""Shorter values, such as `1` or `true`, are not looked for outside their Secret."""
+"""Shorter values, such as `1` or `true`, are not looked for in other objects."""
 _SECRET_MAPS = ("data.", "stringData.", "metadata.annotations.")
 """kubectl and other tools copy a Secret's data into its annotations."""
 _QUOTED_DATA = re.compile(r'("(?:data|stringData)\\*":).*')
@@ -25,14 +25,16 @@ class Secrecy:
     """Knows the values of the Secrets in some states of a cluster."""
 
     def __init__(self, *states: State) -> None:
-        values: set[str] = set()
+        self._short: set[str] = set()
+        long: set[str] = set()
         for state in states:
             for secret in of_kind(state, kinds.SECRET).values():
                 for key, encoded in (secret.get("data") or {}).items():
                     text = base64.b64decode(encoded or "").decode(errors="replace").strip()
-                    if len(text) >= LENGTH_MIN and key != "namespace":  # That of a token is public.
-                        values |= {encoded, text, json.dumps(text)[1:-1]}
-        self._values = sorted(values, key=len, reverse=True)
+                    if text and key != "namespace":  # That of a token is public.
+                        forms = {encoded, text, json.dumps(text)[1:-1]}
+                        (long if len(text) >= LENGTH_MIN else self._short).update(forms)
+        self._long = sorted(long, key=len, reverse=True)
 
     def fields(self, fields: Iterable[Field], key: Key, obj: Object) -> tuple[Field, ...]:
         """Return differences of an object as they may be shown."""
@@ -48,7 +50,13 @@ class Secrecy:
 
     def output(self, text: str) -> str:
         """Return a command's output as it may be shown."""
-        return _QUOTED_DATA.sub(rf"\1{HIDDEN}", self.hide(text))
+        text = _QUOTED_DATA.sub(rf"\1{HIDDEN}", self.hide(text))
+        # YAML indents each line of a value.
+        for line in {line.strip() for value in self._long for line in value.split("\n")}:
+            text = text.replace(line, HIDDEN) if len(line) >= LENGTH_MIN else text
+        for value in self._short:
+            text = re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", HIDDEN, text)
+        return text
 
     def hide(self, value: Any) -> Any:
         """Replace the Secrets' values wherever they occur, as in a ConfigMap that repeats one."""
@@ -56,6 +64,6 @@ class Secrecy:
             return {key: self.hide(each) for key, each in value.items()}
         if isinstance(value, list):
             return [self.hide(each) for each in value]
-        for secret in self._values if isinstance(value, str) else ():
+        for secret in self._long if isinstance(value, str) else ():
             value = value.replace(secret, HIDDEN)
         return value

@@ -59,6 +59,12 @@ def test_testing_an_operator(reader):
 
 
 @pytest.mark.slow
+@needs("helm", "Helm 3 or 4, for example conda-forge's package kubernetes-helm")
+def test_previewing_a_change(reader):
+    reader.follow(guide("preview"))
+
+
+@pytest.mark.slow
 def test_chaos(reader):
     reader.follow(guide("chaos"))
 

@@ -148,7 +148,7 @@ def _run(
         logs.configure("preview")
         loop = ForkableLoop()
         loop.add_reader(tether, end)
-        loop.run(server.serve(copy.layout, cluster, source.objects, listener, note, loop))
+        loop.run(server.serve(copy.layout, cluster, source, listener, note, loop))
     except Exception:  # noqa: BLE001 - the parent shows the log
         traceback.print_exc()
     finally:

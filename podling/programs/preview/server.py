@@ -4,7 +4,6 @@ import socket
 from dataclasses import replace
 from functools import partial
 
-from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Shutdown
 from podling.aiokit.forkable_loop import ForkableLoop
 from podling.cluster.identity.roster_watch import RosterWatch
@@ -17,11 +16,12 @@ from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.resources.custom import storage_prefix
 from podling.controlplane.apiserver.storage import encoded
 from podling.kube import kinds
-from podling.kube.objects import meta, timestamps
+from podling.kube.objects import meta
 from podling.preview.state import State, custom_kinds, key_of, of_kind
 from podling.programs.in_memory.api_server import MemoryServer
 from podling.programs.in_memory.cluster import MemoryCluster
 from podling.programs.preview import stand_ins
+from podling.programs.preview.sources import Source
 from podling.programs.replica import api_settings, manager_settings
 from podling.programs.replica.managers import ManagersConfig
 
@@ -34,18 +34,19 @@ POD_NETWORK = "240.0.0.0/8"
 async def serve(
     layout: Layout,
     cluster: Cluster,
-    source: State,
+    source: Source,
     listener: socket.socket,
     note: stand_ins.Note,
     loop: ForkableLoop,
 ) -> int:
     """Run the copy until its process is ended."""
-    api, managers = _api(layout, cluster, listener), _managers(layout, cluster, source)
+    api, managers = _api(layout, cluster, listener), _managers(layout, cluster, source.objects)
     whole = MemoryCluster(api, managers, (), loop, stand_ins.NoConnections())
     server = whole.server
     server.core.hooks.webhooks.attach(partial(stand_ins.respond, server.core, note))
-    await _load(server, source)
-    kubelets = stand_ins.Kubelets(server.core, source, server.rng, note)
+    server.clock.move_to(source.clock_offset)
+    await _load(server, source.objects)
+    kubelets = stand_ins.Kubelets(server.core, source.objects, server.rng, note)
     return await server.run([kubelets, *whole.components])
 
 
@@ -62,6 +63,7 @@ def _api(layout: Layout, cluster: Cluster, listener: socket.socket) -> ApiServer
         routed_service_blocks=(),
         cluster_dns="",
         client_ca="",
+        authentication=replace(api.core.authentication, bootstrap_tokens=False),
         audit=AuditConfig(),
         encryption=None,
     )
@@ -94,6 +96,3 @@ async def _load(server: MemoryServer, source: State) -> None:
         await core.storage.put(stored, encoded.dump(obj), expected_revision=0)
     services = of_kind(source, kinds.SERVICE).values()
     await NodePorts(core.storage, server.rng).add(set().union(*map(ports_of, services)))
-    # The source's clock may have been advanced, and what is new must not look older than the rest.
-    newest = max(obj["metadata"].get("creationTimestamp") or "" for obj in source.values())
-    server.clock.move_to(max(0.0, timestamps.parse_time(newest) - system_wall_clock()))

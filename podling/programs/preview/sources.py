@@ -1,14 +1,16 @@
 """Reads the cluster that is to be copied. This is all that a preview does to that cluster."""
 
 import asyncio
+import contextlib
 import ipaddress
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 import orjson
 
+from podling.cluster.clients.admin_client import CONTROLS
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
@@ -41,7 +43,10 @@ class Source:
     objects: state.State
     namespace: str
     """The namespace of the kubeconfig's context."""
-    settings: dict[str, Any]
+    version: str
+    clock_offset: float
+    """The seconds by which its clock has been advanced."""
+    settings: dict[str, Any] = field(default_factory=dict)
     """Fields of `Cluster`."""
     notes: tuple[str, ...] = ()
     """Sentences on what is not known."""
@@ -49,43 +54,49 @@ class Source:
 
 def of_layout(layout: Layout) -> Source:
     """Read a Podling cluster. Raises LauncherError."""
+    if layout.kubeconfig.exists() and not layout.cluster_file.exists():  # It is a test's fork.
+        return of_kubeconfig(layout.kubeconfig)
     cluster = cluster_file.load(layout.cluster_file)
-    objects, namespace, _ = _read(layout.kubeconfig)
-    return Source(objects, namespace, {name: getattr(cluster, name) for name in INHERITED})
+    settings = {name: getattr(cluster, name) for name in INHERITED}
+    return replace(_read(layout.kubeconfig), settings=settings)
 
 
 def of_kubeconfig(path: Path) -> Source:
     """Read any cluster. Raises LauncherError."""
-    objects, namespace, version = _read(path)
-    found = re.match(r"v1\.(\d+)(\.\d+)?", version)
+    source = _read(path)
+    found = re.match(r"v1\.(\d+)(\.\d+)?", source.version)
     if not found or not versions.OLDEST <= int(found[1]) <= versions.NEWEST:
         raise LauncherError(
-            f"the cluster has Kubernetes {version}, but Podling can imitate only "
+            f"the cluster has Kubernetes {source.version}, but Podling can imitate only "
             f"1.{versions.OLDEST} to 1.{versions.NEWEST}"
         )
-    api = objects.get(state.key_of(kinds.SERVICE, "default", "kubernetes"))
+    api = source.objects.get(state.key_of(kinds.SERVICE, "default", "kubernetes"))
     address = api["spec"]["clusterIP"] if api else "10.96.0.1"
     if ":" in address:
         raise LauncherError("the cluster's Services have IPv6 addresses, which Podling lacks")
     network = str(ipaddress.ip_network(f"{address}/16", strict=False))
     settings = {"network": network, "timings": "upstream", "kubernetes_version": found[0]}
     note = "The copy has the default admission plugins, feature gates and scheduler profile."
-    return Source(objects, namespace, settings, (note,))
+    return replace(source, settings=settings, notes=(note,))
 
 
-def _read(path: Path) -> tuple[state.State, str, str]:
-    """Return the objects, the context's namespace, and the version."""
-
-    async def read(config: kubeconfig.Kubeconfig) -> tuple[state.State, str, str]:
+def _read(path: Path) -> Source:
+    async def read(config: kubeconfig.Kubeconfig) -> Source:
         transport = kubeconfig.transport(config)
         try:
-            client = Client(transport, user_agent="podling")
+            client, offset = Client(transport, user_agent="podling"), 0.0
             version = orjson.loads((await client.raw("GET", "/version")).body)["gitVersion"]
-            return await state.read(client), config.namespace, version
+            if "podling" in version:
+                with contextlib.suppress(ApiError):  # Not every cluster has a clock of its own.
+                    clock = await client.raw("GET", f"{CONTROLS}clock")
+                    offset = orjson.loads(clock.body)["offsetSeconds"]
+            return Source(await state.read(client), config.namespace, version, offset)
         finally:
             await transport.close()
 
     try:
         return asyncio.run(read(kubeconfig.load(path)))
-    except (ApiError, TransportError, ValueError) as error:
+    except TransportError as error:
+        raise LauncherError(f"the cluster of {path} is down, or out of reach: {error}") from None
+    except (ApiError, ValueError, LookupError) as error:
         raise LauncherError(f"cannot read the cluster of {path}: {error}") from None

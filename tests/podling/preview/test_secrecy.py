@@ -1,0 +1,45 @@
+"""No value of a Secret is shown, wherever it turns up."""
+
+import base64
+
+import pytest
+
+from podling.kube import kinds
+from podling.preview.fields import Field
+from podling.preview.secrecy import Secrecy
+from podling.preview.state import key_of
+
+VALUES = {"password": 'open "sesame"', "pin": "4711", "key": "-----BEGIN\nc2VjcmV0a2V5\n-----END"}
+DATA = {name: base64.b64encode(value.encode()).decode() for name, value in VALUES.items()}
+SECRECY = Secrecy({key_of(kinds.SECRET, "default", "db"): {"data": DATA}})
+CONFIG_MAP = key_of(kinds.CONFIG_MAP, "default", "look")
+
+
+@pytest.mark.parametrize(
+    ("printed", "shown"),
+    [
+        ('the password is open "sesame".', "the password is (hidden)."),
+        ('{"p": "open \\"sesame\\""}', '{"p": "(hidden)"}'),
+        (
+            f"pin: {DATA['pin']}, or 4711, at port 47110",
+            "pin: (hidden), or (hidden), at port 47110",
+        ),
+        ("key: |\n    c2VjcmV0a2V5", "key: |\n    (hidden)"),
+        ('patch: {"stringData":{"a":"never stored"}}\nto:', 'patch: {"stringData":(hidden)\nto:'),
+        ('"{\\"data\\":{\\"a\\":\\"bmV3\\"}}"', '"{\\"data\\":(hidden)'),
+    ],
+)
+def test_output(printed, shown):
+    assert SECRECY.output(printed) == shown
+
+
+def test_a_value_that_another_object_repeats_is_hidden():
+    repeated = Field("data.url", None, {"urls": ['db://me:open "sesame"@db']})
+    [shown] = SECRECY.fields([repeated], CONFIG_MAP, {})
+    assert shown.new == {"urls": ["db://me:(hidden)@db"]}
+
+
+def test_a_helm_release_in_a_config_map_is_hidden():
+    release = {"metadata": {"labels": {"owner": "helm"}}}
+    [shown] = SECRECY.fields([Field("data.release", "H4sI1", "H4sI2")], CONFIG_MAP, release)
+    assert (shown.old, shown.new) == ("(hidden)", "(hidden)")
