@@ -135,7 +135,8 @@ def test_the_copy_connects_to_nothing_and_says_what_it_skipped(podling_api, prev
         (tmp_path / "ada").write_text(json.dumps(GREETING | {"apiVersion": "example.com/v1beta1"}))
         script = """
             kubectl create secret generic new && kubectl create -f "$0" &&
-            kubectl create job migrate --image=tool && kubectl wait --for=condition=Complete job/migrate &&
+            kubectl create job migrate --image=tool &&
+            kubectl wait --for=condition=Complete job/migrate &&
             kubectl delete job/migrate && ! kubectl get --raw /api/v1/nodes/far/proxy/healthz
         """
 
