@@ -9,7 +9,8 @@
 
 `podling_api` is an in-memory cluster for one test alone, forked from one that `podling_prepare` has
 set up. `podling_cluster` has real pods, and is one cluster for the whole run, or one per
-pytest-xdist worker. `podling_namespace` is a new namespace in it.
+pytest-xdist worker. `podling_namespace` is a new namespace in it. `podling_kubeconfig` makes the
+test's cluster the one that client libraries and subprocesses find by themselves.
 
 A test that breaks its cluster asks for its own:
 
@@ -32,13 +33,15 @@ nothing but pytest until a fixture is used.
 
 import contextlib
 import os
-from collections.abc import Generator, Iterator
+import shlex
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 if TYPE_CHECKING:
+    from podling.explore.results import Report
     from podling.testing.cluster import ClusterNamespace, TestCluster
     from podling.testing.clusters import Clusters, Prepare
     from podling.testing.handle import ClusterFork
@@ -47,6 +50,8 @@ if TYPE_CHECKING:
 REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
 """A failed test's report describes the first of these fixtures that it has."""
 _RECORDINGS: "pytest.StashKey[dict[str, Recording | Exception]]" = pytest.StashKey()
+_IMPLIED: "pytest.StashKey[dict[str, Any]]" = pytest.StashKey()
+"""The fixture that `podling_kubeconfig` uses, which the test need not have named."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -56,6 +61,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "Versions of Kubernetes to run each test on, such as 1.31,1.34 (default: the newest)."
     parser.getgroup("podling").addoption("--podling-versions", metavar="VERSION,...", help=text)
     parser.addini("podling_versions", text, type="args")
+    group = parser.getgroup("podling")
+    text = "ID or pattern of the schedules that podling_explore tries (default: all). Repeatable."
+    group.addoption("--podling-only", action="append", metavar="SCHEDULE", help=text)
+    text = "Time without a change after which podling_explore takes a wrong state as final."
+    group.addoption("--podling-patience", type=float, metavar="SECONDS", help=text)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -165,6 +175,53 @@ def podling_api(
         yield cluster
 
 
+@pytest.fixture
+def podling_kubeconfig(
+    request: pytest.FixtureRequest, podling_kubernetes_version: str | None
+) -> Iterator[str]:
+    """Points $KUBECONFIG and the client libraries at the test's cluster, and is that file's path.
+
+    The cluster is that of the test's other fixture, or else `podling_api`.
+    """
+    name = next((each for each in REPORTED if each in request.fixturenames), "podling_api")
+    request.node.stash[_IMPLIED] = {name: (cluster := request.getfixturevalue(name))}
+    from podling.testing import default_cluster
+
+    with default_cluster.using(environment := cluster.environment()):
+        yield environment["KUBECONFIG"]
+
+
+@pytest.fixture
+def podling_explore(
+    request: pytest.FixtureRequest, podling_api: "ClusterFork", podling_kubeconfig: str
+) -> "Callable[..., Report]":
+    """A function that explores an operator in forks of `podling_api`, and fails for any finding.
+
+    Its arguments are those of `Scenario`: the operator's command, the steps, and options.
+    """
+    from podling.aiokit.clock import system_wall_clock
+    from podling.explore import formats
+    from podling.explore.explorer import Explorer
+    from podling.explore.scenario import Scenario
+
+    def repeat(schedule: str, patience: float | None) -> str:
+        longer = [f"--podling-patience={patience:.0f}"] if patience else []
+        return shlex.join(["pytest", request.node.nodeid, f"--podling-only={schedule}", *longer])
+
+    def explore(*arguments: Any, **options: Any) -> "Report":
+        for name in ("only", "patience"):
+            if given := request.config.getoption(f"podling_{name}"):
+                options[name] = given
+        scenario = Scenario(*arguments, **options)
+        explorer = Explorer(scenario, _timelines(request.config), repeat, system_wall_clock)
+        if (report := explorer.explore(podling_api)).status:
+            pytest.fail(formats.as_text(report), pytrace=False)
+        print(formats.as_text(report))  # noqa: T201 - `pytest -rP` shows races and skipped schedules
+        return report
+
+    return explore
+
+
 def _timelines(config: pytest.Config) -> Path | None:
     """Return the directory for timelines, if they are wanted."""
     if given := config.getoption("podling_timeline"):
@@ -206,14 +263,14 @@ def _export_timelines(item: pytest.Item, directory: Path) -> Iterator[str]:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    """Add the Events, unready pods and logs of a failed test's namespace to its report."""
+    """Add the logs of a failed test's operators and pods, and its Events, to its report."""
     report = (yield).get_result()
     if not report.failed or report.when == "teardown":
         return
     directory = _timelines(item.config)
     if directory and (paths := "\n".join(_export_timelines(item, directory))):
         report.sections.append(("Podling: timeline", paths))
-    fixtures = getattr(item, "funcargs", None) or {}
+    fixtures = item.stash.get(_IMPLIED, {}) | (getattr(item, "funcargs", None) or {})
     name = next((each for each in REPORTED if fixtures.get(each) is not None), None)
     if name is not None:
         # The test may have removed its cluster, and a project may have overridden the fixture.
@@ -221,5 +278,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
             namespace = "" if name == "podling_api" else fixtures[name].default_namespace
             from podling.testing import reports
 
+            for operator in list(fixtures[name]._operators):
+                report.sections.append((f"Podling: {operator.username}", operator.describe()))
             for title, text in reports.of_namespace(fixtures[name].api, namespace):
                 report.sections.append((f"Podling: {title}", text))
