@@ -17,6 +17,7 @@ LENGTH_MIN = 6
 """Shorter values, such as `1` or `true`, are not looked for in other objects."""
 _SECRET_MAPS = ("data.", "stringData.", "metadata.annotations.")
 """kubectl and other tools copy a Secret's data into its annotations."""
+_PUBLIC = "kubernetes.io/service-account-token", "namespace"
 _QUOTED_DATA = re.compile(r'("(?:data|stringData)\\*":).*')
 """kubectl quotes a patch that was refused, whose values the cluster has never stored."""
 
@@ -31,7 +32,7 @@ class Secrecy:
             for secret in of_kind(state, kinds.SECRET).values():
                 for key, encoded in (secret.get("data") or {}).items():
                     text = base64.b64decode(encoded or "").decode(errors="replace").strip()
-                    if text and key != "namespace":  # That of a token is public.
+                    if text and (secret.get("type"), key) != _PUBLIC:
                         forms = {encoded, text, json.dumps(text)[1:-1]}
                         (long if len(text) >= LENGTH_MIN else self._short).update(forms)
         self._long = sorted(long, key=len, reverse=True)
