@@ -47,6 +47,8 @@ def _testing(name: str) -> click.Command:
             from podling.cli.clock import clock as command
         case "snapshot":
             from podling.cli.snapshot import snapshot as command
+        case "preview":
+            from podling.cli.preview import preview as command
         case "rbac":
             from podling.cli.rbac import rbac as command
         case "envtest":
@@ -111,7 +113,7 @@ SECTIONS = {
         _running, "up down status ui kubectl kubeconfig image logs network doctor completion"
     ),
     "Test and inject faults": _section(
-        _testing, "explore chaos clock snapshot rbac envtest kind conformance simulate"
+        _testing, "explore preview chaos clock snapshot rbac envtest kind conformance simulate"
     ),
     "Operate machines": _section(
         _operating, "join token machine install supervise upgrade backup encryption unshare"
