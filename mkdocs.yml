@@ -30,6 +30,7 @@ nav:
       - docs/reference/ui.md
   - Testing:
       - docs/guide/testing.md
+      - docs/guide/watch-lag.md
       - docs/guide/helm-and-operators.md
       - docs/guide/ci.md
       - docs/guide/chaos.md

@@ -56,6 +56,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "Versions of Kubernetes to run each test on, such as 1.31,1.34 (default: the newest)."
     parser.getgroup("podling").addoption("--podling-versions", metavar="VERSION,...", help=text)
     parser.addini("podling_versions", text, type="args")
+    text = "Deliver each event of a client's watch this much later, such as 200ms (default: 0)."
+    parser.getgroup("podling").addoption("--podling-watch-lag", metavar="DURATION", help=text)
+    parser.addini("podling_watch_lag", text)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -73,6 +76,18 @@ def pytest_configure(config: pytest.Config) -> None:
             versions.parse(version)
         except ValueError as error:
             raise pytest.UsageError(f"--podling-versions: {error}") from None
+    _watch_lag(config)
+
+
+def _watch_lag(config: pytest.Config) -> float:
+    if not (text := config.getoption("podling_watch_lag") or config.getini("podling_watch_lag")):
+        return 0
+    from podling.cluster.config import watch_lag
+
+    try:
+        return watch_lag.parse(text)
+    except ValueError as error:
+        raise pytest.UsageError(f"--podling-watch-lag: {error}") from None
 
 
 def _versions(config: pytest.Config) -> list[str]:
@@ -103,13 +118,13 @@ def podling_kubernetes_version(request: pytest.FixtureRequest) -> str | None:
 
 
 @pytest.fixture(scope="session")
-def podling_clusters() -> "Iterator[Clusters]":
+def podling_clusters(pytestconfig: pytest.Config) -> "Iterator[Clusters]":
     """All clusters of this pytest process; use `podling_cluster` instead."""
     if not hasattr(os, "fork"):
         pytest.fail("Podling does not run on Windows itself: install it in WSL 2", pytrace=False)
     from podling.testing.clusters import Clusters
 
-    clusters = Clusters()
+    clusters = Clusters(_watch_lag(pytestconfig))
     yield clusters
     clusters.close()
 

@@ -16,7 +16,8 @@ from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 ACTIONS = (
-    "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events"
+    "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events",
+    "delay-events",
 )  # fmt: skip
 FIELDS = {
     "code": ("code", "an HTTP status from 400 to 599"),
@@ -72,7 +73,8 @@ def api() -> None:
     "--by",
     "seconds",
     type=duration,
-    help="How long `delay` waits, or how far `stale` lags (default: a stale view is frozen).",
+    help="How long `delay` and `delay-events` wait, or how far `stale` lags (default: a stale "
+    "view is frozen).",
 )
 @click.option(
     "--at",
@@ -141,6 +143,7 @@ def add(layout: Layout, /, action: str, output: str, **fields: Any) -> None:
       expire         answer lists, and end watches, with 410 Gone
       stale          serve reads from a frozen or lagging view
       skip-events    leave out watch events
+      delay-events   deliver each watch event later, --by that long
     """
     if not math.isfinite(fields["probability"] or 0):  # JSON has no such numbers.
         raise click.UsageError(f"--probability takes {FIELDS['probability'][1]}")
@@ -194,7 +197,7 @@ def remove(layout: Layout, rule_id: str) -> None:
 @directory
 @click.pass_obj
 def clear(layout: Layout) -> None:
-    """Remove all rules."""
+    """Remove all rules that are not pinned."""
     removed = Faults(AdminClient.of(layout)).clear()
     click.echo("\n".join(map(_removed, removed)) or "no rule was set")
 

@@ -9,6 +9,7 @@ import click
 from podling.cli import cached_programs
 from podling.cluster.clients import kubectl_program
 from podling.cluster.config.flag_values import SettingsError
+from podling.cluster.config.watch_lag import parse as parse_lag
 from podling.programs.standalone.envtest import etcd, flags
 
 VERSION = "podling"
@@ -55,9 +56,18 @@ exec {command} envtest --path --kubernetes-version="$version"
     "one that a Makefile asks setup-envtest for (default: the newest).",
 )
 @click.option(
+    "--watch-lag",
+    default="",
+    metavar="DURATION",
+    help="Deliver each event of the suite's watches this much later, such as 200ms (default: at "
+    f"once). The same as {flags.WATCH_LAG}.",
+)
+@click.option(
     "--path", "only_path", is_flag=True, help="Print only the directory, for KUBEBUILDER_ASSETS."
 )
-def envtest(gc: bool, controllers: bool, kubernetes_version: str, only_path: bool) -> None:
+def envtest(
+    gc: bool, controllers: bool, kubernetes_version: str, watch_lag: str, only_path: bool
+) -> None:
     """Run controller-runtime and kubebuilder test suites on Podling, unchanged.
 
     This prints the shell variables that make envtest start Podling in place of etcd and
@@ -69,6 +79,12 @@ def envtest(gc: bool, controllers: bool, kubernetes_version: str, only_path: boo
     """
     if only_path and (gc or controllers):
         raise click.UsageError(f"--path sets no variables: set {flags.GC} or {flags.CONTROLLERS}")
+    if only_path and watch_lag:
+        raise click.UsageError(f"--path sets no variables: set {flags.WATCH_LAG}")
+    try:
+        parse_lag(watch_lag)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="--watch-lag") from None
     follows_makefile = kubernetes_version == MAKEFILE
     if only_path and follows_makefile:
         raise click.UsageError(f"--path sets no variables, which '{MAKEFILE}' needs")
@@ -89,6 +105,7 @@ def envtest(gc: bool, controllers: bool, kubernetes_version: str, only_path: boo
         "ENVTEST_VERSION": VERSION,
         **({flags.GC: "true"} if gc else {}),
         **({flags.CONTROLLERS: "true"} if controllers else {}),
+        **({flags.WATCH_LAG: watch_lag} if watch_lag else {}),
     }
     if follows_makefile:  # These would take precedence over the Makefile's KUBEBUILDER_ASSETS.
         for name in ("TEST_ASSET_ETCD", "TEST_ASSET_KUBE_APISERVER"):

@@ -20,6 +20,7 @@ def main(parent: str, *arguments: str) -> int | str:
         from podling.cli import apiserver as command
     try:
         mode, version = flags.mode(os.environ), flags.version(os.environ)
+        lag = flags.lag(os.environ)
         options = {
             each.opts[0].removeprefix("--"): each
             for each in command.apiserver.params
@@ -35,7 +36,9 @@ def main(parent: str, *arguments: str) -> int | str:
         settings = command.checked_settings(values)
         with without_system_authorities(), fast_imports("envtest"):
             from podling.programs.standalone.envtest import server
-        return server.run(settings, mode, version, int(parent), advertises=given.advertises)
+        return server.run(
+            settings, mode, version, int(parent), advertises=given.advertises, watch_lag=lag
+        )
     except click.ClickException as error:
         return f"kube-apiserver: {error.format_message()}"
     except LauncherError as error:

@@ -134,6 +134,12 @@ class Faults:
         """Leave out watch events of these types, such as "DELETED", or of any type."""
         return self.add("skip-events", event_types=types, **match)
 
+    def delay_events(
+        self, seconds: Duration, *, pinned: bool = False, **match: Unpack[Match]
+    ) -> FaultRule:
+        """Deliver each event of a watch that much later. `clear` leaves a rule that is `pinned`."""
+        return self.add("delay-events", seconds=seconds, pinned=pinned or None, **match)
+
     def add(self, action: str, **fields: Any) -> FaultRule:
         """Set a rule from the keys of `Match` and the options of its action."""
         verbs = fields.pop("verb", None) or fields.get("verbs") or ()
@@ -169,7 +175,7 @@ class Faults:
         return self._control("DELETE", _below(rule_id))
 
     def clear(self) -> list[Object]:
-        """Remove all rules, and return them."""
+        """Remove all rules that are not pinned, and return them."""
         with contextlib.suppress(errors.NotFound):
             return list(self._control("DELETE")["items"])
         return []

@@ -25,7 +25,9 @@ Prepare = Callable[[TestCluster], object]
 class Clusters:
     """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
 
-    def __init__(self) -> None:
+    def __init__(self, watch_lag: float = 0) -> None:
+        """In each cluster, clients get the events of their watches `watch_lag` seconds late."""
+        self._watch_lag = watch_lag
         # Every fork server inherits the read end. The kernel closes the write end when we exit, ...
         self._read, write = os.pipe()
         self._write: int | None = write
@@ -104,6 +106,8 @@ class Clusters:
                     with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
                         thread.submit(asyncio.run, result).result()
                 cluster.clock.wait_until_idle()  # Or else each fork would repeat the rest.
+            if self._watch_lag:
+                cluster.faults.delay_events(self._watch_lag, pinned=True)
         except BaseException:
             cluster.remove()
             raise

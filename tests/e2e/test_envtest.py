@@ -1,6 +1,7 @@
 """`podling envtest`: its programs, started as controller-runtime's envtest starts them."""
 
 import contextlib
+import json
 import os
 import re
 import shlex
@@ -153,6 +154,31 @@ def test_another_variable_turns_on_everything(plane):
     with plane.running(PODLING_ENVTEST_CONTROLLERS="true"):
         plane.apply(workload("Deployment"))
         assert plane.wait_for("deployment/web", "Available")["status"]["readyReplicas"] == 1
+
+
+def test_a_lag_delays_the_watches_of_the_suite_but_not_those_of_the_controllers(plane):
+    def seen_within_a_second(*changes):
+        with contextlib.closing(plane.api.connect()) as connection:
+            path = "/api/v1/configmaps?watch=true&timeoutSeconds=1&labelSelector=watched"
+            connection.request("GET", path, headers={"User-Agent": "manager"})
+            response = connection.getresponse()
+            plane.apply(*changes)
+            return [json.loads(line)["object"]["metadata"]["name"] for line in response]
+
+    early, late = (config_map(name=name, labels={"watched": ""}) for name in ("early", "late"))
+    with plane.running(PODLING_ENVTEST_CONTROLLERS="true", PODLING_ENVTEST_WATCH_LAG="5m"):
+        plane.apply(workload("Deployment"), early)
+        plane.wait_for("deployment/web", "Available")
+        plane.api.control("DELETE", "faults")
+        assert seen_within_a_second(late) == ["early"]
+
+
+def test_a_bad_lag_is_refused_by_the_command_and_by_the_server(plane):
+    environment = os.environ | {"PODLING_ENVTEST_WATCH_LAG": "200"}
+    for command in ([PODLING, "envtest", "--watch-lag=200"], plane.command):
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        assert done.returncode
+        assert "'200' is not a duration of up to 5m with a unit, such as 200ms" in done.stderr
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,9 @@ from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.routes import Route
 
 Action = Literal[
-    "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events"
-]
+    "fail", "delay", "lose-response", "cut-off", "drop-watch", "expire", "stale", "skip-events",
+    "delay-events",
+]  # fmt: skip
 Verb = Literal["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"]
 EventType = Literal["ADDED", "MODIFIED", "DELETED"]
 Text = Annotated[str, Meta(max_length=512)]
@@ -23,6 +24,7 @@ VERBS: dict[str, tuple[str, ...]] = {
     "cut-off": WRITES,
     "drop-watch": ("watch",),
     "skip-events": ("watch",),
+    "delay-events": ("watch",),
     "expire": ("list", "watch"),
     "stale": ("get", "list", "watch"),
 }
@@ -36,7 +38,7 @@ BOOKKEEPING = ("events", "leases")
 _OPTIONS = {
     "code": ("fail",),
     "retry_after": ("fail",),
-    "seconds": ("delay", "stale"),
+    "seconds": ("delay", "stale", "delay-events"),
     "resource_version": ("stale",),
     "event_types": ("skip-events",),
 }
@@ -89,6 +91,7 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
     probability: Annotated[float, Meta(gt=0, le=1)] | None = None
     seed: Annotated[int, Meta(ge=0, le=1 << 53)] | None = None
     for_seconds: Annotated[float, Meta(gt=0, le=30 * 86400)] | None = None
+    pinned: bool = False
 
     def __post_init__(self) -> None:
         for option, actions in _OPTIONS.items():
@@ -96,8 +99,8 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
                 raise ValueError(f"{option.replace('_', ' ')} is only for {' and '.join(actions)}")
         if self.action == "fail" and self.code is None:
             raise ValueError("fail needs a code")
-        if self.action == "delay" and self.seconds is None:
-            raise ValueError("delay needs seconds")
+        if self.action in ("delay", "delay-events") and self.seconds is None:
+            raise ValueError(f"{self.action} needs seconds")
         if self.seconds and self.resource_version:
             raise ValueError("a view either lags by seconds or is frozen at a resource version")
         if self.action in VERBS and not set(self.verbs).issubset(VERBS[self.action]):
@@ -170,7 +173,7 @@ class Entry(Struct, frozen=True, rename="camel"):
 
     def is_active(self, now: float) -> bool:
         """Whether the rule can still affect a client. A client that is cut off stays so, and so
-        does a watch that was given a stale view.
+        does a watch that was given a stale view or a delay.
         """
-        lasts = self.rule.action in ("cut-off", "stale")
+        lasts = self.rule.action in ("cut-off", "stale", "delay-events")
         return (self.ends is None or now < self.ends) and (lasts or not self.is_spent)

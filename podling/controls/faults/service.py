@@ -48,7 +48,9 @@ class FaultService:
         self._ledger = Ledger(core.storage, surroundings.clock)
         self._views = Views(core.cache, surroundings.clock)
         self._woken = asyncio.Event()
-        self._watches = WatchFaults(core, self._ledger, self._views, self._woken.set)
+        self._watches = WatchFaults(
+            core, self._ledger, self._views, surroundings.clock, self._woken.set
+        )
         self._requests = RequestFaults(core, self._ledger, self._views, self._publish)
         self._reviewing = asyncio.Lock()
         self._is_running = False
@@ -69,7 +71,8 @@ class FaultService:
                 return json_response(added, HTTPStatus.CREATED)
             case "DELETE", "":
                 await self._ledger.load()
-                return json_response({"items": await self._remove(*self._ledger.entries)})
+                loose = [each.id for each in self._ledger.entries.values() if not each.rule.pinned]
+                return json_response({"items": await self._remove(*loose)})
             case "GET", _:
                 await self._ledger.load()
                 if entry := self._ledger.entries.get(rest):

@@ -1,10 +1,12 @@
 """Applies the rules to watches, both to new ones and to those that are already open."""
 
+import asyncio
 from collections import deque
 from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.request.options import ListOptions
 from podling.controlplane.apiserver.watch_cache.kind_cache import Change
@@ -18,6 +20,9 @@ from podling.kube.objects import errors
 HELD_BYTES_MAX = 16 << 20
 """Bytes of events that are held back for one watch. Beyond them, it is dropped as too slow."""
 _ENDS = {"drop-watch": End.SLOW, "expire": End.EXPIRED}
+_HOLDS = ("stale", "delay-events")
+TIMER_SLACK = 0.002
+"""Seconds by which a timer may fire too early."""
 
 
 class FaultyWatch:
@@ -32,9 +37,11 @@ class FaultyWatch:
         )
         self._counted: set[str] = set()
         """The IDs of the rules that have had their one chance at this watch."""
-        self._stale: set[str] = set()
+        self._holding: set[str] = set()
+        """The IDs of the rules that hold back the events of this watch."""
         self._end: End | None = None
-        self._queue: deque[tuple[Change, str]] = deque()
+        self._queue: deque[tuple[Change, str, float]] = deque()
+        """Each event with its type, and the time at which it came."""
         self._queued_bytes = 0
         self._watcher: Watcher | None = None
 
@@ -44,13 +51,13 @@ class FaultyWatch:
             rule = entry.rule
             if rule.action == "cut-off" and entry.fired and rule.matches_client(self._call):
                 self._end = End.SLOW
-            if self._end or entry.id in self._counted or rule.action not in (*_ENDS, "stale"):
+            if self._end or entry.id in self._counted or rule.action not in (*_ENDS, *_HOLDS):
                 continue
             self._counted.add(entry.id)
             matches = rule.matches_kind(self._call) and rule.matches_object(self._call)
             if matches and await self._ledger.fires(entry):
-                if rule.action == "stale":
-                    self._stale.add(entry.id)
+                if rule.action in _HOLDS:
+                    self._holding.add(entry.id)
                 else:
                     self._end = _ENDS[rule.action]
 
@@ -68,16 +75,24 @@ class FaultyWatch:
 
     def horizon(self) -> int | None:
         """Return the newest revision that the watch may see, or None if it may see all."""
-        stale = [entry for entry in self._ledger.active() if entry.id in self._stale]
-        return min(map(self._faults.views.revision, stale), default=None)
+        return min(map(self._faults.views.revision, self._held_by("stale")), default=None)
+
+    def _delay(self) -> float:
+        return max((entry.rule.seconds or 0 for entry in self._held_by("delay-events")), default=0)
+
+    def _held_by(self, action: str) -> list[Entry]:
+        active = self._ledger.active()
+        return [each for each in active if each.id in self._holding and each.rule.action == action]
 
     async def flush(self) -> None:
         """Deliver or skip the queued events that are due."""
         watcher = self._watcher
         assert watcher is not None
-        horizon = self.horizon()
+        horizon, delay = self.horizon(), self._delay()
         while self._queue and watcher.ended is None:
-            change, seen_as = self._queue[0]
+            change, seen_as, came = self._queue[0]
+            if delay and self._faults.clock() < came + delay:
+                return
             if horizon is not None and change.revision > horizon:
                 return
             skipped = await self._is_skipped(change, seen_as)
@@ -88,16 +103,20 @@ class FaultyWatch:
         self._update_tap(watcher)
 
     def _update_tap(self, watcher: Watcher) -> None:
-        needed = self._queue or self._skipping() or self.horizon() is not None
+        needed = self._queue or self._skipping() or self._delay() or self.horizon() is not None
         watcher.tap = self._take if needed else None
 
     def _take(self, change: Change, seen_as: str) -> None:
         assert self._watcher is not None
-        self._queue.append((change, seen_as))
+        self._queue.append((change, seen_as, self._faults.clock()))
         self._queued_bytes += change.size
         if self._queued_bytes > HELD_BYTES_MAX:
             self._watcher.end(End.SLOW)
-        self._faults.wake()
+        if delay := self._delay():
+            # The regular flush would deliver events in bunches, which hides the gaps between them.
+            asyncio.get_running_loop().call_later(delay + TIMER_SLACK, self._faults.wake)
+        else:
+            self._faults.wake()
 
     def _skipping(self) -> list[Entry]:
         return [
@@ -124,10 +143,16 @@ class WatchFaults:
     """All watches of one replica. `wake` asks for a call of `flush`."""
 
     def __init__(
-        self, core: ApiCore, ledger: Ledger, views: Views, wake: Callable[[], None]
+        self,
+        core: ApiCore,
+        ledger: Ledger,
+        views: Views,
+        clock: WallClock,
+        wake: Callable[[], None],
     ) -> None:
         self.ledger = ledger
         self.views = views
+        self.clock = clock
         self.wake = wake
         self.known: dict[Watcher, FaultyWatch] = {}
         self._core = core

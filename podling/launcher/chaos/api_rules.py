@@ -24,14 +24,14 @@ RECOVERY_SECONDS = 15.0
 
 def in_force(launcher: LocalCluster, others: Sequence[Fault]) -> list[Fault]:
     """Return the rules in force. `others` are the faults that are or just were in force."""
-    return _ask(launcher, others, Faults.in_force)
+    return _ask(launcher, others, _faults)
 
 
 def remove(launcher: LocalCluster, others: Sequence[Fault], rule: str = "") -> list[Fault]:
     """Remove one rule by its ID, or else all, and return those that were in force."""
 
     def act(api: Faults) -> list[Object]:
-        found = [each for each in api.in_force() if rule in ("", each["id"])]
+        found = [each for each in _faults(api) if rule in ("", each["id"])]
         if not rule:
             api.clear()
         elif found:
@@ -39,6 +39,11 @@ def remove(launcher: LocalCluster, others: Sequence[Fault], rule: str = "") -> l
         return found
 
     return _ask(launcher, others, act, RECOVERY_SECONDS if others and not rule else 0.0)
+
+
+def _faults(api: Faults) -> list[Object]:
+    """A pinned rule is a setting of the whole test suite, and nothing that could be healed."""
+    return [each for each in api.in_force() if not each.get("pinned")]
 
 
 def _ask(

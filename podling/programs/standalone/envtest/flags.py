@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
+from podling.cluster.config import watch_lag
 from podling.cluster.config.flag_values import SettingsError
 from podling.kube import versions
 
@@ -12,6 +13,7 @@ Mode = Literal["api", "gc", "cluster"]
 
 GC, CONTROLLERS = "PODLING_ENVTEST_GC", "PODLING_ENVTEST_CONTROLLERS"
 VERSION = "PODLING_ENVTEST_KUBERNETES_VERSION"
+WATCH_LAG = "PODLING_ENVTEST_WATCH_LAG"
 TRUE, FALSE = ("true", "1"), ("false", "0", "")
 AS_PODLING = {
     "allow-privileged": TRUE,
@@ -57,6 +59,14 @@ def version(environment: Mapping[str, str], gates: Sequence[str] = ()) -> versio
         return versions.parse(environment.get(VERSION, ""), ",".join(gates))
     except ValueError as error:
         raise SettingsError(str(error)) from None
+
+
+def lag(environment: Mapping[str, str]) -> float:
+    """Return the seconds by which watch events are late. Raises SettingsError."""
+    try:
+        return watch_lag.parse(environment.get(WATCH_LAG, ""))
+    except ValueError as error:
+        raise SettingsError(f"${WATCH_LAG}: {error}") from None
 
 
 def sort(

@@ -6,10 +6,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from podling.aiokit import components, logs
+from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.forkable_loop import ForkableLoop
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.api_server import ApiServerConfig
+from podling.controlplane.apiserver.storage.interface import Storage
 from podling.kube.versions import Version
 from podling.programs.in_memory.api_server import MemoryServer
 from podling.programs.standalone.apiserver import apiserver_config
@@ -25,7 +27,13 @@ OFF_UPSTREAM = frozenset({"NodeRestriction"})
 
 
 def run(
-    settings: ApiServerSettings, mode: Mode, version: Version, parent: int, *, advertises: bool
+    settings: ApiServerSettings,
+    mode: Mode,
+    version: Version,
+    parent: int,
+    *,
+    advertises: bool,
+    watch_lag: float,
 ) -> int:
     """Run until a signal or the end of the process `parent`. Raises LauncherError."""
     logs.configure(NAME)
@@ -40,10 +48,12 @@ def run(
     )
     components.allow_many_files()
     loop = ForkableLoop()
-    return loop.run(_serve(replace(config, core=core), mode, parent, loop))
+    return loop.run(_serve(replace(config, core=core), mode, parent, watch_lag, loop))
 
 
-async def _serve(config: ApiServerConfig, mode: Mode, parent: int, loop: ForkableLoop) -> int:
+async def _serve(
+    config: ApiServerConfig, mode: Mode, parent: int, watch_lag: float, loop: ForkableLoop
+) -> int:
     others: Sequence[Component] = ()
     if mode == "api":
         server = MemoryServer(config, loop)
@@ -51,12 +61,23 @@ async def _serve(config: ApiServerConfig, mode: Mode, parent: int, loop: Forkabl
         from podling.programs.standalone.envtest import controllers
 
         server, others = controllers.assemble(config, mode, loop)
+    if watch_lag:
+        await _delay_events(server.core.storage, watch_lag)
     # Forks would lose the threads of auditing and the connections to a KMS plugin.
     if not (config.core.audit.file or config.core.audit.webhook or config.core.encryption):
         server.offer_forks(config.http.address, None)
     async with TaskSet(NAME, server.stop.fail) as tasks:
         tasks.spawn(_stop_with(parent, server.stop), name="parent")
         return await server.run(others)
+
+
+async def _delay_events(storage: Storage, seconds: float) -> None:
+    """Store the rule before the server starts, so that no watch comes earlier."""
+    from podling.controls.faults.ledger import Ledger
+    from podling.controls.faults.rules import Entry, Rule
+
+    rule = Rule("delay-events", seconds=seconds, pinned=True)
+    await Ledger(storage, system_wall_clock).add(Entry("lag", rule, revision=0))
 
 
 async def _stop_with(parent: int, stop: Shutdown) -> None:

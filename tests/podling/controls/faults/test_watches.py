@@ -3,6 +3,7 @@ import asyncio
 from tests.controlplane.apiserver.api import config_map
 from tests.podling.controls.controlled import MAPS
 
+FAULTS = "/podling/v1/faults"
 STREAMING = "?sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
 
 
@@ -79,3 +80,39 @@ async def test_a_stale_view_does_not_stream_a_state_older_than_the_client_has_se
     seen = (await cluster.admin.create(MAPS, config_map("b")))["metadata"]["resourceVersion"]
     reply = await cluster.client.get(f"{MAPS}{STREAMING}&watch=true&resourceVersion={seen}")
     assert "Too large resource version" in reply.json["message"]
+
+
+async def test_each_event_is_late_by_the_delay_and_delays_do_not_add_up(cluster):
+    watch = await opened(cluster)
+    await cluster.rule("delay-events", seconds=30)
+    for name in "bc":
+        await cluster.admin.create(MAPS, config_map(name))
+        await cluster.client.reached()
+        cluster.now += 10
+    for now, count in ((1029.9, 1), (1030, 2), (1039.9, 2), (1040, 3)):
+        cluster.now = now
+        await cluster.client.get(f"{FAULTS}/reload")  # This delivers whatever is due.
+        assert watch.sink.data.count(b"\n") == count
+    assert await watch.brief(3) == ["ADDED a", "ADDED b", "ADDED c"]
+
+
+async def test_delayed_events_leave_reads_and_the_state_of_a_new_watch_current(cluster):
+    rule = await cluster.rule("delay-events", seconds=30)
+    await cluster.admin.create(MAPS, config_map("a"))
+    assert (await cluster.client.get(f"{MAPS}/a")).status == 200
+    watch = await cluster.client.watch(MAPS + STREAMING)
+    assert await watch.brief(2) == ["ADDED a", "BOOKMARK"]
+    await cluster.admin.delete(f"{MAPS}/a")
+    await cluster.client.reached()
+    assert watch.sink.data.count(b"\n") == 2
+    await cluster.admin.delete(rule)
+    assert (await watch.brief(3))[2] == "DELETED a"
+
+
+async def test_removing_all_rules_leaves_a_pinned_one(cluster):
+    pinned = await cluster.rule("delay-events", seconds=30, pinned=True)
+    await cluster.rule("drop-watch")
+    assert [each["action"] for each in (await cluster.admin.delete(FAULTS)).json["items"]] == [
+        "drop-watch"
+    ]
+    assert (await cluster.admin.delete(pinned)).json["active"]
