@@ -37,7 +37,9 @@ class Journal:
         """The `apiVersion` of each object in the snapshot."""
         self._api = api
         self._ignored = ignored
-        self._revision = int(api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
+        self._revision = int(
+            api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"]
+        )
         self._step_began = self._revision
         self._keys: dict[int, Key] = {}
         """The object that each revision of this step has changed."""
@@ -55,7 +57,7 @@ class Journal:
         self._changed.clear()
 
     def poll(self) -> tuple[int, bool]:
-        """Read the new writes. Return how many count, and if one is an object's first in the step."""
+        """Return how many new writes count, and whether one is an object's first in this step."""
         count, known = 0, len(self._changed)
         for record in self._trace("writes", self._revision):
             if record["type"] == "write":
