@@ -62,6 +62,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "Versions of Kubernetes to run each test on, such as 1.31,1.34 (default: the newest)."
     parser.getgroup("podling").addoption("--podling-versions", metavar="VERSION,...", help=text)
     parser.addini("podling_versions", text, type="args")
+    text = "Deliver each event of a client's watch this much later, such as 200ms (default: 0)."
+    parser.getgroup("podling").addoption("--podling-watch-lag", metavar="DURATION", help=text)
+    parser.addini("podling_watch_lag", text)
     group = parser.getgroup("podling")
     text = "ID or pattern of the schedules that podling_explore tries (default: all). Repeatable."
     group.addoption("--podling-only", action="append", metavar="SCHEDULE", help=text)
@@ -84,6 +87,18 @@ def pytest_configure(config: pytest.Config) -> None:
             versions.parse(version)
         except ValueError as error:
             raise pytest.UsageError(f"--podling-versions: {error}") from None
+    _watch_lag(config)
+
+
+def _watch_lag(config: pytest.Config) -> float:
+    if not (text := config.getoption("podling_watch_lag") or config.getini("podling_watch_lag")):
+        return 0
+    from podling.cluster.config import watch_lag
+
+    try:
+        return watch_lag.parse(text)
+    except ValueError as error:
+        raise pytest.UsageError(f"--podling-watch-lag: {error}") from None
 
 
 def _versions(config: pytest.Config) -> list[str]:
@@ -121,7 +136,8 @@ def podling_clusters(request: pytest.FixtureRequest) -> "Iterator[Clusters]":
     from podling.testing.clusters import Clusters
 
     names = (getattr(item, "fixturenames", ()) for item in request.session.items)
-    clusters = Clusters(set_kubeconfig=any("podling_kubeconfig" in each for each in names))
+    is_guarded = any("podling_kubeconfig" in each for each in names)
+    clusters = Clusters(_watch_lag(request.config), set_kubeconfig=is_guarded)
     yield clusters
     clusters.close()
 

@@ -26,8 +26,12 @@ Prepare = Callable[[TestCluster], object]
 class Clusters:
     """Creates test clusters, each in its own directory and tied to the lifetime of this process."""
 
-    def __init__(self, *, set_kubeconfig: bool = False) -> None:
-        """With `set_kubeconfig`, $KUBECONFIG names a cluster while its `prepare` function runs."""
+    def __init__(self, watch_lag: float = 0, *, set_kubeconfig: bool = False) -> None:
+        """In each cluster, clients get the events of their watches `watch_lag` seconds late.
+
+        With `set_kubeconfig`, $KUBECONFIG names a cluster while its `prepare` function runs.
+        """
+        self._watch_lag = watch_lag
         self._sets_kubeconfig = set_kubeconfig
         # Every fork server inherits the read end. The kernel closes the write end when we exit, ...
         self._read, write = os.pipe()
@@ -104,6 +108,8 @@ class Clusters:
             cluster.up(spec)
             if prepare is not None:
                 self._prepare(cluster, prepare)
+            if self._watch_lag:
+                cluster.faults.delay_events(self._watch_lag, pinned=True)
         except BaseException:
             cluster.remove()
             raise
