@@ -30,6 +30,7 @@ nav:
       - docs/reference/ui.md
   - Testing:
       - docs/guide/testing.md
+      - docs/guide/explore.md
       - docs/guide/watch-lag.md
       - docs/guide/helm-and-operators.md
       - docs/guide/preview.md

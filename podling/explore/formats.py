@@ -133,7 +133,8 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     fault = f"In {scenario.title(schedules[0].step)}, {schedules[0]}." if schedules else ""
     fault += " The operator never makes it again." * problem.is_unrepeated
     rest = f", and {problem.seconds_idle:.0f} s without a change" * (problem.seconds_idle >= 1)
-    outcome = [*str(problem.stuck or "").splitlines(), *_explained(problem.differences)]
+    details = problem.stuck.details.splitlines() if problem.stuck else []
+    outcome = [*details, *_explained(problem.differences)]
     writes = [f"only with the fault: {each}" for each in finding.extra_writes]
     writes += [f"only without it: {each}" for each in finding.omitted_writes]
     others = [
@@ -142,7 +143,7 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     ]
     sections = {
         "Fault": fault or "None is needed.",
-        "Result": f"After {scenario.title(problem.step)}{rest}:\n{_listed(outcome)}",
+        "Result": f"After {scenario.title(problem.step)}{rest}:\n{_listed(outcome or [headline])}",
         "Writes": _listed(writes, indent=""),
         "Also by": _listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),

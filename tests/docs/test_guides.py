@@ -65,6 +65,13 @@ def test_previewing_a_change(reader):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_exploring(reader, tmp_path):
+    shutil.copytree(GUIDES.parents[1] / "examples/buggy-operator", tmp_path, dirs_exist_ok=True)
+    reader.follow(guide("explore"))
+
+
+@pytest.mark.slow
 def test_chaos(reader):
     reader.follow(guide("chaos"))
 

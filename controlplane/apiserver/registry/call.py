@@ -1,6 +1,6 @@
 """The state that one request carries through the write pipeline."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from podling.controlplane.apiserver.admission.attributes import (
@@ -53,10 +53,10 @@ class Call:
         if texts:
             self.warnings[:] = dict.fromkeys((*self.warnings, *texts))
 
-    @property
-    def before_change(self) -> Callable[[], Awaitable[None]] | None:
-        """What a fault rule wants to be called just before a change is stored."""
-        return self.origin[0].before_change if self.origin else None
+    async def announce_change(self) -> None:
+        """Tell a fault rule, if there is one, that a change is about to be stored."""
+        if self.origin and (before_change := self.origin[0].before_change):
+            await before_change()
 
     @property
     def manager(self) -> str:

@@ -194,8 +194,7 @@ class Registry:
             object_meta.require_name(resource.kind, obj)
         await self._heavy.run(call.weight, write_steps.finish_create, resource, obj, call)
         await self._admission.validate(admission)
-        if call.before_change:
-            await call.before_change()
+        await call.announce_change()
         result = await self._store(resource, obj, admission, call)
         if not result.succeeded:
             raise _name_taken(resource, name, result.current)
@@ -252,8 +251,8 @@ class Registry:
                 continue
             if new is old and _is_settled(resource, kv, old):
                 return old
-            if call.before_change and new is not old:
-                await call.before_change()
+            if new is not old:
+                await call.announce_change()
             result = await self._replace(resource, kv, new, admission, call)
             if result.succeeded:
                 self._observe(result, kv, call)
@@ -354,8 +353,7 @@ class Registry:
                 if resource.versions is None or write_steps.is_stored_as(kv, old):
                     return Deleted(old, gone=False)
                 plan = deletion.Mark(old)  # Any write brings a custom resource up to date.
-            if call.before_change:
-                await call.before_change()
+            await call.announce_change()
             if isinstance(plan, deletion.Remove):
                 result = await self._remove(resource, kv, old, dry_run=options.dry_run)
             else:
