@@ -139,16 +139,12 @@ class ObjectHelpers(ABC):
         path = self._path(reference, namespace)
         if isinstance(condition, str):
             condition = condition.removeprefix("condition=")  # as `kubectl wait` takes it
-
-        def is_done(obj: Object | None) -> bool:
-            if _meets(obj, condition):
-                return True
-            if obj and condition == "Ready" and (better := _instead_of_ready(obj)):
-                raise WaitError(f"a {obj['kind']} has no condition Ready: wait for {better}")
-            return False
-
         found = self._wait(
-            path, is_done, timeout, f"{reference} {wanted}", lambda obj: _why_not(obj, condition)
+            path,
+            lambda obj: _meets(obj, condition),
+            timeout,
+            f"{reference} {wanted}",
+            lambda obj: _why_not(obj, condition),
         )
         assert found is not None
         return found
@@ -340,19 +336,17 @@ def _why_not(obj: Object, condition: Condition) -> str:
     if isinstance(condition, str):
         found = (obj.get("status") or {}).get("conditions") or ()
         names = ", ".join(f"{each.get('type')}={each.get('status')}" for each in found)
-        return f"Its conditions are {names}." if names else "It has no conditions."
+        text = f"Its conditions are {names}." if names else "It has no conditions."
+        if condition == "Ready" and (
+            better := INSTEAD_OF_READY.get((obj["apiVersion"], obj["kind"]))
+        ):
+            text += f" A {obj['kind']} has no condition Ready: wait for {better}."
+        return text
     try:
         condition(obj)
     except LookupError as error:
         return f"The condition raises {error!r}."
     return ""
-
-
-def _instead_of_ready(obj: Object) -> str:
-    """Return what to wait for, if this is a built-in workload without the condition Ready."""
-    if conditions.of(obj, "Ready"):
-        return ""
-    return INSTEAD_OF_READY.get((obj["apiVersion"], obj["kind"]), "")
 
 
 def _target_port(service: Object, pod: Object, port: int) -> int:

@@ -98,7 +98,7 @@ def test_a_mistyped_condition_is_explained(podling_api):
     podling_api.apply(workload("Deployment"))
     podling_api.wait_for("deploy/web", "condition=Available")
     with pytest.raises(WaitError, match='no condition Ready: wait for "Available"'):
-        podling_api.wait_for("deploy/web", "Ready", timeout=600)
+        podling_api.wait_for("deploy/web", "Ready", timeout=0)
     with pytest.raises(WaitError, match=r"Its conditions are .*Available=True"):
         podling_api.wait_for("deploy/web", "Availabel", timeout=0)
     with pytest.raises(WaitError, match=r"The condition raises KeyError\('stauts'\)"):
