@@ -1,22 +1,18 @@
-"""Runs an exploration: the runs without faults, each schedule, and the repeats of what failed."""
+"""Runs an exploration: the runs without faults, each schedule, and the repeats of what differed."""
 
-import contextlib
-import shutil
-import tempfile
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
 from podling.explore import preparation, schedules, trials
 from podling.explore.baseline import Baseline, Observation
+from podling.explore.confirmation import Confirmation
 from podling.explore.errors import Exited, ExploreError, Interrupted, Restless, Skipped, Stuck
-from podling.explore.results import Finding, Report
-from podling.explore.run import Run
+from podling.explore.results import Report
+from podling.explore.runs import Runs
 from podling.explore.scenario import Scenario
 from podling.explore.schedules import Fault, Schedule
 from podling.explore.trials import PATIENCE_MAX, PATIENCE_MIN, Problem, Trial
@@ -26,80 +22,80 @@ from podling.testing.operators import OperatorError
 
 REFERENCES = 3
 """Runs without faults. Two could not tell a random value from a race."""
-REPEATS_MAX = 2
-"""How many schedules of a group are repeated before its problem counts as chance."""
-FINDINGS_MAX = 20
-LOG_LINES = 12
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 #: Returns the command that repeats the schedule with an ID, with this patience.
 Repeat = Callable[[str, float], str]
 
 
 class Explorer:
-    """One exploration, whose runs are threads. `report` and `activity` show how far it has come."""
+    """One exploration. `report` and `progress` show how far it has come."""
 
     def __init__(
         self, scenario: Scenario, timelines: Path | None, repeat: Repeat, clock: WallClock
     ) -> None:
         self.report = Report(scenario)
-        self.activity = "setting up"
         self._scenario = scenario
         self._timelines = timelines
         self._repeat = repeat
         self._clock = clock
-        self._parallel = 1 if str(scenario.webhook_port).isdigit() else scenario.parallel
+        self._began = clock()
+        self._activity = "setting up"
+        self._runs: Runs | None = None
         self._patience = scenario.patience or max(PATIENCE_MIN, 2 * scenario.settle)
         self._suspects: dict[Schedule, Problem] = {}
         self._reserve = 0.0
         """The part of the budget that is kept for repeating the suspects."""
         self._erratic = 0
         """How many schedules were skipped because their runs went differently each time."""
-        self._done = self._total = 0
-        self._stop = threading.Event()
-        self._lock = threading.RLock()
-        self._began = self._clock()
+        self._lock = threading.Lock()
 
     @property
     def progress(self) -> str:
-        text = (
-            f"{self.activity}: {self._done} of {self._total} runs" if self._total else self.activity
-        )
+        text = self._activity
+        if self._runs and self._runs.total:
+            text += f": {self._runs.done} of {self._runs.total} runs"
         return text + f", {len(self._suspects)} differed so far" * bool(self._suspects)
 
     def explore(self, cluster: ClusterHandle) -> Report:
         """Explore in forks of an in-memory cluster. After Ctrl-C, `report` has what is known."""
         report = self.report
         try:
-            with preparation.prepared(cluster, self._scenario) as self._parent:
-                self._try_all(self._learn())
+            with preparation.prepared(cluster, self._scenario) as parent:
+                self._runs = runs = Runs(parent, self._scenario, self._timelines)
+                self._search(runs, self._learn(runs))
         except Restless:
             report.notes.append("No fault was tried, since there is no state to compare with.")
-        except (ExploreError, OperatorError, LauncherError, ApiError) as error:
+        except (ExploreError, OperatorError, LauncherError, ApiError, OSError) as error:
             report.error = str(error)
         finally:
-            report.seconds = self._clock() - self._began
+            report.seconds = self._elapsed
+            for finding in report.findings:
+                if first := next(iter(finding.schedules), None):
+                    finding.repeat = self._repeat(first.id, self._patience)
         return report
 
-    def _learn(self) -> Baseline:
-        """Run without faults. Raises Restless if that is enough for a finding."""
-        self.activity = "running the steps without faults"
-        try:
-            runs = self._each(self._observe, range(REFERENCES))
-        except ExploreError as error:
-            if self._parallel == 1 or not isinstance(error.__cause__, Exited):
-                raise
-            self._parallel = 1
-            runs = self._each(self._observe, range(REFERENCES))
-            self.report.notes.append(
-                "The operator exits beside another copy of itself, so the runs took turns. If it "
-                "listens on a port, write {port} in the place of that port's number."
-            )
-        return Baseline(runs)
+    @property
+    def _elapsed(self) -> float:
+        return self._clock() - self._began
 
-    def _observe(self, number: int) -> list[Observation]:
-        with Run(self._parent, self._scenario, self._stop) as run:
+    def _learn(self, runs: Runs) -> Baseline:
+        """Run without faults. Raises Restless if that is enough for a finding."""
+        self._activity = "running the steps without faults"
+        try:
+            return Baseline(runs.each(partial(self._observe, runs), range(REFERENCES)))
+        except ExploreError as error:
+            if runs.parallel == 1 or not isinstance(error.__cause__, Exited):
+                raise
+        runs.parallel, self.report.notes = 1, []
+        baseline = self._learn(runs)
+        self.report.notes.append(
+            "The operator exits beside another copy of itself, so the runs took turns. If it "
+            "listens on a port, write {port} in the place of that port's number."
+        )
+        return baseline
+
+    def _observe(self, runs: Runs, number: int) -> list[Observation]:
+        with runs.new() as run:
             try:
                 seen = trials.observe(run, number)
                 if not any(each.requests for each in seen):
@@ -108,164 +104,66 @@ class Explorer:
                 with self._lock:
                     if not self.report.findings:
                         problem = Problem(run.step, [], stuck)
-                        self.report.findings.append(self._finding(run, problem, []))
+                        self.report.findings.append(runs.finding(run, problem, "without faults"))
                 raise
             except Stuck as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
             if not number:
-                self.report.notes += preparation.refusals(self._parent, run.cluster)
+                self.report.notes += preparation.refusals(runs.parent, run.cluster)
             return seen
 
-    def _try_all(self, baseline: Baseline) -> None:
-        report = self.report
+    def _search(self, runs: Runs, baseline: Baseline) -> None:
+        report, suspects = self.report, self._suspects
         report.writes = sum(map(len, baseline.writes))
         plan = schedules.plan(baseline.writes)
         report.schedules = schedules.chosen(plan, self._scenario.only)
-        self.activity, learning = "trying faults", self._clock() - self._began
+        self._activity, learning = "trying faults", self._elapsed
         try:
-            with self._within_budget():
-                self._each(partial(self._try, baseline), report.schedules)
-            tried = {*report.passed, *report.skipped, *self._suspects}
-            if not tried:
+            with runs.limited(self._scenario.budget - learning):
+                runs.each(partial(self._try, runs, baseline), report.schedules)
+                self._activity = "trying again with more patience"
+                hasty = [each for each in suspects if suspects[each].is_hasty(self._patience)]
+                runs.each(partial(self._try, runs, baseline), hasty)
+            if not (tried := {*report.passed, *report.skipped, *suspects}):
                 raise ExploreError(
                     f"the budget ended too soon; the runs without faults took {learning:.0f} s"
                 )
             if any(each.fault is Fault.ERROR and each not in tried for each in plan):
                 # The operator's longest back-off may not have been seen.
                 self._patience = self._scenario.patience or max(self._patience, PATIENCE_MAX)
-            self.activity = "confirming"
-            self._confirm_all(baseline)
+            self._activity = "confirming"
+            Confirmation(runs, baseline, report, self._patience).judge(suspects)
         finally:
             report.races = [(step, each) for (step, _), each in baseline.races.items()]
-        if not report.findings and len(report.passed) <= self._erratic:
+        if not report.findings and len(report.passed) <= self._erratic + len(report.unconfirmed):
             raise ExploreError("too few of the schedules ran as planned")
 
-    @contextlib.contextmanager
-    def _within_budget(self) -> Iterator[None]:
-        timer = threading.Timer(self._began + self._scenario.budget - self._clock(), self._stop.set)
-        timer.start()
-        try:
-            yield
-        finally:
-            timer.cancel()
-            timer.join()
-
-    def _try(self, baseline: Baseline, schedule: Schedule, *, is_last: bool = False) -> None:
-        began = self._clock()
-        if began + self._reserve > self._began + self._scenario.budget:
-            self.report.is_out_of_time = True
+    def _try(
+        self, runs: Runs, baseline: Baseline, schedule: Schedule, *, is_last: bool = False
+    ) -> None:
+        began, report = self._elapsed, self.report
+        if began + self._reserve > self._scenario.budget:
+            report.is_out_of_time = True
             return
         try:
-            with Run(self._parent, self._scenario, self._stop) as run:
+            with runs.new() as run:
                 trial = Trial(run, baseline, self._patience)
                 problem = trial.attempt(schedule)
         except Interrupted:
-            self.report.is_out_of_time = self._clock() >= self._began + self._scenario.budget
+            report.is_out_of_time = self._elapsed >= self._scenario.budget
             return
         except Skipped as skipped:
             if skipped.is_chance and not is_last:
-                self._try(baseline, schedule, is_last=True)
-            else:
-                self.report.skipped[schedule] = str(skipped)
+                self._try(runs, baseline, schedule, is_last=True)
+            elif schedule not in self._suspects:
+                report.skipped[schedule] = str(skipped)
                 self._erratic += skipped.is_chance
             return
         with self._lock:
             self._patience = max(self._patience, min(PATIENCE_MAX, 1.5 * trial.back_off))
             if problem:
                 self._suspects[schedule] = problem
-                self._reserve = max(self._reserve, self._clock() - began)
+                self._reserve = max(self._reserve, self._elapsed - began)
             else:
-                self.report.passed.append(schedule)
-
-    def _confirm_all(self, baseline: Baseline) -> None:
-        """Repeat a schedule of each group, and beside it run to the same step without a fault."""
-        report, groups = self.report, dict[object, list[Schedule]]()
-        for schedule in filter(self._suspects.__contains__, report.schedules):
-            groups.setdefault(self._suspects[schedule].cause(schedule), []).append(schedule)
-        if len(groups) > FINDINGS_MAX:
-            report.notes.append(f"Only {FINDINGS_MAX} of {len(groups)} differences were repeated.")
-        chosen = list(groups.values())[:FINDINGS_MAX]
-        steps = {self._suspects[each].step for group in chosen for each in group[:REPEATS_MAX]}
-        work: list[Callable[[], Finding | Problem | None]] = [
-            *(partial(self._control, baseline, step) for step in steps),
-            *(partial(self._confirm, baseline, group) for group in chosen),
-        ]
-        results = self._each(lambda each: each(), work)
-        controls = {each.step: each for each in results if isinstance(each, Problem)}
-        for finding in (each for each in results if isinstance(each, Finding)):
-            problem = finding.problem
-            problem.differences = baseline.unexplained(problem.step, problem.differences)
-            if (control := controls.get(problem.step)) and control.stuck:
-                problem.stuck, problem.differences = None, []
-            if problem.differences or problem.stuck:
-                self._add(finding)
-            else:
-                reason = "a run without the fault has the same difference"
-                report.skipped |= dict.fromkeys(finding.schedules, reason)
-
-    def _add(self, finding: Finding) -> None:
-        """Repeats leave out what differed by chance, which may show that two groups are one."""
-        for known in self.report.findings:
-            if known.cause == finding.cause:
-                known.schedules |= finding.schedules
-                return
-        self.report.findings.append(finding)
-
-    def _confirm(self, baseline: Baseline, group: list[Schedule]) -> Finding | None:
-        for number, schedule in enumerate(group[:REPEATS_MAX]):
-            with contextlib.suppress(Skipped), Run(self._parent, self._scenario, self._stop) as run:
-                run.record()
-                trial = Trial(run, baseline, self._patience)
-                again = trial.attempt(schedule)
-                if problem := again and again.shared_with(self._suspects[schedule]):
-                    finding = self._finding(run, problem, group[number:])
-                    finding.extra_writes, finding.omitted_writes = trial.compare_writes()
-                    return finding
-            self._dismiss(schedule)
-        for schedule in group[REPEATS_MAX:]:
-            self._dismiss(schedule)
-        return None
-
-    def _dismiss(self, schedule: Schedule) -> None:
-        self.report.skipped[schedule] = "it differed, but no repeat confirmed that"
-        self.report.unconfirmed[schedule] = self._suspects[schedule]
-
-    def _control(self, baseline: Baseline, step: int) -> Problem | None:
-        with contextlib.suppress(Skipped), Run(self._parent, self._scenario, self._stop) as run:
-            if problem := Trial(run, baseline, self._patience).control(step):
-                baseline.add_races(step, problem.differences)
-                if (pause := run.pace.longest_pause) > self._scenario.settle:
-                    self.report.notes.append(
-                        f"Without a fault, the operator goes on after a pause of {pause:.0f} s in "
-                        f"{self._scenario.title(step)}. Set `settle` to more than that."
-                    )
-            return problem
-        return None
-
-    def _finding(self, run: Run, problem: Problem, group: list[Schedule]) -> Finding:
-        log = run.operator.log(LOG_LINES)
-        run.crash()  # Or else a hot loop would go on while the timeline is written.
-        with self._lock:
-            self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        name = group[0].id if group else "without faults"
-        timeline = run.record().export(self._timelines, name)
-        log_file = shutil.copyfile(run.operator.log_file, timeline.with_suffix(".log"))
-        repeat = self._repeat(name, self._patience) if group else ""
-        problems = {each: self._suspects[each] for each in group}
-        return Finding(problem, problems, log, log_file, timeline, repeat)
-
-    def _each(self, work: Callable[[Item], Result], items: Iterable[Item]) -> list[Result]:
-        """Do the work in parallel. If one part fails, or on Ctrl-C, all have ended on return."""
-        self._stop.clear()
-        with ThreadPoolExecutor(self._parallel, "explore") as threads:
-            futures = [threads.submit(work, item) for item in items]
-            try:
-                self._done, self._total = 0, len(futures)
-                for future in as_completed(futures):
-                    future.result()
-                    self._done += 1
-            except BaseException:
-                self._stop.set()
-                threads.shutdown(cancel_futures=True)
-                raise
-        return [future.result() for future in futures]
+                self._suspects.pop(schedule, None)
+                report.passed.append(schedule)

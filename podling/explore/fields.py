@@ -11,7 +11,9 @@ Fields = dict[Path, Any]
 
 _BOOKKEEPING = {("", "Event"), ("events.k8s.io", "Event"), ("coordination.k8s.io", "Lease")}
 _LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
-_ALWAYS_DERIVED = {"Endpoints", "EndpointSlice", "IPAddress", "VolumeAttachment"}
+_ALWAYS_DERIVED = {"IPAddress", "VolumeAttachment"}
+_MANAGERS = ("endpoint-controller", ".k8s.io")
+"""How the built-in controllers' values of a label `managed-by` end."""
 _WORKLOADS = {"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "CronJob"}
 _KEPT_STATUS = {
     "Pod": ("phase",),
@@ -69,6 +71,9 @@ def is_derived(obj: Object) -> bool:
         return False
     if key.kind == "PersistentVolume":
         return "pv.kubernetes.io/provisioned-by" in (metadata.get("annotations") or {})
+    if key.kind in ("Endpoints", "EndpointSlice"):
+        label = f"{key.kind.lower()}.kubernetes.io/managed-by"
+        return str((metadata.get("labels") or {}).get(label)).endswith(_MANAGERS)
     owners = (each for each in metadata.get("ownerReferences") or () if each.get("controller"))
     return key.kind in _ALWAYS_DERIVED or (
         key.kind in ("Pod", "ReplicaSet", "ControllerRevision", "Job")

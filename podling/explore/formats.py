@@ -38,8 +38,7 @@ def as_text(report: Report) -> str:
         parts.append(
             f"Differences that no repeat confirmed, which may be rare races:\n{_listed(lines)}"
         )
-    skipped = Counter(why for each, why in report.skipped.items() if each not in report.unconfirmed)
-    if skipped:
+    if skipped := Counter(report.skipped.values()):
         parts.append(
             "\n".join(f"Skipped {count}, because {why}." for why, count in skipped.items())
         )
@@ -135,8 +134,8 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     rest = f", and {problem.seconds_idle:.0f} s without a change" * (problem.seconds_idle >= 1)
     details = problem.stuck.details.splitlines() if problem.stuck else []
     outcome = [*details, *_explained(problem.differences)]
-    writes = [f"only with the fault: {each}" for each in finding.extra_writes]
-    writes += [f"only without it: {each}" for each in finding.omitted_writes]
+    writes = [f"extra: {each}" for each in finding.extra_writes]
+    writes += [f"omitted: {each}" for each in finding.omitted_writes]
     others = [
         schedule.id + f" ({_headline(each)})" * (_headline(each) != headline)
         for schedule, each in finding.schedules.items()

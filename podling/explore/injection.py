@@ -44,7 +44,7 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
         elif fault is Fault.BROKEN_WATCH:
             end = run.pace.elapsed + DISCONNECTED_SECONDS
             run.wait(lambda: run.pace.elapsed >= end)
-    run.pace.idle = 0
+    run.pace.begin_again()
     if fault is Fault.CONFLICT:
         _touch(run, write)
     elif fault is Fault.CRASH:
@@ -86,7 +86,7 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
             faults.expire(user=user, verb="watch").remove()
         if not rule.fired:
             raise Skipped("the operator does not watch the resource")
-    run.pace.idle = 0
+    run.pace.begin_again()
 
 
 def _wait_for_step_or_blockage(run: Run) -> None:

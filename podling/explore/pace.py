@@ -34,6 +34,10 @@ class Pace:
         """Whether the same objects are being written over and over."""
         return not self.idle and self.repeats >= HOT_CHANGES and self.stalled >= HOT_SECONDS
 
+    def begin_again(self) -> None:
+        """Give the operator its full time, after something has happened that is not a change."""
+        self.idle = self.stalled = self.repeats = 0
+
     def advance(self, changes: int, *, is_progress: bool, is_busy: bool) -> None:
         """Take the result of a poll that followed a wait of `interval`."""
         seconds = self.interval * (BUSY_WEIGHT if is_busy and not changes else 1)

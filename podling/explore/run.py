@@ -24,7 +24,7 @@ class Run:
     """Carries out steps, and waits while it looks after the operator and the step.
 
     The operator is down, starting or up. Step 0 is its first start. A step is done when its
-    command has succeeded and the operator is not starting. Every wait raises Stuck if the run
+    command has ended and the operator is not starting. Every wait raises Stuck if the run
     cannot go on, and Interrupted once `stop` is set.
     """
 
@@ -37,15 +37,15 @@ class Run:
         """How long a step and the wait for rest may take together."""
         self.has_fault = False
         """Once there was a fault, an operator that exits is restarted, as its pod would be."""
+        self.failure: Stuck | None = None
+        """How the step has failed after a fault. It may only have been too impatient."""
+        self._changes_at_failure = 0
         self._stop = stop
         self._action: Action | None = None
         self._is_down = True
         self._is_starting = False
         self._restarts = 0
-        self._was_down = False
-        """Whether the operator was down at some time during this step."""
-        self._repeated: str | None = None
-        """Why this step is run a second time."""
+        self._is_repeated = False
         self._is_repeat_due = False
         self._recording: Recording | None = None
         with contextlib.ExitStack() as stack:
@@ -86,22 +86,32 @@ class Run:
 
     def begin(self, step: int) -> None:
         """Begin a step, and do not wait for it."""
-        self.step, self.pace, self._repeated = step, Pace(), None
-        self._was_down = self._is_down
+        self.step, self.pace = step, Pace()
+        self.failure, self._is_repeated = None, False
         self.journal.begin_step()
         if step:
             self._begin_action()
         else:
             self.restart()
 
+    def repeat_failed_step(self) -> bool:
+        """Begin the step again if it has failed, and the operator has made progress since."""
+        if not self.failure or self._is_repeated or self.pace.changes == self._changes_at_failure:
+            return False
+        self._is_repeated, self.pace.elapsed = True, 0
+        self.pace.begin_again()
+        self._begin_action()
+        return True
+
     def crash(self) -> None:
         self.operator.kill()
-        self._is_down, self._is_starting, self._was_down = True, False, True
+        self._is_down, self._is_starting = True, False
 
     def restart(self) -> None:
         self.operator.release_leases()
         self.operator.spawn()
-        self._is_down, self._is_starting, self.pace.idle = False, True, 0
+        self._is_down, self._is_starting = False, True
+        self.pace.begin_again()
 
     def is_resting(self, seconds: float) -> bool:
         return self.is_step_done and self.pace.idle >= seconds
@@ -116,7 +126,7 @@ class Run:
             changes, is_progress = self.journal.poll()
             self.pace.advance(changes, is_progress=is_progress, is_busy=is_busy)
             if has_ended:
-                self.pace.idle = 0
+                self.pace.begin_again()
             self._check_limits()
 
     def hanging(self) -> Stuck:
@@ -159,15 +169,19 @@ class Run:
             return False
         output, self.step_seconds = self._action.tail(), self.pace.elapsed
         self._end_action()
-        if status and self._repeated:
-            raise Skipped(f"the step {self._repeated}, and cannot be repeated")
-        # A user would try again, so neither of these failures is held against the operator.
-        if status and self.has_fault and "webhook" in output:
-            self._repeated, self._is_repeat_due = "is refused for lack of the webhook", True
-        elif status and self._was_down and self._is_down:
-            self._repeated, self._is_repeat_due = "fails while the operator is down", True
-        elif status:
-            raise Stuck("the step fails", output)
+        earlier, self.failure = self.failure, Stuck("the step fails", output) if status else None
+        if not self.failure:
+            return True
+        if not self.has_fault:
+            raise self.failure
+        if self._is_repeated and str(earlier) != str(self.failure):
+            raise Skipped(
+                "the step fails before the operator has recovered, and cannot be repeated"
+            )
+        self._changes_at_failure = self.pace.changes
+        if not self._is_repeated and ("webhook" in output or not is_up):
+            # A user would try again once the operator is back.
+            self._is_repeated = self._is_repeat_due = True
         return True
 
     def _check_limits(self) -> None:

@@ -25,6 +25,11 @@ class Problem:
     seconds_idle: float = 0.0
     is_unrepeated: bool = False
     """Whether the fault failed a write, and the operator has not made it again."""
+    patience: float = PATIENCE_MAX
+
+    def is_hasty(self, patience: float) -> bool:
+        """Whether the run has had much less patience than is now known to be needed."""
+        return 1.25 * self.patience < patience
 
     def cause(self, schedule: Schedule) -> object:
         """Return a value that is equal for problems which probably have one cause."""
@@ -102,8 +107,16 @@ class Trial:
     def control(self, step: int) -> Problem | None:
         """Run without a fault, but wait at a step as long as for a finding. Raises Skipped."""
         self._reach(step)
-        self._run.begin(step)
-        return self._judge(self._patience)
+        run = self._run
+        run.begin(step)
+        try:
+            # A heartbeat may keep the cluster from ever being idle for that long.
+            run.wait(lambda: run.is_step_done and run.pace.stalled >= self._patience)
+        except Stuck as stuck:
+            return self._problem(stuck)
+        if problem := self._judge(BRIEF_SECONDS):
+            self._baseline.add_races(step, problem.differences)
+        return problem
 
     def compare_writes(self) -> tuple[list[str], list[str]]:
         """Return the writes of this step that only this run has made, and those that it has not."""
@@ -114,9 +127,8 @@ class Trial:
             dict.fromkeys(str(write._replace(nth=1)) for write in each)
             for each in (made, baseline.writes[run.step])
         )
-        return [each for each in actual if each not in usual], [
-            each for each in usual if each not in actual
-        ]
+        extra = [each for each in actual if each not in usual]
+        return extra, [each for each in usual if each not in actual]
 
     def _reach(self, step: int) -> None:
         for earlier in range(step):
@@ -134,17 +146,21 @@ class Trial:
     def _judge(self, seconds: float) -> Problem | None:
         """Wait until the expected state has lasted for `seconds`, or patience is at an end."""
         run = self._run
+
+        def is_over() -> bool:
+            return (run.is_resting(seconds) and not self._differences()) or self._gives_up()
+
         try:
-            run.wait(
-                lambda: (run.is_resting(seconds) and not self._differences()) or self._gives_up()
-            )
+            run.wait(is_over)
+            if self._differences() and run.repeat_failed_step():
+                run.wait(is_over)
         except Stuck as stuck:
             return self._problem(stuck)
         if not run.is_step_done:
             return self._problem(run.hanging())
         if self._failed and not self._is_unrepeated():
             self.back_off = run.pace.longest_pause
-        return self._problem(None) if self._differences() else None
+        return self._problem(run.failure) if self._differences() else None
 
     def _gives_up(self) -> bool:
         run, pace = self._run, self._run.pace
@@ -167,7 +183,9 @@ class Trial:
 
     def _problem(self, stuck: Stuck | None) -> Problem:
         run = self._run
-        return Problem(run.step, self._differences(), stuck, run.pace.idle, self._is_unrepeated())
+        is_unrepeated = self._is_unrepeated()
+        patience = max(self._patience, run.pace.idle)
+        return Problem(run.step, self._differences(), stuck, run.pace.idle, is_unrepeated, patience)
 
     def _differences(self) -> list[Difference]:
         run, baseline = self._run, self._baseline

@@ -89,7 +89,7 @@ def test_an_operator_that_relies_on_events_is_found_out_by_a_broken_watch(explor
     )
     assert text.startswith("Finding 1: ConfigMap gateway/default.shop is left over\n")
     assert "In step 2 (delete), the operator is down, and restarts afterwards." in text
-    assert "only without it: delete configmaps gateway/default.shop" in text
+    assert "omitted: delete configmaps gateway/default.shop" in text
     assert "Also by:  2:broken-watch\n" in text
     assert "Repeat:   pytest tests/podling/explore/test_explorer.py::test_an_operator" in text
 
@@ -139,6 +139,61 @@ def test_an_operator_that_backs_off_for_long_is_waited_for(explore):
     program = "sites.RETRY_SECONDS = 12\nsites.run(reconcile)"
     only = ["1:error:create:secrets*", "1:lost-response:create:secrets*"]
     assert len(explore(program, [create], only=only, patience=None, parallel=1).passed) == 2
+
+
+def test_a_bug_behind_a_long_back_off_is_found_although_the_first_try_was_hasty(explore):
+    program = """
+        def twice(site):
+            if not site.status:
+                name = site.create_secret(generateName="shop-")
+                site.create_route()
+                site.set_status(secretName=name)
+
+        sites.RETRY_SECONDS = 12
+        sites.run(twice)
+        """
+    only = ["1:lost-response:create:secrets*", "1:error:create:secrets*"]
+    text = failure_of(explore, program, [create], only=only, patience=None)
+    assert text.startswith("Finding 1: Secret default/shop-* (no. 2) is left over\n")
+
+
+def test_a_step_that_gives_up_during_a_back_off_is_no_finding(explore):
+    def create_and_wait(cluster):
+        create(cluster)
+        cluster.wait_for("site/shop", lambda site: site["status"], timeout=10)
+        cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "done"}})
+
+    program = "sites.RETRY_SECONDS = 12\nsites.run(reconcile)"
+    report = explore(program, [create_and_wait], only=["1:error:create:secrets*"], patience=15)
+    assert len(report.passed) == 1
+
+
+def test_a_slow_start_uses_up_no_patience(explore):
+    program = """
+        time.sleep(7)
+        sites.request("GET", sites.ROUTES)
+        time.sleep(0.5)
+        sites.run(reconcile)
+        """
+    assert (
+        len(explore(program, [create], only=["1:crash:create:configmaps*"], settle=3).passed) == 1
+    )
+
+
+def test_a_heartbeat_hides_no_finding_not_even_one_about_endpoints(explore):
+    program = """
+        def beating(site):
+            if not site.has_finalizer:
+                site.set_finalizer(present=True)
+                path = "/api/v1/namespaces/default/endpoints"
+                sites.request("POST", path, {"metadata": {"name": "shop"}})
+            time.sleep(2.5 * bool(site.status))
+            site.set_status(lastReconciled=str(time.time()))
+
+        sites.run(beating)
+        """
+    text = failure_of(explore, program, [create], only=["1:crash:patch:sites*dev:*"], patience=4)
+    assert text.startswith("Finding 1: Endpoints default/shop is missing\n")
 
 
 def test_a_conflict_comes_with_an_event_and_an_exit_after_a_fault_with_a_restart(explore):

@@ -1,0 +1,108 @@
+"""Decides which of the schedules that differed are findings, by running them again."""
+
+import contextlib
+from collections.abc import Callable
+from functools import partial
+
+from podling.explore.baseline import Baseline
+from podling.explore.errors import Skipped
+from podling.explore.results import Finding, Report
+from podling.explore.runs import Runs
+from podling.explore.schedules import Schedule
+from podling.explore.trials import Problem, Trial
+
+ROUNDS = 3
+FINDINGS_MAX = 20
+
+
+class Confirmation:
+    """Each round repeats one suspect of each group, and runs to the same steps without a fault.
+
+    A suspect that is confirmed takes its group along. One that is not leaves the group, whose next
+    one is repeated in the next round.
+    """
+
+    def __init__(self, runs: Runs, baseline: Baseline, report: Report, patience: float) -> None:
+        self._runs = runs
+        self._baseline = baseline
+        self._report = report
+        self._patience = patience
+        self._controls: dict[int, Problem | None] = {}
+
+    def judge(self, suspects: dict[Schedule, Problem]) -> None:
+        """Move the suspects to the report. What has never had enough patience stays untried."""
+        for _ in range(ROUNDS):
+            self._round(suspects)
+        for schedule, problem in suspects.items():
+            if not problem.is_hasty(self._patience):
+                self._dismiss(schedule, problem)
+
+    def _round(self, suspects: dict[Schedule, Problem]) -> None:
+        by_cause: dict[object, dict[Schedule, Problem]] = {}
+        for each in filter(suspects.__contains__, self._report.schedules):
+            by_cause.setdefault(suspects[each].cause(each), {})[each] = suspects[each]
+        groups = list(by_cause.values())[: FINDINGS_MAX - len(self._report.findings)]
+        firsts = [next(iter(group.items())) for group in groups]
+        steps = {problem.step for _, problem in firsts} - self._controls.keys()
+        work: list[Callable[[], Finding | Problem | Skipped | None]] = [
+            *(partial(self._repeat, *first) for first in firsts),
+            *(partial(self._control, step) for step in steps),
+        ]
+        results = self._runs.each(lambda each: each(), work)
+        for group, (schedule, problem), result in zip(groups, firsts, results, strict=False):
+            del suspects[schedule]
+            if isinstance(result, Finding):
+                result.schedules = group
+                self._add(result)
+                for each in group:
+                    suspects.pop(each, None)
+            elif isinstance(result, Skipped) or not problem.is_hasty(self._patience):
+                self._dismiss(schedule, problem)
+            elif result is None:
+                self._report.passed.append(schedule)
+            else:
+                suspects[schedule] = result
+
+    def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | Skipped | None:
+        """Return a finding if the problem occurs again, or else what has happened instead."""
+        with self._runs.new() as run:
+            run.record()
+            trial = Trial(run, self._baseline, self._patience)
+            try:
+                again = trial.attempt(schedule)
+            except Skipped as skipped:
+                return skipped
+            if not (shared := again and again.shared_with(first)):
+                return again
+            finding = self._runs.finding(run, shared, schedule.id)
+            finding.extra_writes, finding.omitted_writes = trial.compare_writes()
+            return finding
+
+    def _control(self, step: int) -> None:
+        self._controls[step] = None
+        with contextlib.suppress(Skipped), self._runs.new() as run:
+            problem = Trial(run, self._baseline, self._patience).control(step)
+            self._controls[step] = problem
+            if problem and (pause := run.pace.longest_pause) > run.scenario.settle:
+                self._report.notes.append(
+                    f"Without a fault, the operator goes on after a pause of {pause:.0f} s in "
+                    f"{run.scenario.title(step)}. Set `settle` to more than that."
+                )
+
+    def _add(self, finding: Finding) -> None:
+        report, problem = self._report, finding.problem
+        problem.differences = self._baseline.unexplained(problem.step, problem.differences)
+        if (control := self._controls.get(problem.step)) and control.stuck:
+            problem.stuck = None
+        if not (problem.differences or problem.stuck):
+            reason = "a run without the fault has the same difference"
+            report.skipped |= dict.fromkeys(finding.schedules, reason)
+        # A repeat leaves out what differed by chance, which may show that two groups are one.
+        elif known := next((each for each in report.findings if each.cause == finding.cause), None):
+            known.schedules |= finding.schedules
+        else:
+            report.findings.append(finding)
+
+    def _dismiss(self, schedule: Schedule, problem: Problem) -> None:
+        self._report.skipped[schedule] = "it differed, but no repeat confirmed that"
+        self._report.unconfirmed[schedule] = problem
