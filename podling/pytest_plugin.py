@@ -223,8 +223,10 @@ def podling_explore(
     from podling.explore.scenario import Scenario
 
     def repeat(schedule: str, patience: float) -> str:
-        options = f"--podling-only={schedule}", f"--podling-patience={patience:.3g}"
-        return shlex.join(["pytest", request.node.nodeid, *options])
+        options = f"--podling-only={schedule}", f"--podling-patience={round(patience, 1):g}"
+        return shlex.join(
+            ["pytest", request.config.cwd_relative_nodeid(request.node.nodeid), *options]
+        )
 
     def explore(*arguments: Any, **options: Any) -> "Report":
         for name in ("only", "patience"):

@@ -6,6 +6,7 @@ import json
 import shlex
 import signal
 import sys
+import traceback
 from pathlib import Path
 from typing import Any
 
@@ -97,7 +98,8 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--timeout",
     type=duration,
     metavar="DURATION",
-    help="Time limit for the operator's start, and for each step without faults (default: 1m).",
+    help="Time limit for the operator's start, and for each step without faults. Time "
+    "in which they compute counts a tenth (default: 1m).",
 )
 @click.option("--kubernetes-version", metavar="VERSION", help="Version (default: the newest).")
 @click.option(
@@ -134,11 +136,14 @@ def explore(
         explorer = Explorer(_scenario(file, options), timelines, _repeat, system_wall_clock)
         if junit:
             junit.touch()
+        if timelines:
+            timelines.mkdir(parents=True, exist_ok=True)
     except (ExploreError, OSError) as error:
         raise click.UsageError(str(error)) from None
     report = explorer.report
     for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
+        if signal.getsignal(number) is signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)
     try:
         with _showing(explorer), contextlib.closing(Clusters()) as clusters:
             explorer.explore(clusters.in_memory(kubernetes_version=kubernetes_version))
@@ -146,6 +151,8 @@ def explore(
         report.error = f"interrupted while {explorer.progress}"
     except (LauncherError, ValueError, OSError) as error:
         report.error = str(error)
+    except Exception:  # noqa: BLE001 - Python's own status, 1, would claim findings
+        report.error = traceback.format_exc()
     if junit:
         junit.write_bytes(formats.as_junit(report))
     is_json = output == "json"
@@ -185,5 +192,5 @@ def _repeat(schedule: str, patience: float) -> str:
         if words[0].partition("=")[0] not in _REPLACED:
             kept += words[:length]
         words = words[length:]
-    added = ["--only", schedule, f"--patience={patience:.3g}s"]
+    added = ["--only", schedule, f"--patience={round(patience, 1):g}s"]
     return shlex.join(["podling", "explore", *kept, *added, *words])

@@ -24,8 +24,8 @@ class Observation(NamedTuple):
 class Baseline:
     """The state and the operator's writes for each step.
 
-    A field that has another value in every run is random. Any other difference between runs without
-    faults is a race. Neither is compared, in the step in which it was seen.
+    A field that has another value in every run is random, and only has to be present. Any other
+    difference between runs without faults is a race, and is not compared in that step.
     """
 
     def __init__(self, runs: Sequence[Sequence[Observation]]) -> None:
@@ -35,6 +35,7 @@ class Baseline:
         self.seconds: list[float] = []
         self.touched: list[set[Key]] = []
         self._expected: list[State] = []
+        self._random: set[tuple[int, Place]] = set()
         self._varying: set[tuple[int, Place]] = set()
         for step, seen in enumerate(zip(*runs, strict=True)):
             maskings = [(each, self.names.masking(each.snapshot)) for each in seen]
@@ -54,7 +55,12 @@ class Baseline:
         return found
 
     def unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
-        return [each for each in differences if not self._varies(step, each.place)]
+        return [
+            each
+            for each in differences
+            if not self._varies(step, each.place)
+            and (each.actual is None or (step, each.place) not in self._random)
+        ]
 
     def add_races(self, step: int, differences: Iterable[Difference]) -> None:
         """Take note of differences that no fault has caused."""
@@ -69,7 +75,7 @@ class Baseline:
         for key, path in {each.place for each in differences if each.place.path}:
             values = [(state.now.get(key) or {}).get(path) for state in seen]
             if None not in values and len(set(map(repr, values))) == len(seen):
-                self._varying.add((step, Place(key, path)))
+                self._random.add((step, Place(key, path)))
             elif len(having := [n for n, value in enumerate(values) if value is not None]) == 1:
                 holders.setdefault(_parent(seen, Place(key, path)), set()).update(having)
         # If each run has a key in some map that no other run has, then its keys are random.

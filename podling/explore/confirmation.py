@@ -33,9 +33,10 @@ class Confirmation:
         """Move the suspects to the report. What has never had enough patience stays untried."""
         for _ in range(ROUNDS):
             self._round(suspects)
-        for schedule, problem in suspects.items():
+        while suspects:
+            schedule, problem = suspects.popitem()
             if not problem.is_hasty(self._patience):
-                self._dismiss(schedule, problem)
+                self._report.dismiss(schedule, problem)
 
     def _round(self, suspects: dict[Schedule, Problem]) -> None:
         by_cause: dict[object, dict[Schedule, Problem]] = {}
@@ -57,7 +58,7 @@ class Confirmation:
                 for each in group:
                     suspects.pop(each, None)
             elif isinstance(result, Skipped) or not problem.is_hasty(self._patience):
-                self._dismiss(schedule, problem)
+                self._report.dismiss(schedule, problem)
             elif result is None:
                 self._report.passed.append(schedule)
             else:
@@ -102,7 +103,3 @@ class Confirmation:
             known.schedules |= finding.schedules
         else:
             report.findings.append(finding)
-
-    def _dismiss(self, schedule: Schedule, problem: Problem) -> None:
-        self._report.skipped[schedule] = "it differed, but no repeat confirmed that"
-        self._report.unconfirmed[schedule] = problem

@@ -62,13 +62,22 @@ class Explorer:
         try:
             with preparation.prepared(cluster, self._scenario) as parent:
                 self._runs = runs = Runs(parent, self._scenario, self._timelines)
-                self._search(runs, self._learn(runs))
+                with runs.limited(self._scenario.budget - self._elapsed):
+                    baseline = self._learn(runs)
+                self._search(runs, baseline)
+        except Interrupted:
+            report.error = "the budget ended during the runs without faults"
         except Restless:
-            report.notes.append("No fault was tried, since there is no state to compare with.")
+            report.notes.append(
+                "No fault was tried, since there is no state to compare with. If these changes are "
+                "intended, ignore their fields, or raise the timeout if they come to an end."
+            )
         except (ExploreError, OperatorError, LauncherError, ApiError, OSError) as error:
             report.error = str(error)
         finally:
             report.seconds = self._elapsed
+            for schedule, problem in self._suspects.items():  # They were left by an early end.
+                report.dismiss(schedule, problem)
             for finding in report.findings:
                 if first := next(iter(finding.schedules), None):
                     finding.repeat = self._repeat(first.id, self._patience)

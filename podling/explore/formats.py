@@ -35,9 +35,7 @@ def as_text(report: Report) -> str:
         parts.append(f"{title}\n{_listed(races)}")
     if report.unconfirmed:
         lines = [f"{each.id} ({_headline(it)})" for each, it in report.unconfirmed.items()]
-        parts.append(
-            f"Differences that no repeat confirmed, which may be rare races:\n{_listed(lines)}"
-        )
+        parts.append(f"Differences that no repeat has confirmed:\n{_listed(lines)}")
     if skipped := Counter(report.skipped.values()):
         parts.append(
             "\n".join(f"Skipped {count}, because {why}." for why, count in skipped.items())

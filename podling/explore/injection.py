@@ -43,14 +43,14 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
             run.crash()
         elif fault is Fault.BROKEN_WATCH:
             end = run.pace.elapsed + DISCONNECTED_SECONDS
-            run.wait(lambda: run.pace.elapsed >= end)
+            run.wait(lambda: run.pace.elapsed >= end or run.restarts)
     run.pace.begin_again()
     if fault is Fault.CONFLICT:
         _touch(run, write)
     elif fault is Fault.CRASH:
         run.restart()
     elif fault is Fault.OUTAGE:
-        run.wait(lambda: run.pace.idle >= (run.scenario.settle if run.is_step_running else 0.2))
+        _wait_for_step(run, 0.2)
         if not run.is_step_done:
             raise Skipped("the step does not end without the operator")
         _outage(run, schedule.step + 1)
@@ -69,7 +69,7 @@ def _rule(run: Run, fault: Fault, write: Write) -> FaultRule:
 
 def _outage(run: Run, step: int) -> None:
     run.begin(step)
-    _wait_for_step_or_blockage(run)
+    _wait_for_step(run, ABSENT_SECONDS)
     run.restart()
 
 
@@ -80,19 +80,20 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
     with faults.stale(lag=lag, user=user, verb="watch", resource=schedule.resource) as rule:
         run.begin(schedule.step)
         if lag:
-            run.wait(lambda: run.pace.idle >= 2 * lag and (run.is_step_done or rule.fired))
+            run.wait(lambda: run.is_step_done or run.is_step_running)
+            _wait_for_step(run, 2 * lag)
         else:
-            _wait_for_step_or_blockage(run)
+            _wait_for_step(run, ABSENT_SECONDS)
             faults.expire(user=user, verb="watch").remove()
         if not rule.fired:
             raise Skipped("the operator does not watch the resource")
     run.pace.begin_again()
 
 
-def _wait_for_step_or_blockage(run: Run) -> None:
-    """A step such as `kubectl delete` may wait for the operator that is missing it."""
-    settle = run.scenario.settle
-    run.wait(lambda: run.pace.idle >= (settle if run.is_step_running else ABSENT_SECONDS))
+def _wait_for_step(run: Run, rest: float) -> None:
+    """Wait for the step's end and some rest, unless it is blocked, as `kubectl delete` may be."""
+    blocked = run.scenario.settle + run.usual_seconds[run.step]
+    run.wait(lambda: run.pace.idle >= (blocked if run.is_step_running else rest))
 
 
 def _touch(run: Run, write: Write) -> None:

@@ -1,23 +1,27 @@
 """Follows the writes in the cluster of one run: what they leave, and which are the operator's."""
 
 import contextlib
-import hashlib
+import hmac
 from collections import Counter
 from typing import NamedTuple
 
 import orjson
 
+from podling.aiokit import ids
 from podling.cluster.clients.admin_client import AdminClient
 from podling.explore import fields
 from podling.explore.fields import Fields, Key
 from podling.explore.ignoring import Ignored
-from podling.explore.states import Snapshot
+from podling.explore.states import Masking, Snapshot
 from podling.kube import kinds
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
 
 SHOWN_MAX = 3
 DIGEST = "<digest "
+_DIGEST_KEY = ids.random_word(32).encode()
+"""Without it, a short value could be guessed from its digest."""
+_MASKING = Masking({})
 
 
 class Request(NamedTuple):
@@ -32,11 +36,13 @@ class Request(NamedTuple):
 class Journal:
     """The objects that have changed since its construction. Requests raise ApiError."""
 
-    def __init__(self, api: AdminClient, ignored: Ignored) -> None:
+    def __init__(self, api: AdminClient, parent: AdminClient, ignored: Ignored) -> None:
+        """`parent` is the cluster from which that of `api` was forked."""
         self.snapshot = Snapshot()
         self.versions: dict[Key, str] = {}
         """The `apiVersion` of each object in the snapshot."""
         self._api = api
+        self._parent = parent
         self._ignored = ignored
         self._revision = int(
             api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"]
@@ -108,9 +114,9 @@ class Journal:
         changed = [""]
         if not fields.is_derived(obj):
             if key not in snapshot.before:
-                snapshot.before[key] = snapshot.now[key] = old and self._fields(key, old)
+                snapshot.before[key] = snapshot.now[key] = old and self._fields(old, self._parent)
             before = snapshot.now[key]
-            after = snapshot.now[key] = new and self._fields(key, self._with_digests(key, new))
+            after = snapshot.now[key] = new and self._fields(new, self._api)
             if before == after:
                 return False
             if before and after:
@@ -119,20 +125,12 @@ class Journal:
         self._changed.setdefault(key, Counter()).update(changed)
         return True
 
-    def _fields(self, key: Key, obj: Object) -> Fields:
+    def _fields(self, obj: Object, source: AdminClient) -> Fields:
+        key = Key.of(obj)
+        if (key.group, key.kind) == ("", "Secret"):
+            with contextlib.suppress(errors.NotFound):  # A later write will tell of its deletion.
+                obj = _with_digests(source.request("GET", kinds.SECRET.path(*key[2:])))
         return self._ignored.kept(key, fields.of(obj))
-
-    def _with_digests(self, key: Key, obj: Object) -> Object:
-        """The trace hides the values of a Secret. Digests compare them without showing them."""
-        if (key.group, key.kind) != ("", "Secret"):
-            return obj
-        with contextlib.suppress(errors.NotFound):
-            secret: Object = self._api.request("GET", kinds.SECRET.path(key.namespace, key.name))
-            data = secret.get("data") or {}
-            for name, value in data.items():
-                data[name] = f"{DIGEST}{hashlib.sha256(value.encode()).hexdigest()[:8]}>"
-            return secret
-        return obj
 
     def _note_aliases(self, obj: Object, *, is_new: bool) -> None:
         metadata, aliases = obj["metadata"], self.snapshot.aliases
@@ -145,3 +143,13 @@ class Journal:
             for address in (status.get("podIP"), spec.get("clusterIP")):
                 if address and address != "None":
                     aliases[address] = "<address>"
+
+
+def _with_digests(secret: Object) -> Object:
+    """The trace hides the values of a Secret. Digests compare them without showing them."""
+    # Tools copy a Secret's data into its annotations.
+    for values in (secret.get("data") or {}, secret["metadata"].get("annotations") or {}):
+        for name, value in values.items():
+            digest = hmac.digest(_DIGEST_KEY, _MASKING.text(value or "").encode(), "sha256")
+            values[name] = f"{DIGEST}{digest[:4].hex()}>"
+    return secret

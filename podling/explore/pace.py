@@ -6,7 +6,7 @@ POLL_SECONDS_MIN, POLL_SECONDS_MAX = 0.2, 1.0
 BUSY_WEIGHT = 0.1
 """How much a moment counts in which the operator computes or waits for a CPU. It is not zero, so
 that every wait ends even if the operator spins."""
-HOT_CHANGES, HOT_SECONDS = 100, 5.0
+HOT_CHANGES = 100
 
 
 @dataclass(slots=True)
@@ -29,10 +29,9 @@ class Pace:
         """Seconds until the next poll."""
         return min(POLL_SECONDS_MAX, max(POLL_SECONDS_MIN, self.idle / 2))
 
-    @property
-    def is_hot(self) -> bool:
-        """Whether the same objects are being written over and over."""
-        return not self.idle and self.repeats >= HOT_CHANGES and self.stalled >= HOT_SECONDS
+    def is_hot(self, seconds: float) -> bool:
+        """Return whether the same objects have been written over and over for that long."""
+        return not self.idle and self.repeats >= HOT_CHANGES and self.stalled >= seconds
 
     def begin_again(self) -> None:
         """Give the operator its full time, after something has happened that is not a change."""

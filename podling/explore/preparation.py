@@ -14,10 +14,11 @@ from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
 from podling.kube.objects import errors
 from podling.testing.handle import ClusterFork, ClusterHandle
+from podling.testing.operators import ADVICE
 
 _REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
 _REFUSALS = ("400", "403", "422")
-_HINTS = {
+_HINTS = ADVICE | {
     "failed calling webhook": "To have webhooks call the operator, name its webhook port.",
     "forbidden": "The operator's ServiceAccount may lack a right.",
 }

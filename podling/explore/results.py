@@ -51,6 +51,10 @@ class Report:
     writes: int = 0
     seconds: float = 0.0
 
+    def dismiss(self, schedule: Schedule, problem: Problem) -> None:
+        self.skipped[schedule] = "it differed, but no repeat confirmed that"
+        self.unconfirmed[schedule] = problem
+
     @property
     def failed(self) -> list[Schedule]:
         return [schedule for finding in self.findings for schedule in finding.schedules]

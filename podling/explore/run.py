@@ -1,8 +1,9 @@
 """One run of a scenario: a fork of the cluster, with an operator of its own."""
 
 import contextlib
+import tempfile
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Self
 
 from podling.explore import actions
@@ -37,6 +38,9 @@ class Run:
         """How long a step and the wait for rest may take together."""
         self.has_fault = False
         """Once there was a fault, an operator that exits is restarted, as its pod would be."""
+        self.restarts = 0
+        self.usual_seconds: Sequence[float] = ()
+        """How long the command of each step takes without faults, if that is known."""
         self.failure: Stuck | None = None
         """How the step has failed after a fault. It may only have been too impatient."""
         self._changes_at_failure = 0
@@ -44,23 +48,24 @@ class Run:
         self._action: Action | None = None
         self._is_down = True
         self._is_starting = False
-        self._restarts = 0
         self._is_repeated = False
         self._is_repeat_due = False
         self._recording: Recording | None = None
         with contextlib.ExitStack() as stack:
             self.cluster = stack.enter_context(parent.fork())
+            # An operator that is killed cannot remove its temporary files, such as copies of keys.
+            files = stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
             self.operator = Operator(
                 self.cluster,
                 scenario.operator,
                 service_account=scenario.service_account,
                 webhook_port=scenario.webhook_port,
-                env=scenario.env,
+                env={"TMPDIR": files, **scenario.env},
                 cwd=scenario.cwd,
             )
             stack.callback(self.operator.kill)
             stack.callback(self._end_action)
-            self.journal = Journal(self.cluster.api, Ignored(scenario.ignore))
+            self.journal = Journal(self.cluster.api, parent.api, Ignored(scenario.ignore))
             self._cleanup = stack.pop_all()
 
     def __enter__(self) -> Self:
@@ -133,7 +138,7 @@ class Run:
         """Return the error for a step that has had enough time."""
         if self._action:
             return Stuck("the step does not end", self._action.tail())
-        wanted = "lists or watches anything"
+        wanted = "lists or watches anything (does it read $KUBECONFIG?)"
         wanted += ", or never opens its webhook port" * bool(self.scenario.webhook_port)
         return Stuck(f"the operator never {wanted}")
 
@@ -149,8 +154,8 @@ class Run:
     def _check_operator(self) -> bool:
         """Return whether the operator has just finished starting."""
         if not self._is_down and (status := self.operator.status) is not None:
-            self._restarts += 1
-            if not self.has_fault or self._restarts > RESTARTS_MAX:
+            self.restarts += 1
+            if not self.has_fault or self.restarts > RESTARTS_MAX:
                 again = " again and again" * self.has_fault
                 raise Exited(f"the operator exits{again} with status {status}")
             self.crash()
@@ -189,7 +194,8 @@ class Run:
         is_late = pace.elapsed > self.seconds_max
         if is_late and not self.is_step_done:
             raise self.hanging()
-        if pace.is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
+        is_hot = pace.is_hot(self.scenario.timeout / 4)
+        if is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
             busiest = self.journal.busiest()
             details = [
                 f"{key} changed {count} times{': ' * bool(paths)}{', '.join(paths)}"

@@ -81,8 +81,9 @@ class Schedule:
     @property
     def id(self) -> str:
         write = self.write
-        at = (write.verb, write.resource, write.target, write.nth) if write else (self.resource,)
-        return ":".join(map(str, (self.step, self.fault, *at))).rstrip(":")
+        whole = (self.resource or "step",)
+        at = (write.verb, write.resource, write.target, write.nth) if write else whole
+        return ":".join(map(str, (self.step, self.fault, *at)))
 
     @property
     def misses_step(self) -> bool:
@@ -131,7 +132,8 @@ def plan(steps: Sequence[Sequence[Write]]) -> list[Schedule]:
 def _of_step(step: int, made: Sequence[Write], *, is_last: bool) -> Iterator[Schedule]:
     for write in made:
         for fault in _AT_WRITE:
-            if fault is Fault.CONFLICT and write.verb not in ("update", "patch"):
+            # A patch has a conflict only if it names a resource version, which few do.
+            if fault is Fault.CONFLICT and write.verb != "update":
                 continue
             if not (fault is Fault.OUTAGE and is_last):
                 yield Schedule(step, fault, write)

@@ -82,6 +82,7 @@ class Trial:
         """The schedule whose write the operator has yet to repeat."""
         self._excused: set[Key] = set()
         self._compared: tuple[tuple[int, int], list[Difference]] | None = None
+        run.usual_seconds = baseline.seconds
         run.seconds_max += 2 * (run.scenario.patience or PATIENCE_MAX)
 
     def attempt(self, schedule: Schedule) -> Problem | None:
@@ -139,7 +140,7 @@ class Trial:
                 raise Skipped(f"{what} before the fault", is_chance=True)
 
     def _excuse_uncreated(self, step: int) -> None:
-        """An operator that misses a step need not create what was wanted only before it."""
+        """What a missed step leaves alone may be left from the one before, as a volume is."""
         touched = self._baseline.touched
         self._excused = touched[step] - touched[step + 1]
 
@@ -166,7 +167,7 @@ class Trial:
         run, pace = self._run, self._run.pace
         patience = run.scenario.patience or max(self._patience, 1.5 * pace.longest_pause)
         if not run.is_step_done:
-            patience += 2 * self._baseline.seconds[run.step]
+            patience += 2 * run.usual_seconds[run.step]
         if pace.idle < patience and (pace.stalled < 2 * patience or not self._differences()):
             return False
         if not (run.is_step_done or run.is_step_running):

@@ -63,6 +63,7 @@ def test_a_value_that_differs_in_every_run_is_random_and_in_some_runs_a_race():
     assert [dotted(place.path) for _, place in baseline.races] == ["status.phase"]
     other = created(site(status={"token": "w", "phase": "Pending", "size": 2}))
     assert found(baseline, other) == ["shop status.size"]
+    assert found(baseline, created(site(status={"size": 1}))) == ["shop status.token"]
 
 
 def test_random_keys_are_learned_without_hiding_their_neighbors():

@@ -43,7 +43,7 @@ def test_the_hot_loop_is_found_without_a_fault(example):
 
 @pytest.mark.timeout(600)
 def test_without_it_the_other_two_bugs_are_found_and_can_be_repeated(example):
-    quick = ["--settle=1s", "--patience=4s", "--only=1:*:create:*", "--only=2:outage"]
+    quick = ["--settle=1s", "--patience=4s", "--only=1:*:create:*", "--only=2:outage:step"]
     done = run(*EXPLORE, *quick, "-o", "json", "--junit=out.xml", "--", sys.executable, "calm.py")
     assert done.returncode == 1, done.stdout + done.stderr
     twice, leak = json.loads(done.stdout)["findings"]

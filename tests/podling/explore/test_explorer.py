@@ -56,16 +56,27 @@ def failure_of(explore, *arguments, **options):
 def test_a_correct_operator_passes_every_kind_of_fault_despite_its_random_names(explore):
     report = explore(
         """
+        CA = sites.ROUTES + "/kube-root-ca.crt"
+
         def with_worker(site):
             reconcile(site)
             path = "/api/v1/namespaces/default/configmaps"
             if not site.is_deleted and not sites.request("GET", path + "?labelSelector=w")["items"]:
                 metadata = {"name": f"worker-{random.getrandbits(40):x}", "labels": {"w": ""}}
                 sites.request("POST", path, {"metadata": metadata})
+            if "seen" not in (found := sites.request("GET", CA))["metadata"].get("labels", ()):
+                found["metadata"]["labels"] = {"seen": ""}
+                sites.request("PUT", CA, found)
 
         sites.run(with_worker)
         """,
-        only=["*worker*", "1:conflict:*", "1:stale-watch:sites*", "2:outage", "2:broken-watch"],
+        only=[
+            "*worker*",
+            "1:conflict:*",
+            "1:stale-watch:sites*",
+            "2:outage:step",
+            "2:broken-watch:step",
+        ],
         patience=10,
     )
     assert not report.races
@@ -85,12 +96,12 @@ def test_an_operator_that_relies_on_events_is_found_out_by_a_broken_watch(explor
                 elif event["type"] == "DELETED":
                     sites.request("DELETE", f"{sites.ROUTES}/default.shop")
         """,
-        only=["2:broken-watch", "2:outage"],
+        only=["2:broken-watch:step", "2:outage:step"],
     )
     assert text.startswith("Finding 1: ConfigMap gateway/default.shop is left over\n")
     assert "In step 2 (delete), the operator is down, and restarts afterwards." in text
     assert "omitted: delete configmaps gateway/default.shop" in text
-    assert "Also by:  2:broken-watch\n" in text
+    assert "Also by:  2:broken-watch:step\n" in text
     assert "Repeat:   pytest tests/podling/explore/test_explorer.py::test_an_operator" in text
 
 
@@ -152,9 +163,10 @@ def test_a_bug_behind_a_long_back_off_is_found_although_the_first_try_was_hasty(
         sites.RETRY_SECONDS = 12
         sites.run(twice)
         """
-    only = ["1:lost-response:create:secrets*", "1:error:create:secrets*"]
+    only = ["1:lost-response:create:secrets*", "1:error:*"]
     text = failure_of(explore, program, [create], only=only, patience=None)
     assert text.startswith("Finding 1: Secret default/shop-* (no. 2) is left over\n")
+    assert "  1:lost-response:create:secrets:default/shop-*:1\n" in text
 
 
 def test_a_step_that_gives_up_during_a_back_off_is_no_finding(explore):
@@ -199,11 +211,36 @@ def test_a_heartbeat_hides_no_finding_not_even_one_about_endpoints(explore):
 def test_a_conflict_comes_with_an_event_and_an_exit_after_a_fault_with_a_restart(explore):
     program = """
         for event in sites.call("GET", f"/apis/{sites.API_VERSION}/sites?watch=true"):
+            site = event["object"]
             with sites.tolerating(409):
-                reconcile(sites.Site("default", "shop"))
+                if "status" not in site:
+                    path = f"/apis/{sites.API_VERSION}/namespaces/default/sites/shop/status"
+                    sites.request("PUT", path, site | {"status": {"secretName": "none"}})
         """
-    only = ["1:conflict:*", "1:error:create:secrets*"]
-    assert len(explore(program, [create], only=only, patience=10).passed) == 3
+    only = ["1:conflict:*", "1:error:*"]
+    assert len(explore(program, [create], only=only, patience=10).passed) == 2
+
+
+def test_the_values_of_a_secret_are_compared_but_never_shown(explore):
+    def install_secret(cluster):
+        cluster.kubectl(
+            "create", "secret", "generic", "key", "--from-literal=a=x", "--from-literal=b=y"
+        )
+
+    program = """
+        def once(site):
+            if not site.has_finalizer:
+                site.set_finalizer(present=True)
+                data = {"a": "hunter2"}
+                patch = {"metadata": {"annotations": {"copy": str(data)}}, "stringData": data}
+                sites.request("PATCH", "/api/v1/namespaces/default/secrets/key", patch)
+
+        sites.run(once)
+        """
+    text = failure_of(explore, program, [create], setup=[install_secret], only=["1:crash:*sites*"])
+    assert text.startswith("Finding 1: Secret default/key: data.a is still the old value\n")
+    assert "metadata.annotations.copy is absent" in text
+    assert [each for each in ("hunter2", "aHVudGVyMg", "data.b") if each in text] == []
 
 
 def test_a_difference_between_runs_without_faults_is_a_race_and_no_finding(explore, tmp_path):
@@ -234,7 +271,7 @@ def test_an_operator_with_a_fixed_port_runs_alone(explore):
     assert "the runs took turns" in report.notes[0]
 
 
-def test_the_budget_ends_the_exploration_of_thousands_of_writes(explore):
+def test_a_schedule_is_found_among_thousands_of_writes(explore):
     program = """
         def many(site):
             if not site.status:
@@ -245,10 +282,13 @@ def test_the_budget_ends_the_exploration_of_thousands_of_writes(explore):
 
         sites.run(many)
         """
-    text = failure_of(explore, program, [create], budget=0.1, timeout=300)
-    assert "Could not judge: the budget ended too soon" in text
-    assert "makes 1001 writes. Schedules: 4009 untried" in text
-    assert "The time budget ran out." in text
+    report = explore(program, [create], only=["1:crash:*/r999:1"], timeout=300)
+    assert (report.writes, len(report.passed)) == (1001, 1)
+
+
+def test_the_budget_ends_even_an_operator_that_spins(explore):
+    text = failure_of(explore, "while True: pass", budget=3)
+    assert text == "Could not judge: the budget ended during the runs without faults"
 
 
 def test_a_write_that_is_refused_without_any_fault_gets_a_warning(explore):
@@ -276,7 +316,7 @@ def hang(cluster):
             create,
             "exits with status 1\n\nThe operator's log ends with:\nno",
         ),
-        ("time.sleep(600)", create, "start, the operator never lists or watches anything"),
+        ("time.sleep(600)", create, "the operator never lists or watches anything"),
         ("sites.run(reconcile)", "echo oops; false", "(echo oops; false), the step fails\noops"),
         ("sites.run(reconcile)", move, 'sites.example.podling.dev "shop" not found'),
         ("sites.run(reconcile)", "sleep 600", "step 1 (sleep 600), the step does not end"),
