@@ -224,9 +224,8 @@ def podling_explore(
 
     def repeat(schedule: str, patience: float) -> str:
         options = f"--podling-only={schedule}", f"--podling-patience={round(patience, 1):g}"
-        return shlex.join(
-            ["pytest", request.config.cwd_relative_nodeid(request.node.nodeid), *options]
-        )
+        test = f"{os.path.relpath(request.path)}::{request.node.nodeid.partition('::')[2]}"
+        return shlex.join(["pytest", test, *options])
 
     def explore(*arguments: Any, **options: Any) -> "Report":
         for name in ("only", "patience"):

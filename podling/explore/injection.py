@@ -80,7 +80,7 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
     with faults.stale(lag=lag, user=user, verb="watch", resource=schedule.resource) as rule:
         run.begin(schedule.step)
         if lag:
-            run.wait(lambda: run.is_step_done or run.is_step_running)
+            run.wait(lambda: run.is_step_done or run.is_step_running)  # It has started.
             _wait_for_step(run, 2 * lag)
         else:
             _wait_for_step(run, ABSENT_SECONDS)
