@@ -39,7 +39,8 @@ def variables(tmp_path_factory):
 class ControlPlane(ObjectHelpers):
     """The files and flags that envtest gives to kube-apiserver, and its administrator."""
 
-    api = directory = kubeconfig = None
+    api = directory = kubeconfig = environment = _layout = None
+    _operators = ()
 
     def __init__(self, folder, variables):
         self._variables = variables
