@@ -273,16 +273,19 @@ def test_an_operator_with_a_fixed_port_runs_alone(explore):
 
 def test_a_schedule_is_found_among_thousands_of_writes(explore):
     program = """
+        import subprocess
+
         def many(site):
+            head = {"apiVersion": "v1", "kind": "ConfigMap"}
+            items = [head | {"metadata": {"name": f"r{number}"}} for number in range(1000)]
             if not site.status:
-                for number in range(1000):
-                    with sites.tolerating(409):
-                        sites.request("POST", sites.ROUTES, {"metadata": {"name": f"r{number}"}})
+                manifests = "".join(map(json.dumps, items)).encode()
+                subprocess.run(["kubectl", "create", "--validate=false", "-f-"], input=manifests)
                 site.set_status(secretName="none")
 
         sites.run(many)
         """
-    report = explore(program, [create], only=["1:crash:*/r999:1"], timeout=300)
+    report = explore(program, [create], only=["1:lost-response:*/r999:1"], timeout=300, patience=30)
     assert (report.writes, len(report.passed)) == (1001, 1)
 
 
