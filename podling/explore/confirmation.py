@@ -18,8 +18,8 @@ FINDINGS_MAX = 20
 class Confirmation:
     """Each round repeats one suspect of each group, and runs to the same steps without a fault.
 
-    A suspect that is confirmed takes its group along. One that is not leaves the group, whose next
-    one is repeated in the next round.
+    A suspect that is confirmed takes its group along. One that passes leaves the group. One that
+    ends in a third way is repeated again in the next round.
     """
 
     def __init__(self, runs: Runs, baseline: Baseline, report: Report, patience: float) -> None:
@@ -51,18 +51,19 @@ class Confirmation:
         ]
         results = self._runs.each(lambda each: each(), work)
         for group, (schedule, problem), result in zip(groups, firsts, results, strict=False):
-            del suspects[schedule]
             if isinstance(result, Finding):
                 result.schedules = group
                 self._add(result)
                 for each in group:
-                    suspects.pop(each, None)
-            elif isinstance(result, Skipped) or not problem.is_hasty(self._patience):
-                self._report.dismiss(schedule, problem)
-            elif result is None:
-                self._report.passed.append(schedule)
-            else:
+                    del suspects[each]
+            elif isinstance(result, Problem):
                 suspects[schedule] = result
+            elif result is None:
+                del suspects[schedule]
+                if problem.is_hasty(self._patience):
+                    self._report.passed.append(schedule)
+                else:
+                    self._report.dismiss(schedule, problem)
 
     def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | Skipped | None:
         """Return a finding if the problem occurs again, or else what has happened instead."""

@@ -13,7 +13,7 @@ from podling.explore.fields import Path, dotted
 from podling.explore.journal import DIGEST
 from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
-from podling.explore.states import Difference
+from podling.explore.states import Difference, Place
 from podling.explore.trials import Problem
 from podling.kube.objects.meta import Object
 
@@ -30,9 +30,11 @@ def as_text(report: Report) -> str:
         for number, each in enumerate(report.findings, 1)
     ]
     if report.races:
-        races = [f"after step {step}: {_difference(each)}" for step, each in report.races]
+        first: dict[Place, str] = {}
+        for step, each in sorted(report.races, key=lambda race: race[0]):
+            first.setdefault(each.place, f"after step {step}: {_difference(each)}")
         title = "Races, which are differences between runs without faults, and were not compared:"
-        parts.append(f"{title}\n{_listed(races)}")
+        parts.append(f"{title}\n{_listed(list(first.values()))}")
     if report.unconfirmed:
         lines = [f"{each.id} ({_headline(it)})" for each, it in report.unconfirmed.items()]
         parts.append(f"Differences that no repeat has confirmed:\n{_listed(lines)}")
@@ -121,6 +123,7 @@ def _summary(report: Report) -> str:
     text = f"{findings or f'{len(report.findings)} findings'}. " * (report.status != 2)
     text += f"The operator makes {report.writes} writes. "
     text += f"Schedules: {results}, in {report.seconds:.0f} s."
+    text += " Some differences were not confirmed: see above." * bool(report.unconfirmed)
     return text + " The time budget ran out." * report.is_out_of_time
 
 

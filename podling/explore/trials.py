@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 
 from podling.explore import injection, schedules
 from podling.explore.baseline import Baseline, Observation
-from podling.explore.errors import Skipped, Stuck
+from podling.explore.errors import Exited, Skipped, Stuck
 from podling.explore.fields import Key
 from podling.explore.run import Run
 from podling.explore.schedules import Fault, Schedule
@@ -137,7 +137,9 @@ class Trial:
             if problem := self._judge(BRIEF_SECONDS):
                 self._baseline.add_races(earlier, problem.differences)
                 what = problem.stuck.summary if problem.stuck else "the run differs"
-                raise Skipped(f"{what} before the fault", is_chance=True)
+                is_exit = isinstance(problem.stuck, Exited)
+                log = f" (its log ends with: {self._run.operator.log(1)[:200]})" if is_exit else ""
+                raise Skipped(f"{what} before the fault{log}", is_chance=True)
 
     def _excuse_uncreated(self, step: int) -> None:
         """What a missed step leaves alone may be left from the one before, as a volume is."""
