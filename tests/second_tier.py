@@ -66,13 +66,14 @@ e2e/test_store_membership.py::members_join_and_leave_while_others_write
 e2e/test_store_tls.py::members_and_clients_show_certificates
 e2e/test_replica_failure.py::everything_killed_at_once
 
-# The explorer, previews, and the guard of the developer's cluster
+# The explorer, previews, lagging watches, and the guard of the developer's cluster
 podling/explore/test_command.py::without_it_the_other_two_bugs_are_found
 podling/explore/test_command.py::an_interruption_leaves_no_process
 podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted
 e2e/test_preview.py::the_copy_connects_to_nothing
 e2e/test_default_cluster.py::no_library_reaches
+e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 
 # The guides
 docs/test_guides.py::testing_an_operator
