@@ -3,7 +3,7 @@
 import pytest
 
 from tests.csi import manifests
-from tests.csi.clusters import cluster
+from tests.csi.clusters import CLUSTER, cluster
 from tests.csi.manifests import counter, existing_volume
 from tests.machines.lan import USER
 
@@ -53,9 +53,11 @@ def test_a_volume_follows_its_pod_past_a_driver_that_hangs_and_outlives_the_clus
     cluster.storage.release()
     cluster.wait_for_start("stuck", 1)
 
+    # The machine has also inherited the mounts of other tests' clusters.
+    assert f" {CLUSTER}/" in cluster.machine("cat /proc/self/mountinfo")
     cluster.machine("podling down --purge")
     assert not cluster.machine.layout.root.exists()
-    assert ".podling" not in cluster.machine("cat /proc/self/mountinfo")
+    assert f" {CLUSTER}/" not in cluster.machine("cat /proc/self/mountinfo")
     assert (cluster.storage.path("moving") / "starts").read_text() == "\n\n"
     assert (cluster.storage.path("stuck") / "starts").read_text() == "\n"
     assert cluster.storage.violations == []
