@@ -207,8 +207,9 @@ class ClusterHandle(ObjectHelpers):
         return [program, *arguments]
 
     def kubectl_environment(self) -> dict[str, str]:
-        """The earlier name of `environment`."""
-        return self.environment()
+        """Return this process's environment with only kubectl's variables changed."""
+        ours = self.environment()
+        return os.environ | {name: ours[name] for name in ("KUBECONFIG", "KUBECACHEDIR")}
 
     def environment(self) -> dict[str, str]:
         kept = {name: value for name, value in os.environ.items() if not VARIABLES.fullmatch(name)}

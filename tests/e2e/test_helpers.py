@@ -203,3 +203,10 @@ def test_commands_in_the_environment_reach_only_the_test_s_cluster(podling_api, 
     with podling_api.namespace() as namespace:
         assert run(namespace, "kubectl create configmap there").returncode == 0
         assert namespace.get("configmap/there")
+
+
+def test_kubectl_environment_changes_only_the_variables_of_kubectl(podling_api, monkeypatch):
+    monkeypatch.setenv("PODLING_DIR", "/mine")
+    environment = podling_api.kubectl_environment()
+    assert environment["PODLING_DIR"] == "/mine"
+    assert environment["KUBECONFIG"] == str(podling_api.kubeconfig)
