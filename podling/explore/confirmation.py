@@ -19,7 +19,7 @@ class Confirmation:
     """Each round repeats one suspect of each group, and runs to the same steps without a fault.
 
     A suspect that is confirmed takes its group along. One that passes leaves the group. One that
-    ends in a third way is repeated again in the next round.
+    ends in a third way, or whose step no run without a fault has reached, waits for the next round.
     """
 
     def __init__(self, runs: Runs, baseline: Baseline, report: Report, patience: float) -> None:
@@ -51,7 +51,7 @@ class Confirmation:
         ]
         results = self._runs.each(lambda each: each(), work)
         for group, (schedule, problem), result in zip(groups, firsts, results, strict=False):
-            if isinstance(result, Finding):
+            if isinstance(result, Finding) and problem.step in self._controls:
                 result.schedules = group
                 self._add(result)
                 for each in group:
@@ -81,7 +81,6 @@ class Confirmation:
             return finding
 
     def _control(self, step: int) -> None:
-        self._controls[step] = None
         with contextlib.suppress(Skipped), self._runs.new() as run:
             problem = Trial(run, self._baseline, self._patience).control(step)
             self._controls[step] = problem

@@ -135,7 +135,8 @@ class Trial:
         for earlier in range(step):
             self._run.begin(earlier)
             if problem := self._judge(BRIEF_SECONDS):
-                self._baseline.add_races(earlier, problem.differences)
+                if not problem.stuck:  # What a run that broke off lacks must still be compared.
+                    self._baseline.add_races(earlier, problem.differences)
                 what = problem.stuck.summary if problem.stuck else "the run differs"
                 is_exit = isinstance(problem.stuck, Exited)
                 log = f" (its log ends with: {self._run.operator.log(1)[:200]})" if is_exit else ""

@@ -259,6 +259,41 @@ def test_a_difference_between_runs_without_faults_is_a_race_and_no_finding(explo
     assert len(report.passed) == 1
 
 
+def test_a_finding_needs_a_run_without_the_fault_that_reaches_its_step(explore, tmp_path):
+    starts = tmp_path / "starts"
+
+    def create_unless_in_a_control(cluster):
+        # After three runs without faults and the first try, repeats and controls take turns.
+        with starts.open("a") as file:
+            file.write(".")
+            number = file.tell()
+        assert number <= 4 or number % 2
+        create(cluster)
+
+    program = """
+        def leaking(site):
+            site.create_route()
+            if site.spec["host"].startswith("store") and not site.status:
+                site.set_status(secretName=site.create_secret(generateName="shop-"))
+
+        sites.run(leaking)
+        """
+    steps, only = [create_unless_in_a_control, move], ["2:lost-response:create:secrets*"]
+    text = failure_of(explore, program, steps, only=only, parallel=1)
+    assert text.startswith("Differences that no repeat has confirmed:\n  2:lost-response:")
+
+
+def test_without_a_service_account_the_operator_is_a_user_of_its_own(podling_explore):
+    operator = """
+        while true; do
+            kubectl get sites -o name | grep -q shop && kubectl create configmap made
+            sleep 1
+        done
+        """
+    report = podling_explore(operator, [create], only=["*:crash:*"])
+    assert [each.id for each in report.passed] == ["1:crash:create:configmaps:default/made:1"]
+
+
 def test_an_operator_with_a_fixed_port_runs_alone(explore):
     program = """
         import socket
