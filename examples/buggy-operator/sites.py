@@ -32,7 +32,9 @@ def connection():
     authority = base64.b64decode(cluster["certificate-authority-data"]).decode()
     https = HTTPSHandler(context=ssl.create_default_context(cadata=authority))
     opener = build_opener(ProxyHandler({}), https)
-    return cluster["server"], config["users"][0]["user"]["token"], opener
+    if not (token := config["users"][0]["user"].get("token")):
+        raise SystemExit("this operator needs a token: run it as the ServiceAccount site-operator")
+    return cluster["server"], token, opener
 
 
 def call(method, path, body=None):
