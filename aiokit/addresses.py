@@ -141,26 +141,3 @@ def local_source_socket(kind: int, client: str, endpoint: str) -> socket.socket 
     if family_of(client) != family_of(endpoint) or not (is_local(client) and is_local(endpoint)):
         return None
     return bind_source(socket.socket(family_of(client), kind), client)
-
-
-def check_free(address: str) -> None:
-    """Raise OSError if no socket can listen on `address` (`host:port`; brackets around IPv6).
-
-    The error carries the system's reason, unlike the gRPC library's, which only says where to look
-    and also writes to stderr. Another process may take the address right afterward, so the caller
-    must still handle errors when it listens.
-    """
-    host, _, port = address.rpartition(":")
-    found = socket.getaddrinfo(host.strip("[]") or None, port, type=socket.SOCK_STREAM)
-    failure: OSError | None = None
-    for family, kind, protocol, _, at in found:
-        try:
-            with socket.socket(family, kind, protocol) as tried:
-                tried.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                tried.bind(at)
-        except OSError as error:
-            failure = error
-        else:
-            return
-    if failure is not None:
-        raise failure

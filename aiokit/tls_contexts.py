@@ -1,6 +1,9 @@
 """TLS contexts that several components need. For third-party certificates, see `tls`."""
 
+import os
 import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 
@@ -25,6 +28,26 @@ def mutual_context(certificate: Path, key: Path, server_ca: Path) -> ssl.SSLCont
     context = ssl.create_default_context(cafile=server_ca)
     context.load_cert_chain(certificate, key)
     return context
+
+
+def load_identity(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
+    """Give a context a certificate and its key in PEM, which touch no disk. Raises OSError."""
+    with _piped(certificate) as certificate_path, _piped(key) as key_path:
+        context.load_cert_chain(certificate_path, key_path, password="")
+
+
+@contextmanager
+def _piped(data: bytes) -> Iterator[str]:
+    """Yield a path from which `data` can be read once, since OpenSSL reads keys only from files."""
+    reading, writing = os.pipe()
+    try:
+        with open(writing, "wb", buffering=0) as pipe:
+            os.set_blocking(writing, False)
+            if pipe.write(data) != len(data):
+                raise OSError(f"a certificate or key of {len(data)} bytes is too large")
+        yield f"/dev/fd/{reading}"
+    finally:
+        os.close(reading)
 
 
 def unverified_context() -> ssl.SSLContext:

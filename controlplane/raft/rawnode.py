@@ -150,6 +150,14 @@ class RawNode:
         if self.raft.leader == NONE:
             election.campaign(self.raft)
 
+    def forget_leader(self) -> None:
+        """Presume that the leader has died, and so grant pre-votes without awaiting the timeout.
+
+        A mistake is harmless unless a majority makes it: the leader's next message corrects it.
+        """
+        if self.raft.role is Role.FOLLOWER:
+            self.raft.leader = NONE
+
     def propose(
         self, commands: Sequence[bytes], request: int, *, patient: bool = False
     ) -> Proposed:

@@ -12,7 +12,7 @@ from podling.controlplane.replica.running import ReplicaDependencies, Running
 from podling.controlplane.replica.transport import SnapshotRefused
 
 PATIENCE_GROWTH = 1.5
-"""Factor by which each wait for a new cluster's first leader is longer than the previous one."""
+"""Factor by which each wait for a missing leader is longer than the previous one."""
 
 
 class PeerEvents:
@@ -28,7 +28,7 @@ class PeerEvents:
         self._rng = dependencies.rng
         self._campaign: asyncio.TimerHandle | None = None
         self._patience = config.heartbeat_interval
-        """Seconds to wait for the first leader before campaigning again."""
+        """Seconds to wait for a leader before campaigning again."""
         self._committed_before = running.node.raft.log.committed
 
     @property
@@ -57,8 +57,8 @@ class PeerEvents:
             self.campaign_first()
 
     def campaign_first(self) -> None:
-        """Campaign without waiting for the election timeout, because a starting cluster has no
-        leader yet.
+        """Campaign without waiting for the election timeout, because the cluster is starting or
+        its leader's process has ended.
         """
         driver = self._running.driver
         if self._begun or driver.stopped or driver.stalled:
@@ -74,8 +74,8 @@ class PeerEvents:
 
     @property
     def _begun(self) -> bool:
-        """Whether any entry has been committed since this member started, which shows a working
-        leader.
+        """Whether any entry has been committed since this member started or saw its leader end,
+        which shows a working leader.
         """
         return self._running.node.raft.log.committed > self._committed_before
 
@@ -87,6 +87,18 @@ class PeerEvents:
     def unreachable(self, peer: int) -> None:
         self._running.node.unreachable(peer)
         self._running.driver.wake()
+
+    def gone(self, peer: int) -> None:
+        node = self._running.node
+        if peer != node.leader:
+            return
+        node.forget_leader()
+        self._running.driver.wake()
+        self._committed_before = node.raft.log.committed
+        self._patience = self._config.heartbeat_interval
+        # The survivors campaign one after another, and the first gives the others time to notice.
+        rank = sum(each < self._config.member_id for each in node.configuration.voters - {peer})
+        self._campaign_in((rank + 0.25) * self._config.heartbeat_interval / 2)
 
     def removed(self, peer: int) -> None:
         if self._running.roster.removed:

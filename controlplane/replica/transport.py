@@ -39,6 +39,11 @@ class Receiver(Protocol):
     def unreachable(self, peer: int) -> None:
         """Report that messages to `peer` were lost, or that the link to it broke."""
 
+    def gone(self, peer: int) -> None:
+        """Report that the process of `peer` seems to have ended: its streams have closed, and its
+        machine refuses a new connection.
+        """
+
     def removed(self, peer: int) -> None:
         """Report that, according to `peer`, this member was removed from the cluster."""
 

@@ -6,6 +6,7 @@ These are plain numbers, so that counting adds almost nothing to a call. `metric
 import asyncio
 from collections import Counter
 
+from podling.aiokit.rpc.framing import RpcError
 from podling.controlplane.store.errors import StoreError
 
 OK = "OK"
@@ -36,7 +37,7 @@ class MethodCalls:
 
     def failed(self, error: BaseException) -> None:
         """Count a call that failed with this error."""
-        if isinstance(error, StoreError):
+        if isinstance(error, StoreError | RpcError):
             self.failures[error.status] += 1
         elif isinstance(error, asyncio.CancelledError):
             self.failures[CANCELLED] += 1

@@ -1,13 +1,11 @@
 """The store's errors, with etcd's exact messages (etcd: api/v3rpc/rpctypes/error.go).
 
 Clients match on these messages, so they are part of the protocol. `status` is the name of the gRPC
-status code that goes with each; the store itself does not use the gRPC library.
+status code that goes with each.
 
 When an error is the outcome of a replicated command, the state machine returns it like any other
 result, and the facade raises it.
 """
-
-from typing import ClassVar
 
 
 class StoreError(Exception):
@@ -15,8 +13,8 @@ class StoreError(Exception):
     otherwise.
     """
 
-    status: ClassVar[str] = "UNKNOWN"
-    text: ClassVar[str] = "etcdserver: unknown error"
+    status = "UNKNOWN"
+    text = "etcdserver: unknown error"
 
     def __init__(self) -> None:
         super().__init__(self.text)

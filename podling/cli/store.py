@@ -141,8 +141,6 @@ def _run(context: click.Context, /, config_file: str, **values: Any) -> None:
             given = _given(context, values)
             _warn_of_strange_variables(values)
             checked = settings(StoreFlags(**values), given)
-        # What goes wrong with a connection is logged by us, once, and not at every attempt.
-        os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
         from podling.programs.standalone.store import store_process
 
         sys.exit(store_process.run(checked))

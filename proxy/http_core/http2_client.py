@@ -5,8 +5,9 @@ import math
 from collections.abc import Callable, Sequence
 from typing import cast
 
-from podling.proxy.http_core import http2, limits
-from podling.proxy.http_core.http2 import Http2Session, Http2Stream
+from podling.aiokit import http2
+from podling.aiokit.http2 import Http2Session, Http2Stream
+from podling.proxy.http_core import limits
 from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Upstream
 
 
@@ -52,7 +53,7 @@ class Http2Client(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
         self.transport.set_write_buffer_limits(limits.BUFFER_BYTES)
-        self._session = Http2Session(self.transport, self, server=False)
+        self._session = Http2Session(self.transport, self, limits.HTTP2, server=False)
 
     def data_received(self, data: bytes) -> None:
         self._session.data_received(data)

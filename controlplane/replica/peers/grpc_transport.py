@@ -1,7 +1,7 @@
 """Sends Raft messages between members over gRPC, on one long-lived stream in each direction.
 
-A unary call costs hundreds of microseconds in grpcio before any work is done, and a message on an
-open stream a fraction of that. Everything that is waiting to be sent goes in one batch.
+A message on an open stream costs a fraction of a call. What one turn of Raft has for a peer goes in
+one batch.
 """
 
 import asyncio
@@ -11,19 +11,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-import grpc
-import grpc.aio
-
-from podling.aiokit import addresses
+from podling.aiokit.rpc import listeners
+from podling.aiokit.rpc.server import RpcServer
 from podling.aiokit.tasks import TaskSet, contain
-from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 from podling.controlplane.raft.messages import InstallSnapshot, Message
-from podling.controlplane.raftpb import peer_pb2_grpc
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers import wire
 from podling.controlplane.replica.peers.peer_link import LinkEvents, PeerLink
 from podling.controlplane.replica.peers.peer_security import (
-    CHANNEL_OPTIONS,
+    LIMITS,
     CallerCheck,
     CallRefused,
     PeerAddress,
@@ -48,13 +44,6 @@ REACH_TIMEOUT = 5.0
 
 MAX_NEWCOMERS = 16
 """Most callers that are served although they are in no membership known here yet."""
-SERVER_OPTIONS = (
-    *CHANNEL_OPTIONS,
-    ("grpc.so_reuseport", 0),
-    ("grpc.server_handshake_timeout_ms", int(GRPC_HANDSHAKE_SECONDS * 1000)),
-    ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
-    ("grpc.keepalive_permit_without_calls", 1),
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +60,7 @@ class GrpcTransportConfig:
     """The URLs to listen on (default: this member's peer URLs)."""
     wire_version: int = wire.VERSION
     """The newest wire version to use. Tests of upgrades set an older one."""
-    failures_before_warning: int = 7
+    failures_before_warning: int = 9
     """Consecutive failed connection attempts (about two seconds) before a warning is logged.
     Until then the peer may be starting, or stopping together with this member."""
 
@@ -111,7 +100,7 @@ class GrpcTransport:
         self._sending: dict[int, asyncio.Task[None]] = {}
         """The task of the current or last snapshot transfer to each peer."""
         self._connected: frozenset[int] = frozenset()
-        self._server: grpc.aio.Server | None = None
+        self._server: RpcServer | None = None
 
     def set_members(
         self, members: Mapping[int, Member], removed: frozenset[int], version: int
@@ -153,6 +142,9 @@ class GrpcTransport:
             way = self._links.get(message.to)
             if way is not None:
                 way.link.send(message)
+        if messages:
+            for way in self._links.values():
+                way.link.flush()
 
     def send_snapshot(self, message: InstallSnapshot, file: SnapshotFile) -> None:
         before = self._sending.get(message.to)
@@ -191,17 +183,17 @@ class GrpcTransport:
 
     async def _listen(self) -> None:
         urls = self._config.listen_urls or self._me.peer_urls
-        server = grpc.aio.server(options=SERVER_OPTIONS)
-        peer_pb2_grpc.add_PeerServicer_to_server(PeerService(self), server)
+        server = RpcServer(PeerService(self).handlers, LIMITS)
         for url in urls:
             way = peer_address(url, self._config.tls)
-            cause = _bind(server, way)
-            if cause is not None:
+            try:
+                _bind(server, way)
+            except OSError as error:
                 await server.stop(grace=0)
                 raise TransportError(
-                    f"{self._me.name} cannot listen for its peers on {way.address}: {cause}"
-                )
-        await server.start()
+                    f"{self._me.name} cannot listen for its peers on {way.address}: {error}"
+                ) from error
+        server.start()
         self._server = server
 
     def _update_links(self) -> None:
@@ -214,7 +206,7 @@ class GrpcTransport:
                 way.task.cancel()
                 del self._links[peer]
                 self._lost(peer)
-        events = LinkEvents(self._opened, self._lost, self._report_removed)
+        events = LinkEvents(self._opened, self._lost, self._refused, self._report_removed)
         for peer in sorted(wanted.keys() - self._links.keys()):
             member = wanted[peer]
             link = PeerLink(
@@ -243,6 +235,11 @@ class GrpcTransport:
         self._update_connected()
         if self.receiver is not None:
             self.receiver.unreachable(peer)
+
+    def _refused(self, peer: int) -> None:
+        # A peer whose own stream is still open is alive, whatever a firewall answers for it.
+        if self.receiver is not None and peer not in self._incoming:
+            self.receiver.gone(peer)
 
     def _report_removed(self, peer: int) -> None:
         if self.receiver is not None:
@@ -286,14 +283,9 @@ class GrpcTransport:
         self._update_connected()
 
 
-def _bind(server: grpc.aio.Server, way: PeerAddress) -> str | None:
-    """Bind the server to an address. Return the reason if that fails, or else None."""
-    try:
-        addresses.check_free(way.address)
-        if way.tls is None:
-            port = server.add_insecure_port(way.address)
-        else:
-            port = server.add_secure_port(way.address, way.tls.server_credentials())
-    except (RuntimeError, OSError) as error:
-        return str(error)
-    return None if port else "the library does not say why"
+def _bind(server: RpcServer, way: PeerAddress) -> None:
+    if way.tls is None:
+        server.listen(listeners.bind(way.address), None)
+    else:
+        context = way.tls.server_context
+        server.listen(listeners.bind(way.address), lambda: context)

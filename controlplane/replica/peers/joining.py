@@ -9,11 +9,8 @@ import logging
 from collections.abc import Collection
 from typing import NamedTuple
 
-import grpc
-import grpc.aio
-
+from podling.aiokit.rpc.framing import RpcError
 from podling.controlplane.raftpb import peer_pb2 as pb
-from podling.controlplane.raftpb.peer_pb2_grpc import PeerStub
 from podling.controlplane.replica.errors import CannotJoin
 from podling.controlplane.replica.members.membership import (
     Member,
@@ -21,6 +18,7 @@ from podling.controlplane.replica.members.membership import (
     UnknownMembership,
     decode,
 )
+from podling.controlplane.replica.peers import wire
 from podling.controlplane.replica.peers.peer_link import reason_of
 from podling.controlplane.replica.peers.peer_security import PeerTls, open_channel
 
@@ -70,10 +68,11 @@ async def find_cluster(
 async def _request(url: str, tls: PeerTls | None) -> Found | str:
     """Return the cluster as the member at `url` knows it, or the reason why it did not respond."""
     try:
-        async with open_channel(url, tls) as channel, asyncio.timeout(CALL_TIMEOUT):
-            answer = await PeerStub(channel).Members(pb.MembersRequest())
+        async with asyncio.timeout(CALL_TIMEOUT), open_channel(url, tls) as channel:
+            call = channel.ask(wire.SERVICE + "Members", pb.MembersRequest().SerializeToString())
+            answer = wire.parse(pb.MembersResponse, await call.receive_only())
         return Found(answer.cluster_id, 0, decode(answer.membership))
-    except (grpc.aio.AioRpcError, TimeoutError, UnknownMembership) as error:
+    except (RpcError, TimeoutError, UnknownMembership) as error:
         return reason_of(error)
 
 

@@ -5,16 +5,15 @@ import logging
 import random
 from collections import deque
 from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 
-import grpc
-import grpc.aio
-
 from podling.aiokit.backoff import Backoff
+from podling.aiokit.rpc.client import Channel, ClientCall, NotListening
+from podling.aiokit.rpc.framing import RpcError
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.raft.messages import AppendRequest, InstallSnapshot, Message, size_of
 from podling.controlplane.raftpb import peer_pb2 as pb
-from podling.controlplane.raftpb.peer_pb2_grpc import PeerStub
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers import wire
 from podling.controlplane.replica.peers.peer_security import (
@@ -46,6 +45,8 @@ class LinkEvents:
     opened: Callable[[int], None]
     lost: Callable[[int], None]
     """Called when messages were dropped or the stream broke."""
+    refused: Callable[[int], None]
+    """Called when no process listens at the peer's address."""
     removed: Callable[[int], None]
     """Called when the peer reports that this member was removed."""
 
@@ -70,16 +71,21 @@ class PeerLink:
         self._urls = deque(member.peer_urls)
         """The peer's URLs, with the one in use first."""
         self._events = events
-        self._backoff = Backoff(first=0.05, cap=1.0, rng=rng)
+        self._backoff = Backoff(first=0.0125, cap=1.0, rng=rng)
         self._queue: deque[Message] = deque()
         self._queued_bytes = 0
-        self._wake = asyncio.Event()
+        self._call: ClientCall | None = None
+        self._backlog = asyncio.Event()
+        """Set while the stream is too full for the queued messages."""
         self._reconnect = asyncio.Event()
         self._warned: set[str] = set()
         self._failures = 0
-        self.open = False
         self.version = caller_check.wire_version
         """The wire version agreed with the peer while the stream is open."""
+
+    @property
+    def open(self) -> bool:
+        return self._call is not None
 
     def is_for(self, member: Member) -> bool:
         """Whether this link's peer name and URLs match `member`, so that it can be kept."""
@@ -87,7 +93,7 @@ class PeerLink:
         return (mine.name, mine.peer_urls) == (member.name, member.peer_urls)
 
     def send(self, message: Message) -> None:
-        """Queue a message. If the queue is full, drop it and report the loss."""
+        """Queue a message for `flush`. If the queue is full, drop it and report the loss."""
         size = _size(message)
         full = len(self._queue) >= MAX_QUEUED_MESSAGES
         if full or (self._queue and self._queued_bytes + size > MAX_QUEUED_BYTES):
@@ -95,7 +101,15 @@ class PeerLink:
             return
         self._queue.append(message)
         self._queued_bytes += size
-        self._wake.set()
+
+    def flush(self) -> None:
+        """Send the queued messages now, as far as the stream is open and has room."""
+        if (call := self._call) is None or not self._queue:
+            return
+        while self._queue and not call.full:
+            call.send(wire.encode_batch(self._next_batch(), self.version).SerializeToString())
+        if self._queue:
+            self._backlog.set()
 
     def reconnect_now(self) -> None:
         """Skip the reconnect delay, because the peer is known to be up."""
@@ -106,11 +120,13 @@ class PeerLink:
         while True:
             try:
                 reason = await self._session()
-            except grpc.aio.AioRpcError as error:
+            except RpcError as error:
                 reason = reason_of(error)
-                if _reports_removal(error):
+                if isinstance(error, NotListening):
+                    self._events.refused(self._peer)
+                elif (REFUSED_KEY, REMOVED) in error.metadata:
                     self._events.removed(self._peer)
-            except (wire.UnknownMessage, TimeoutError) as error:
+            except TimeoutError as error:
                 reason = reason_of(error)
             self._broken(reason)
             self._urls.rotate(-1)
@@ -133,21 +149,24 @@ class PeerLink:
     async def query(self, request: bytes, timeout: float, reach: float) -> bytes:
         """See `GrpcTransport.query`."""
         metadata = self._caller_check.call_metadata(self._peer)
+        question = pb.Question(data=request).SerializeToString()
+        deadline = asyncio.get_running_loop().time() + timeout
+        reach = min(reach, timeout)
+        late = f"it was not reached within {reach:g} s"
         try:
-            async with self._channel() as channel:
-                call = PeerStub(channel).Ask(
-                    pb.Question(data=request), metadata=metadata, timeout=timeout
-                )
+            async with asyncio.timeout(reach) as limit, self._channel() as channel:
+                call = channel.ask(wire.SERVICE + "Ask", question, metadata)
                 # A live peer acknowledges at once; the answer itself may take longer.
-                async with asyncio.timeout(reach):
-                    await call.initial_metadata()
-                return (await call).data
-        except grpc.aio.AioRpcError as error:
+                await call.initial_metadata()
+                limit.reschedule(deadline)
+                late = f"no response within {timeout:g} s"
+                return wire.parse(pb.Answer, await call.receive_only()).data
+        except RpcError as error:
             raise QueryFailed(reason_of(error)) from error
         except TimeoutError as error:
-            raise QueryFailed(f"it was not reached within {reach:g} s") from error
+            raise QueryFailed(late) from error
 
-    def _channel(self) -> grpc.aio.Channel:
+    def _channel(self) -> AbstractAsyncContextManager[Channel]:
         url = self._urls[0] if self._urls else ""
         return open_channel(url, self._caller_check.tls, self._member.name)
 
@@ -157,36 +176,28 @@ class PeerLink:
 
     async def _session(self) -> str:
         """Run one stream until it ends or breaks, and return the reason."""
-        async with self._channel() as channel, TaskSet(f"peer-{self._name}") as tasks:
-            call = PeerStub(channel).Messages(metadata=self._caller_check.call_metadata(self._peer))
-            async with asyncio.timeout(CONNECT_TIMEOUT):
-                answer = await call.initial_metadata()
-                if call.done():
-                    await call.read()
-            self.version = self._caller_check.common_version(answer)
+        async with (
+            asyncio.timeout(CONNECT_TIMEOUT) as limit,
+            self._channel() as channel,
+            TaskSet(f"peer-{self._name}") as tasks,
+        ):
+            metadata = self._caller_check.call_metadata(self._peer)
+            call = channel.begin(wire.SERVICE + "Messages", metadata)
+            self.version = self._caller_check.common_version(await call.initial_metadata())
+            limit.reschedule(None)
+            self._call = call
+            tasks.spawn(self._send_backlog(call), name="backlog")
             self._opened()
-            ended = tasks.spawn(_until_end(call), name="end")
-            return await self._write_until(call, ended)
-
-    async def _write_until(
-        self,
-        call: "grpc.aio.StreamStreamCall[pb.Batch, pb.Empty]",
-        ended: "asyncio.Task[grpc.aio.AioRpcError | None]",
-    ) -> str:
-        ended.add_done_callback(lambda _: self._wake.set())
-        while not ended.done():
-            if not self._queue:
-                self._wake.clear()
-                await self._wake.wait()
-                continue
-            try:
-                await call.write(wire.encode_batch(self._next_batch(), self.version))
-            except asyncio.InvalidStateError:
-                break
-        error = await ended
-        if error is not None:
-            raise error
+            async for _ in call:
+                pass
         return "the peer ended the stream"
+
+    async def _send_backlog(self, call: ClientCall) -> None:
+        while True:
+            await call.drain()
+            self._backlog.clear()
+            self.flush()
+            await self._backlog.wait()
 
     def _next_batch(self) -> list[Message]:
         batch: list[Message] = []
@@ -203,7 +214,6 @@ class PeerLink:
         self._backoff.reset()
         self._warned.clear()
         self._failures = 0
-        self.open = True
         self._events.opened(self._peer)
 
     def _broken(self, reason: str) -> None:
@@ -212,7 +222,7 @@ class PeerLink:
             log.info("lost %s at %s: %s", self._name, self._address, reason)
         elif self._failures >= self._failures_before_warning:
             self._warn_once(reason)
-        self.open = False
+        self._call = None
         self._queue.clear()
         self._queued_bytes = 0
         self._events.lost(self._peer)
@@ -232,18 +242,6 @@ class PeerLink:
             pass
 
 
-async def _until_end(
-    call: "grpc.aio.StreamStreamCall[pb.Batch, pb.Empty]",
-) -> grpc.aio.AioRpcError | None:
-    """Wait until the stream ends or breaks, and return the error if it broke."""
-    try:
-        while await call.read() is not grpc.aio.EOF:
-            pass
-    except grpc.aio.AioRpcError as error:
-        return error
-    return None
-
-
 def _size(message: Message) -> int:
     """Return the approximate size of a message in bytes. Only append messages are large."""
     if isinstance(message, AppendRequest):
@@ -251,12 +249,6 @@ def _size(message: Message) -> int:
     return 64
 
 
-def _reports_removal(error: grpc.aio.AioRpcError) -> bool:
-    return (REFUSED_KEY, REMOVED) in tuple(error.trailing_metadata() or ())
-
-
 def reason_of(error: BaseException) -> str:
     """Return a short description of an error, for messages."""
-    if isinstance(error, grpc.aio.AioRpcError):
-        return f"{error.code().name}: {error.details()}"
     return str(error) or type(error).__name__

@@ -12,16 +12,18 @@ Every member has a certificate from the same CA, and presents it both as client 
   from the CA, or only those whose common name is allowed.
 """
 
+import ssl
 from collections.abc import Iterable, Mapping
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-import grpc
-import grpc.aio
-
-from podling.aiokit import pem_files
+from podling.aiokit import pem_files, tls_contexts
+from podling.aiokit.rpc import client
+from podling.aiokit.rpc.connection import RpcLimits
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers import wire
 
@@ -37,24 +39,13 @@ REFUSED_KEY = "podling-refused"
 REMOVED = "removed"
 """Value of `REFUSED_KEY` for a caller that was removed."""
 
-CHANNEL_OPTIONS = (
-    ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.max_receive_message_length", 64 * 1024 * 1024),
-    ("grpc.max_send_message_length", 64 * 1024 * 1024),
-    # Keepalives detect a peer whose machine is gone without closing the connection.
-    ("grpc.keepalive_time_ms", 10_000),
-    ("grpc.keepalive_timeout_ms", 5_000),
-    ("grpc.http2.ping_timeout_ms", 5_000),  # else 60 s, which count where a ping is on its way
-    ("grpc.http2.max_pings_without_data", 0),
-    ("grpc.enable_http_proxy", 0),
-)
+LIMITS = RpcLimits(64 << 20, calls=10_000, handshake=5.0, keepalive=10.0, keepalive_timeout=5.0)
+"""Keepalives detect a peer whose machine is gone without closing the connection."""
 
 Metadata = tuple[tuple[str, str], ...]
-#: What gRPC knows of a caller's certificate.
-Certificate = Mapping[str, Iterable[bytes]]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class PeerTls:
     """One member's certificates and key in PEM, and how it verifies its peers."""
 
@@ -84,17 +75,21 @@ class PeerTls:
         texts = pem_files.read(ca), pem_files.read(certificate), pem_files.read(key)
         return cls(*texts, by_host, frozenset(allowed_names))
 
-    def server_credentials(self) -> grpc.ServerCredentials:
-        credentials: grpc.ServerCredentials = grpc.ssl_server_credentials(
-            [(self.key, self.certificate)], root_certificates=self.ca, require_client_auth=True
-        )
-        return credentials
+    @cached_property
+    def server_context(self) -> ssl.SSLContext:
+        return self._configured(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
 
-    def channel_credentials(self) -> grpc.ChannelCredentials:
-        credentials: grpc.ChannelCredentials = grpc.ssl_channel_credentials(
-            self.ca, self.key, self.certificate
-        )
-        return credentials
+    @cached_property
+    def client_context(self) -> ssl.SSLContext:
+        return self._configured(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+
+    def _configured(self, context: ssl.SSLContext) -> ssl.SSLContext:
+        context.verify_mode = ssl.CERT_REQUIRED
+        # Comments in a PEM file may have any characters, but `cadata` must be ASCII.
+        context.load_verify_locations(cadata=self.ca.decode("ascii", errors="ignore"))
+        tls_contexts.load_identity(context, self.certificate, self.key)
+        context.set_alpn_protocols(["h2"])
+        return context
 
 
 class PeerAddress(NamedTuple):
@@ -117,17 +112,14 @@ def peer_address(url: str, tls: PeerTls | None) -> PeerAddress:
     return PeerAddress(parts.netloc or url, None if plain else tls)
 
 
-def open_channel(url: str, tls: PeerTls | None, name: str = "") -> grpc.aio.Channel:
-    """Return a channel to a peer, whose certificate is checked against `name` or the URL's host.
-
-    Nothing connects before the first call.
-    """
+def open_channel(
+    url: str, tls: PeerTls | None, name: str = ""
+) -> AbstractAsyncContextManager[client.Channel]:
+    """Connect to a peer, whose certificate is checked against `name` or the URL's host."""
     address, tls = peer_address(url, tls)
     if tls is None:
-        return grpc.aio.insecure_channel(address, CHANNEL_OPTIONS)
-    override = ("grpc.ssl_target_name_override", name)
-    options = CHANNEL_OPTIONS if tls.by_host else (*CHANNEL_OPTIONS, override)
-    return grpc.aio.secure_channel(address, tls.channel_credentials(), options)
+        return client.connect(address, LIMITS)
+    return client.connect(address, LIMITS, tls.client_context, "" if tls.by_host else name)
 
 
 class Caller(NamedTuple):
@@ -199,11 +191,11 @@ class CallerCheck:
         theirs = _hex(dict(metadata or ()).get(WIRE_KEY)) or 1
         return min(self.wire_version, theirs)
 
-    def admit(self, metadata: Iterable[tuple[str, Any]] | None, auth: Certificate) -> Caller:
+    def admit(self, metadata: Iterable[tuple[str, Any]] | None, common_name: str) -> Caller:
         """Identify and verify a caller by its metadata and certificate. Raises CallRefused."""
         caller = self._caller(dict(metadata or ()))
         self.check(caller)
-        self._check_certificate(caller.member_id, auth)
+        self._check_certificate(caller.member_id, common_name)
         return caller
 
     def check(self, caller: Caller) -> None:
@@ -215,16 +207,15 @@ class CallerCheck:
         if number == self.member_id or (number not in self.members and not newer):
             raise CallRefused(f"member {number:x} is not a peer in this cluster")
 
-    def check_non_member(self, auth: Certificate) -> None:
+    def check_non_member(self, common_name: str) -> None:
         """Check that a caller that is not a member yet may list members; raises CallRefused."""
         if self._by_name:
-            names = _names(auth)
-            if names not in [[each.name] for each in self.members.values()]:
+            if not common_name or all(each.name != common_name for each in self.members.values()):
                 raise CallRefused(
-                    f"the caller's certificate is for {_shown(names)}, which is not a member"
+                    f"the caller's certificate is for {_shown(common_name)}, which is not a member"
                 )
         else:
-            self._check_allowed(auth)
+            self._check_allowed(common_name)
 
     @property
     def _by_name(self) -> bool:
@@ -250,31 +241,26 @@ class CallerCheck:
             Member(str(said.get(NAME_KEY, "")), tuple(url for url in urls.split(",") if url)),
         )
 
-    def _check_certificate(self, caller: int, auth: Certificate) -> None:
+    def _check_certificate(self, caller: int, common_name: str) -> None:
         if self._by_name:
             expected = self.members[caller].name
-            if _names(auth) != [expected]:
-                shown = _shown(_names(auth))
+            if not common_name or common_name != expected:
+                shown = _shown(common_name)
                 raise CallRefused(f"the caller's certificate is for {shown}, not for {expected}")
         else:
-            self._check_allowed(auth)
+            self._check_allowed(common_name)
 
-    def _check_allowed(self, auth: Certificate) -> None:
+    def _check_allowed(self, common_name: str) -> None:
         allowed = frozenset() if self.tls is None else self.tls.allowed_names
-        names = _names(auth)
-        if allowed and not allowed.intersection(names):
+        if allowed and (not common_name or common_name not in allowed):
             expected = ", ".join(sorted(allowed))
             raise CallRefused(
-                f"the caller's certificate is for {_shown(names)}, not for {expected}"
+                f"the caller's certificate is for {_shown(common_name)}, not for {expected}"
             )
 
 
-def _names(auth: Certificate) -> list[str]:
-    return [name.decode(errors="replace") for name in auth.get("x509_common_name", ())]
-
-
-def _shown(names: list[str]) -> str:
-    return ", ".join(names) or "no name"
+def _shown(common_name: str) -> str:
+    return common_name or "no name"
 
 
 def _hex(text: object) -> int:

@@ -2,17 +2,15 @@
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NoReturn, Protocol
+from typing import Any, Protocol
 
-import grpc
-import grpc.aio
-
+from podling.aiokit.rpc.framing import RpcError, metadata_of
+from podling.aiokit.rpc.server import Handler, ServerCall
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.raft.messages import InstallSnapshot, Message
 from podling.controlplane.raftpb import peer_pb2 as pb
-from podling.controlplane.raftpb import peer_pb2_grpc
 from podling.controlplane.replica.members import membership
 from podling.controlplane.replica.peers import wire
 from podling.controlplane.replica.peers.peer_security import (
@@ -68,101 +66,102 @@ class Callee(Protocol):
     def stream_ended(self, stream: Incoming) -> None: ...
 
 
-class PeerService(peer_pb2_grpc.PeerServicer):
+class PeerService:
     """Serves the calls of peers."""
 
     def __init__(self, owner: Callee) -> None:
         self._owner = owner
         self._refusals = Refusals()
+        self.handlers: Mapping[str, Handler] = {
+            wire.SERVICE + "Messages": self._messages,
+            wire.SERVICE + "Snapshot": self._snapshot,
+            wire.SERVICE + "SnapshotOffset": self._snapshot_offset,
+            wire.SERVICE + "Members": self._members,
+            wire.SERVICE + "Ask": self._ask,
+        }
 
-    async def Messages(  # type: ignore[override]
-        self,
-        request_iterator: AsyncIterator[pb.Batch],
-        context: "grpc.aio.ServicerContext[pb.Batch, pb.Empty]",
-    ) -> None:
-        stream = Incoming(await self._admit(context))
-        peer = stream.caller.member_id
-        await context.send_initial_metadata(self._owner.caller_check.answer_metadata())
+    async def _messages(self, call: ServerCall) -> None:
+        stream = Incoming(self._admit(call))
+        call.begin(self._owner.caller_check.answer_metadata())
         self._owner.stream_began(stream)
         try:
-            await self._read_until_end(request_iterator, stream)
+            await self._read_until_end(call, stream)
         except wire.UnknownMessage as error:
-            log.error("messages of member %x are refused: %s", peer, error)
-            await context.abort(grpc.StatusCode.UNIMPLEMENTED, str(error))
+            log.error("messages of member %x are refused: %s", stream.caller.member_id, error)
+            raise RpcError("UNIMPLEMENTED", str(error)) from error
         except CallRefused as error:
-            await _refuse(context, error)
+            raise _refusal(error) from error
         finally:
             self._owner.stream_ended(stream)
 
-    async def Snapshot(
-        self, request_iterator: AsyncIterator[pb.SnapshotPiece], context: Any
-    ) -> pb.Empty:
-        peer = (await self._admit(context)).member_id
+    async def _snapshot(self, call: ServerCall) -> None:
+        peer = self._admit(call).member_id
         try:
-            first = await anext(request_iterator)
+            first = wire.parse(pb.SnapshotPiece, await anext(call))
             message = _install_snapshot(first.message, peer)
-            data = _data(request_iterator)
+            data = (wire.parse(pb.SnapshotPiece, piece).data async for piece in call)
             await self._require_receiver().snapshot_offered(message, first.offset, first.size, data)
         except (SnapshotRefused, wire.UnknownMessage, StopAsyncIteration) as error:
             log.warning("snapshot of member %x is refused: %s", peer, error)
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, str(error))
-        return pb.Empty()
+            raise RpcError("FAILED_PRECONDITION", str(error)) from error
+        call.send(pb.Empty().SerializeToString())
 
-    async def SnapshotOffset(self, request: pb.SnapshotOffer, context: Any) -> pb.SnapshotKept:
-        peer = (await self._admit(context)).member_id
+    async def _snapshot_offset(self, call: ServerCall) -> None:
+        peer = self._admit(call).member_id
+        offer = wire.parse(pb.SnapshotOffer, await call.receive_only())
         try:
-            message = _install_snapshot(request.message, peer)
-            return pb.SnapshotKept(
-                offset=await self._require_receiver().snapshot_kept(message, request.size)
-            )
+            message = _install_snapshot(offer.message, peer)
+            offset = await self._require_receiver().snapshot_kept(message, offer.size)
         except (SnapshotRefused, wire.UnknownMessage) as error:
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, str(error))
-            raise
+            raise RpcError("FAILED_PRECONDITION", str(error)) from error
+        call.send(pb.SnapshotKept(offset=offset).SerializeToString())
 
-    async def Members(self, request: pb.MembersRequest, context: Any) -> pb.MembersResponse:
+    async def _members(self, call: ServerCall) -> None:
         caller_check = self._owner.caller_check
         try:
-            caller_check.check_non_member(context.auth_context())
+            caller_check.check_non_member(call.connection.common_name)
             members = self._require_receiver().membership
         except SnapshotRefused as error:
-            await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
+            raise RpcError("UNAVAILABLE", str(error)) from error
         except CallRefused as error:
-            self._log_refusal(context.peer(), error)
-            await _refuse(context, error)
-        return pb.MembersResponse(
+            self._log_refusal(call.connection.peer, error)
+            raise _refusal(error) from error
+        response = pb.MembersResponse(
             cluster_id=caller_check.cluster_id,
             member_id=caller_check.member_id,
             membership=membership.encode(members),
         )
+        call.send(response.SerializeToString())
 
-    async def Ask(self, request: pb.Question, context: Any) -> pb.Answer:
-        await self._admit(context)
-        await context.send_initial_metadata(())
+    async def _ask(self, call: ServerCall) -> None:
+        self._admit(call)
+        call.begin()
+        question = wire.parse(pb.Question, await call.receive_only())
         try:
             if self._owner.query_handler is None:
                 raise QueryFailed("this member handles no queries")
-            return pb.Answer(data=await self._owner.query_handler(request.data))
+            answer = await self._owner.query_handler(question.data)
         except QueryFailed as error:
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, str(error))
-            raise
+            raise RpcError("FAILED_PRECONDITION", str(error)) from error
+        call.send(pb.Answer(data=answer).SerializeToString())
 
-    async def _admit(self, context: Any) -> Caller:
+    def _admit(self, call: ServerCall) -> Caller:
+        connection = call.connection
         try:
-            auth: Mapping[str, Iterable[bytes]] = context.auth_context()
-            return self._owner.caller_check.admit(context.invocation_metadata(), auth)
+            return self._owner.caller_check.admit(metadata_of(call.headers), connection.common_name)
         except CallRefused as error:
-            self._log_refusal(context.peer(), error)
-            await _refuse(context, error)
+            self._log_refusal(connection.peer, error)
+            raise _refusal(error) from error
 
     def _log_refusal(self, peer: str, error: CallRefused) -> None:
         line = self._refusals.line(peer, str(error), asyncio.get_running_loop().time())
         if line is not None:
             log.warning("%s", line)
 
-    async def _read_until_end(self, batches: AsyncIterator[pb.Batch], stream: Incoming) -> None:
+    async def _read_until_end(self, batches: ServerCall, stream: Incoming) -> None:
         """Pass incoming messages to the receiver until the stream ends or is told to end.
 
-        Raises UnknownMessage, and CallRefused if the peer is no longer a member.
+        Raises RpcError, UnknownMessage, and CallRefused if the peer is no longer a member.
         """
         async with TaskSet(f"from-{stream.caller.member_id:x}") as tasks:
             reader = tasks.spawn(self._read(batches, stream.caller.member_id), name="read")
@@ -172,18 +171,16 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         if reason is not None:
             raise reason
 
-    async def _read(
-        self, batches: AsyncIterator[pb.Batch], peer: int
-    ) -> wire.UnknownMessage | None:
+    async def _read(self, batches: ServerCall, peer: int) -> Exception | None:
         logged: set[str] = set()
         try:
             async for batch in batches:
-                messages, unknown = wire.decode_batch(batch)
+                messages, unknown = wire.decode_batch(wire.parse(pb.Batch, batch))
                 for each in {str(each) for each in unknown} - logged:
                     logged.add(each)
                     log.error("skipping a message from member %x: %s", peer, each)
                 self._received([each for each in messages if each.sender == peer])
-        except wire.UnknownMessage as error:
+        except (wire.UnknownMessage, RpcError) as error:
             return error
         return None
 
@@ -200,12 +197,10 @@ class PeerService(peer_pb2_grpc.PeerServicer):
         return receiver
 
 
-async def _refuse(context: Any, error: CallRefused) -> NoReturn:
+def _refusal(error: CallRefused) -> RpcError:
     if isinstance(error, CallerRemoved):
-        code, trailing = grpc.StatusCode.FAILED_PRECONDITION, ((REFUSED_KEY, REMOVED),)
-        await context.abort(code, str(error), trailing)
-    await context.abort(grpc.StatusCode.PERMISSION_DENIED, str(error))
-    raise AssertionError("abort does not return") from error
+        return RpcError("FAILED_PRECONDITION", str(error), [(REFUSED_KEY, REMOVED)])
+    return RpcError("PERMISSION_DENIED", str(error))
 
 
 def _install_snapshot(encoded: pb.Message, peer: int) -> InstallSnapshot:
@@ -213,8 +208,3 @@ def _install_snapshot(encoded: pb.Message, peer: int) -> InstallSnapshot:
     if not isinstance(message, InstallSnapshot) or message.sender != peer:
         raise wire.UnknownMessage("a snapshot stream must begin with its metadata")
     return message
-
-
-async def _data(pieces: AsyncIterator[pb.SnapshotPiece]) -> AsyncIterator[bytes]:
-    async for piece in pieces:
-        yield piece.data

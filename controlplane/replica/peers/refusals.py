@@ -25,7 +25,7 @@ class Refusals:
     def line(self, peer: str, reason: str, now: float) -> str | None:
         """Return the log line for a refusal, or None if it is suppressed.
 
-        `peer` is in gRPC's format, `ipv4:HOST:PORT`. Each attempt may come from another port.
+        `peer` is `HOST:PORT`. Each attempt may come from another port.
         """
         kind = (peer.rpartition(":")[0], reason)
         logged = self._logged.get(kind)

@@ -6,8 +6,11 @@ reported, so that nothing a newer member sends can end a stream or stop this mem
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from typing import Any, TypeVar
 
+from google.protobuf.message import DecodeError, Message
+
+from podling.aiokit.rpc.framing import RpcError
 from podling.controlplane.raft import configuration_entry
 from podling.controlplane.raft import messages as raft
 from podling.controlplane.raft.configuration_entry import UnknownConfiguration
@@ -17,6 +20,8 @@ from podling.controlplane.replica.members import membership
 from podling.controlplane.replica.members.membership import UnknownMembership
 from podling.controlplane.wal import encoding
 
+SERVICE = "/podling.raft.v1.Peer/"
+"""What the paths of all methods begin with."""
 VERSION = 2
 """The newest wire version that this release supports. It supports all earlier ones too."""
 CHANGES_MEMBERS = 2
@@ -26,9 +31,19 @@ READS_SNAPSHOTS = 2
 entries as long as the log has them, and the rest once it is upgraded.
 """
 
+M = TypeVar("M", bound=Message)
+
 
 class UnknownMessage(ValueError):
     """A message that this release does not know or cannot decode."""
+
+
+def parse(kind: type[M], data: bytes) -> M:
+    """Parse a request or response of the peer protocol. Raises RpcError."""
+    try:
+        return kind.FromString(data)
+    except DecodeError as error:
+        raise RpcError("INTERNAL", f"the message is not a valid {kind.__name__}") from error
 
 
 def encode_batch(messages: Iterable[raft.Message], version: int = VERSION) -> pb.Batch:

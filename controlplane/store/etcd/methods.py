@@ -2,8 +2,8 @@
 
 A service is a plain object with a Python method for each one in the `.proto`: `HashKV` is
 `hash_kv`. It receives a decoded message (or an async iterator of them) and the caller. It returns a
-message to be encoded (or an async iterator of them), or raises StoreError. So any frontend can
-serve it: the one built on the gRPC library, a faster one, or a test that has none.
+message to be encoded (or an async iterator of them), or raises StoreError. So a test can call it
+without any connection.
 """
 
 import re

@@ -1,5 +1,6 @@
 """The TLS certificate of a listener for clients, and the client certificates that it requires."""
 
+import contextlib
 import ssl
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,32 +20,33 @@ class ServerCertificate:
     """Whether a client's certificate also identifies it as a user (etcd: --client-cert-auth)."""
 
     def context(self) -> ssl.SSLContext:
-        """Return a TLS context for listeners that use the standard library. Raises OSError."""
+        """Return a TLS context. Raises OSError."""
         return serving_context(self.certificate, self.key, self.client_ca, ssl.CERT_REQUIRED)
 
 
 class CertificateFiles:
-    """Detects changed certificate files, so that a renewed certificate needs no restart.
+    """Reloads changed certificate files, so that a renewed certificate needs no restart."""
 
-    It is called for every new connection, from any thread.
-    """
-
-    def __init__(self, tls: ServerCertificate) -> None:
+    def __init__(self, tls: ServerCertificate, protocol: str) -> None:
+        """`protocol` is what the server offers by ALPN. Raises OSError."""
         self._tls = tls
+        self._protocol = protocol
         self._seen = self._stamps()
+        self._context = self._load()
 
-    def renewed(self) -> bool:
-        """Whether the files have changed, and are now complete and match each other."""
-        try:
-            stamps = self._stamps()
-            if stamps == self._seen:
-                return False
-            self._tls.context()
-        except OSError:
-            # The files are only partly written. Keep the old certificate until they are complete.
-            return False
-        self._seen = stamps
-        return True
+    def newest(self) -> ssl.SSLContext:
+        """Return the context for a new connection."""
+        # While the files are only partly written, the old certificate stays in use.
+        with contextlib.suppress(OSError):
+            if (stamps := self._stamps()) != self._seen:
+                self._context = self._load()
+                self._seen = stamps
+        return self._context
+
+    def _load(self) -> ssl.SSLContext:
+        context = self._tls.context()
+        context.set_alpn_protocols([self._protocol])
+        return context
 
     def _stamps(self) -> list[tuple[int, int]]:
         paths = (self._tls.certificate, self._tls.key, self._tls.client_ca)
@@ -56,14 +58,11 @@ def renewing_context(tls: ServerCertificate) -> ssl.SSLContext:
     """Return a TLS context that uses the newest certificate files for each connection. Raises
     OSError.
     """
-    files, first = CertificateFiles(tls), tls.context()
-    newest = first
+    files = CertificateFiles(tls, "http/1.1")
+    first = files.newest()
 
     def choose(connection: ssl.SSLObject, _name: str | None, _context: ssl.SSLContext) -> None:
-        nonlocal newest
-        if files.renewed():
-            newest = tls.context()
-        if newest is not first:
+        if (newest := files.newest()) is not first:
             connection.context = newest
 
     first.sni_callback = choose

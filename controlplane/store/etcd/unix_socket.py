@@ -1,33 +1,29 @@
-"""Prepares the path of a listener's Unix socket, so that only this process's user can connect."""
+"""Listens on a Unix socket to which only this process's user can connect."""
 
 import contextlib
 import errno
-import os
 import socket
 import stat
-from collections.abc import Iterator
 from pathlib import Path
 
-OTHERS = 0o077
-"""The umask in effect while the socket is bound."""
 MODE = 0o600
 
 
-@contextlib.contextmanager
-def private(path: Path) -> Iterator[None]:
-    """Within this context, the caller may bind a socket at `path` that only this user can use.
+def listen(path: Path) -> socket.socket:
+    """Return a listener at `path`. A socket left by a dead process is removed.
 
-    A socket left by a dead process is removed. Raises OSError if a process listens there, if the
-    path is not a socket, or if none can be created there.
+    Raises OSError if a process listens there, if the path is not a socket, or if none can be
+    created there.
     """
     _clear(path)
-    _try(path)
-    before = os.umask(OTHERS)
-    try:
-        yield
-    finally:
-        os.umask(before)
-    path.chmod(MODE)
+    with contextlib.ExitStack() as undo:
+        listener = undo.enter_context(socket.socket(socket.AF_UNIX))
+        listener.bind(str(path))
+        # Nobody can connect before it listens.
+        path.chmod(MODE)
+        listener.listen(socket.SOMAXCONN)
+        undo.pop_all()
+    return listener
 
 
 def _clear(path: Path) -> None:
@@ -47,10 +43,3 @@ def _is_served(path: Path) -> bool:
     with socket.socket(socket.AF_UNIX) as caller:
         caller.setblocking(False)
         return caller.connect_ex(str(path)) != errno.ECONNREFUSED
-
-
-def _try(path: Path) -> None:
-    """Try binding the path, because the gRPC library would not report why it cannot."""
-    with socket.socket(socket.AF_UNIX) as made:
-        made.bind(str(path))
-    path.unlink()

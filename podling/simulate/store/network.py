@@ -178,6 +178,7 @@ class MemoryNetwork:
         for other in self._members.values():
             if not unnoticed:
                 _at(other, other.lost, me)
+                _at(other, other.report_gone, me)
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Send messages that have the same sender and receiver."""
@@ -385,6 +386,11 @@ class MemoryTransport:
         """Tell the receiver that `peer` reports this member as removed."""
         if self._receiver is not None:
             self._receiver.removed(peer)
+
+    def report_gone(self, peer: int) -> None:
+        """Tell the receiver that the process of `peer` has ended."""
+        if self._receiver is not None:
+            self._receiver.gone(peer)
 
     def lost(self, peer: int) -> None:
         """Tell the receiver that the link to `peer` is down."""

@@ -27,6 +27,7 @@ class Recorder:
     messages: list[Message] = field(default_factory=list)
     reached: list[int] = field(default_factory=list)
     lost: list[int] = field(default_factory=list)
+    ended: list[int] = field(default_factory=list)
     sent: list[tuple[int, bool]] = field(default_factory=list)
     snapshots: list[tuple[InstallSnapshot, bytes]] = field(default_factory=list)
     refuse: str = ""
@@ -45,6 +46,9 @@ class Recorder:
 
     def unreachable(self, peer: int) -> None:
         self.lost.append(peer)
+
+    def gone(self, peer: int) -> None:
+        self.ended.append(peer)
 
     def removed(self, peer: int) -> None:
         self.removed_by.append(peer)
@@ -87,6 +91,13 @@ class TransportContract:
         first, second = await self.started(one, two)
 
         assert (first.reached, second.reached) == ([2], [1])
+
+    async def test_a_peer_that_has_ended_is_reported(self, one: Transport, two: Transport) -> None:
+        first, _ = await self.started(one, two)
+        first.ended.clear()
+        await two.stop()
+
+        await until(lambda: 2 in first.ended, "the first member knows it")
 
     async def test_messages_arrive_in_order(self, one: Transport, two: Transport) -> None:
         _, second = await self.started(one, two)

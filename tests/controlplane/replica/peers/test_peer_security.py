@@ -24,8 +24,7 @@ def caller_check(member_id: int, tls: PeerTls | None, version: int = 3) -> Calle
 
 def call(caller: CallerCheck, called: CallerCheck, name: str = "") -> Caller:
     """`caller` calls, with a certificate of that name."""
-    auth = {"x509_common_name": [name.encode()]} if name else {}
-    return called.admit(caller.call_metadata(called.member_id), auth)
+    return called.admit(caller.call_metadata(called.member_id), name)
 
 
 def test_a_member_is_admitted_and_known_by_what_it_says() -> None:
@@ -84,11 +83,11 @@ def test_any_certificate_of_the_authority_will_do_by_host() -> None:
 
 
 def test_who_asks_for_the_members_must_be_one_by_name() -> None:
-    caller_check(1, BY_NAME).check_non_member({"x509_common_name": [b"two"]})
-    caller_check(1, BY_HOST).check_non_member({"x509_common_name": [b"anybody"]})
-    caller_check(1, None).check_non_member({})
+    caller_check(1, BY_NAME).check_non_member("two")
+    caller_check(1, BY_HOST).check_non_member("anybody")
+    caller_check(1, None).check_non_member("")
     with pytest.raises(CallRefused, match="for kubelet, which is not a member"):
-        caller_check(1, BY_NAME).check_non_member({"x509_common_name": [b"kubelet"]})
+        caller_check(1, BY_NAME).check_non_member("kubelet")
 
 
 @pytest.mark.parametrize(

@@ -92,8 +92,8 @@ def test_one_whose_process_is_too_busy_to_answer_is_refused(tmp_path: Path) -> N
         busy.bind(str(tmp_path / "s"))
         busy.listen(0)
         caller.connect(str(tmp_path / "s"))
-        with pytest.raises(OSError, match="another process"), unix_socket.private(tmp_path / "s"):
-            pass
+        with pytest.raises(OSError, match="another process"):
+            unix_socket.listen(tmp_path / "s")
     assert (tmp_path / "s").is_socket()
 
 

@@ -1,32 +1,55 @@
 """One end of an HTTP/2 connection, with flow control for each stream. It alone uses ngh2.
 
-A stream's window is opened only as fast as the other side of the proxy takes its data, and the
-connection's window covers all streams, so one slow stream does not hold up the others.
+A stream's window is opened only as fast as its data is taken, and the connection's window covers
+all streams, so one slow stream does not hold up the others. The proxy and `rpc` are built on it.
 """
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Any, Protocol
 
 import ngh2
 
-from podling.proxy.http_core import limits
-from podling.proxy.http_core.messages import Header
+Header = tuple[bytes, bytes]
 
 CANCEL, INTERNAL_ERROR = int(ngh2.ErrorCode.CANCEL), int(ngh2.ErrorCode.INTERNAL_ERROR)
 REFUSED_STREAM = int(ngh2.ErrorCode.REFUSED_STREAM)
-_CONFIGURATION = ngh2.Configuration(
-    auto_window_update=False,
-    max_inbound_header_list_size=limits.HEAD_BYTES,
-    max_inbound_header_count=limits.HEADERS,
-    max_send_header_block_length=2 * limits.HEAD_BYTES,
-)
-_SETTINGS = {
-    ngh2.Setting.MAX_CONCURRENT_STREAMS: limits.STREAMS,
-    ngh2.Setting.INITIAL_WINDOW_SIZE: limits.STREAM_WINDOW,
-    ngh2.Setting.MAX_HEADER_LIST_SIZE: limits.HEAD_BYTES,
-}
+_LARGEST_WINDOW = 2**31 - 1
+
+
+@dataclass(frozen=True, slots=True)
+class Http2Limits:
+    """The limits of one connection."""
+
+    streams: int
+    stream_window: int
+    head_bytes: int
+    headers: int = 256
+    buffer_bytes: int = 64 << 10
+    """The unsent bytes of a stream beyond which it is full."""
+
+
+def _engine(limits: Http2Limits, *, server: bool) -> ngh2.Connection:
+    configuration = ngh2.Configuration(
+        auto_window_update=False,
+        max_inbound_header_list_size=limits.head_bytes,
+        max_inbound_header_count=limits.headers,
+        max_send_header_block_length=2 * limits.head_bytes,
+        # A peer that may open more streams may also cancel more. With 100 streams, these are the
+        # library's own bursts and rates per second.
+        stream_reset_rate_limit=(10 * limits.streams, limits.streams // 3),
+        glitch_rate_limit=(100 * limits.streams, 10 * (limits.streams // 3)),
+    )
+    settings = {
+        ngh2.Setting.MAX_CONCURRENT_STREAMS: limits.streams,
+        ngh2.Setting.INITIAL_WINDOW_SIZE: limits.stream_window,
+        ngh2.Setting.MAX_HEADER_LIST_SIZE: limits.head_bytes,
+    }
+    engine = ngh2.Connection(ngh2.Role.SERVER if server else ngh2.Role.CLIENT, configuration)
+    engine.initiate_connection(settings if server else settings | {ngh2.Setting.ENABLE_PUSH: 0})
+    engine.set_local_window_size(min(limits.streams * limits.stream_window, _LARGEST_WINDOW))
+    return engine
 
 
 class Http2Stream:
@@ -89,7 +112,9 @@ class Owner(Protocol):
 class Http2Session:
     """Turns the bytes of a connection into calls of its streams, and the other way around."""
 
-    def __init__(self, transport: asyncio.Transport, owner: Owner, *, server: bool) -> None:
+    def __init__(
+        self, transport: asyncio.Transport, owner: Owner, limits: Http2Limits, *, server: bool
+    ) -> None:
         self.streams: dict[int, Http2Stream] = {}
         self._transport = transport
         self._owner = owner
@@ -97,14 +122,11 @@ class Http2Session:
         self._full: dict[int, Http2Stream] = {}
         self._writable = True
         self._flush_due = self._over = False
-        self._engine = ngh2.Connection(
-            ngh2.Role.SERVER if server else ngh2.Role.CLIENT, _CONFIGURATION
-        )
-        self._engine.initiate_connection(
-            _SETTINGS if server else _SETTINGS | {ngh2.Setting.ENABLE_PUSH: 0}
-        )
-        self._engine.set_local_window_size(limits.STREAMS * limits.STREAM_WINDOW)
-        self.capacity = limits.STREAMS
+        self._limits = limits
+        self._engine = _engine(limits, server=server)
+        self.greeted = False
+        """Whether the peer's first frame has arrived."""
+        self.capacity = limits.streams
         """The streams that may be open at once; 0 once no new one may be opened."""
         self._flush_soon()
 
@@ -115,7 +137,8 @@ class Http2Session:
             self._end()
             return
         self._dispatch()
-        self._flush_soon()
+        if self._engine.want_write:
+            self._flush_soon()
 
     def writable(self, writable: bool) -> None:
         self._writable = writable
@@ -129,6 +152,8 @@ class Http2Session:
     def send_request(self, stream: Http2Stream, headers: Sequence[Header], *, last: bool) -> None:
         stream.ended = last
         try:
+            if self._over:
+                raise ngh2.ConnectionClosingError
             stream.number = self._engine.send_request(headers, end_stream=last)
         except ngh2.NGH2Error:
             stream.ended, self.capacity = True, 0
@@ -154,7 +179,8 @@ class Http2Session:
     def send_data(self, stream: Http2Stream, data: bytes) -> None:
         number = stream.number
         self._send(self._engine.send_data, number, data)
-        if number not in self._full and self._engine.queued_body_size(number) > limits.BUFFER_BYTES:
+        queued = self._engine.queued_body_size(number)
+        if queued > self._limits.buffer_bytes and number not in self._full:
             self._full[number] = stream
             stream.on_full(True)
 
@@ -173,16 +199,22 @@ class Http2Session:
         amount, stream.unacknowledged = stream.unacknowledged, 0
         self._send(self._engine.acknowledge_received_data, amount, stream.number)
 
+    def ping(self) -> None:
+        self._send(self._engine.ping)
+
     def go_away(self) -> None:
         """Accept no further streams, and end the connection after the open ones."""
         self.capacity = 0
         self._send(self._engine.send_goaway)
 
     def _send(self, operation: Callable[..., object], *arguments: Any, **options: Any) -> None:
-        # The peer may have reset the stream in bytes whose events have not been dispatched yet.
-        with contextlib.suppress(ngh2.NGH2Error):
+        try:
             operation(*arguments, **options)
-        self._flush_soon()
+        except ngh2.NGH2Error:
+            # The peer may have reset the stream in bytes whose events have not been dispatched yet.
+            return
+        if not self._flush_due and self._engine.want_write:
+            self._flush_soon()
 
     def _flush_soon(self) -> None:
         if not self._flush_due:
@@ -205,7 +237,8 @@ class Http2Session:
                 self._full.pop(number).on_full(False)
 
     def _dispatch(self) -> None:
-        events = self._engine.events()
+        if not (events := self._engine.events()):
+            return
         # A request that its client has already reset gets no work, which defuses floods of them.
         reset = {event.stream_id for event in events if type(event) is ngh2.StreamReset}
         for event in events:
@@ -229,9 +262,11 @@ class Http2Session:
         if isinstance(event, ngh2.InformationalResponseReceived):
             if stream := self.streams.get(event.stream_id):
                 stream.on_interim_response(event.headers)
-        elif isinstance(event, ngh2.SettingsReceived) and self.capacity:
-            offered = event.settings.get(ngh2.Setting.MAX_CONCURRENT_STREAMS, self.capacity)
-            self.capacity = min(offered, limits.STREAMS)
+        elif isinstance(event, ngh2.SettingsReceived):
+            self.greeted = True
+            if self.capacity:
+                offered = event.settings.get(ngh2.Setting.MAX_CONCURRENT_STREAMS, self.capacity)
+                self.capacity = min(offered, self._limits.streams)
         elif isinstance(event, ngh2.GoAwayReceived):
             self.capacity = 0
         elif isinstance(event, ngh2.ConnectionClosed):
