@@ -13,17 +13,16 @@ import argparse
 import contextlib
 import shutil
 import statistics
-import tempfile
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
 from measuring import Goal, cpu_seconds, fresh_cluster, memory, report
 
-from benchmarks.store_beside_etcd import Members
+from benchmarks.store_beside_etcd import cpu_of, leader, running
 from podling.launcher.forking import fork_client
 from podling.testing.cluster import TestCluster
+from tests.faults.members import Members
 
 MEMORY = Goal(350, "MB")
 CPU = Goal(8, "% of a core")
@@ -74,13 +73,9 @@ def idle_etcd() -> Iterator[Members | None]:
     if shutil.which("etcd") is None:
         yield None
         return
-    with tempfile.TemporaryDirectory() as folder:
-        members = Members(["etcd"], Path(folder) / "etcd")
-        try:
-            members.leader()
-            yield members
-        finally:
-            members.stop()
+    with running("etcd", 3) as members:
+        leader(members)
+        yield members
 
 
 def show(usages: dict[str, Usage]) -> None:
@@ -104,11 +99,11 @@ def main() -> None:
     with idle_etcd() as etcd, fresh_cluster(options.replicas, options.nodes) as cluster:
         time.sleep(options.settle)
         for _ in range(options.runs):
-            before = etcd.cpu() if etcd else 0.0
+            before = cpu_of(etcd) if etcd else 0.0
             rounds.append(measure(cluster, options.seconds))
             used = sum(usage.user + usage.system for usage in rounds[-1].values())
             if etcd:
-                ratios.append(used * options.seconds / 100 / (etcd.cpu() - before))
+                ratios.append(used * options.seconds / 100 / (cpu_of(etcd) - before))
     show(rounds[-1])
     totals = [sum(usages.values(), Usage()) for usages in rounds]
     report("proportional set size", [usage.pss for usage in totals], "MB", MEMORY)

@@ -17,18 +17,17 @@ import itertools
 import shutil
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from pathlib import Path
 
 import grpc
 
 from benchmarks.measuring import percentile
-from benchmarks.store_beside_etcd import VALUE, Members, revision, running
+from benchmarks.store_beside_etcd import VALUE, leader, put_once, running
 from podling.controlplane.etcdpb import rpc_pb2, rpc_pb2_grpc
+from tests.faults.members import Members
 
 ATTEMPT_SECONDS = 10.0
 """The timeout of one write attempt, in seconds."""
@@ -66,7 +65,7 @@ def starved(spinning: int) -> Iterator[None]:
 
 def write(members: Members, writer: int, seen: Seen, until: float) -> None:
     """Put values sequentially until `until`, and record each one's latency including retries."""
-    channels = [grpc.insecure_channel(endpoint) for endpoint in members.endpoints]
+    channels = [grpc.insecure_channel(each.place.client) for each in members]
     stubs = itertools.cycle(rpc_pb2_grpc.KVStub(channel) for channel in channels)
     request = rpc_pb2.PutRequest(key=f"starved-{writer}".encode(), value=VALUE)
     stub = next(stubs)
@@ -84,7 +83,7 @@ def write(members: Members, writer: int, seen: Seen, until: float) -> None:
 
 def watch(members: Members, seen: Seen, until: float) -> None:
     """Poll the members and record new terms and the time without a leader."""
-    channels = [grpc.insecure_channel(endpoint) for endpoint in members.endpoints]
+    channels = [grpc.insecure_channel(each.place.client) for each in members]
     stubs = [rpc_pb2_grpc.MaintenanceStub(channel) for channel in channels]
     first = newest = 0
     looked = time.monotonic()
@@ -132,16 +131,14 @@ def main() -> None:
     options = parser.parse_args()
     if shutil.which("etcd") is None:
         sys.exit("etcd is missing (Debian: etcd-server)")
-    with (
-        tempfile.TemporaryDirectory(dir=Path.cwd()) as folder,
-        running(Path(folder)) as clusters,
-    ):
+    with running("etcd", 3) as etcd, running("podling", 3) as podling:
+        clusters = {"etcd": etcd, "podling": podling}
         for members in clusters.values():
-            members.leader()
+            leader(members)
             # Wait for startup first: next to the busy loops it would take a minute, and it is not
             # measured.
-            for endpoint in members.endpoints:
-                revision(endpoint)
+            for member in members:
+                put_once(member.place.client)
         with starved(options.spinning):
             found = measure(clusters, options.writers, options.seconds)
     for name, seen in found.items():

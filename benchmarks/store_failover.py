@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Benchmark the time from a leader failure to the next acknowledged put in a three-member store.
+"""Compare the time from a leader's failure to the next put, in our store and in etcd, in turns.
 
-    benchmarks/store_failover.py [--runs 20] [--mode kill|pause|both] [--timeout 0.5]
+    benchmarks/store_failover.py [--runs 20] [--mode kill|pause|both] [--timeout 0.1]
 
-Three writers each put a key sequentially over gRPC. Each starts at a different member and moves to
-the next after an error. The time runs until the first put that began after the failure is
-acknowledged, and includes all errors, timeouts and retries before it. Every acknowledged put must
-still exist at the end.
+Each has three members, and three writers that put a key sequentially over gRPC. Each writer starts
+at a different member and moves to the next after an error. The time runs until the first put that
+began after the failure is acknowledged, and includes all errors, timeouts and retries before it.
+Every acknowledged put must still exist at the end.
 """
 
 import argparse
@@ -14,22 +14,23 @@ import asyncio
 import contextlib
 import random
 import signal
+import statistics
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 import grpc.aio
 import uvloop
-from measuring import Goal, report
+from measuring import report
+from store_beside_etcd import PROGRAMS
 
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.store.requests import PutRequest, RangeRequest
 from tests.faults.etcd_client import EtcdClient
 from tests.faults.members import Member, Members, loopback_places
 
-ELECTIONS = 1.45
-"""The goal for the failover time, in election timeouts."""
 MODES = {"kill": signal.SIGKILL, "pause": signal.SIGSTOP}
 PAUSE = 0.01
 """Seconds between a writer's puts, and between retries of one put."""
@@ -45,7 +46,6 @@ class Writer:
         self._acknowledged = 0
         self._hit = 0.0
         self._resumed: asyncio.Future[float] | None = None
-        self.errors = 0
 
     async def write_on(self) -> None:
         turn = 0
@@ -55,7 +55,6 @@ class Writer:
             try:
                 await self._clients[turn % len(self._clients)].do(put)
             except grpc.aio.AioRpcError:
-                self.errors += 1
                 turn += 1
             else:
                 self._acknowledged += 1
@@ -116,15 +115,21 @@ async def hit_leader(
             leader.start()
 
 
-async def run(folder: Path, options: argparse.Namespace) -> None:
+@contextlib.asynccontextmanager
+async def written_to(
+    name: str, options: argparse.Namespace
+) -> AsyncIterator[Callable[..., Awaitable[list[float]]]]:
+    """Run one program's members and their writers, and yield `hit_leader` for them."""
     limit = options.election_timeout
-    goal = Goal(ELECTIONS * limit, "s")
     flags = {
         "--election-timeout": f"{limit * 1000:.0f}",
         "--heartbeat-interval": f"{limit * 100:.0f}",
     }
     async with contextlib.AsyncExitStack() as stack:
-        members = stack.enter_context(Members(folder, loopback_places(3), flags=flags))
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="podling-")))
+        members = stack.enter_context(
+            Members(folder, loopback_places(3), flags=flags, program=PROGRAMS[name])
+        )
         clients = [
             await stack.enter_async_context(EtcdClient(each.place.client, options.timeout))
             for each in members
@@ -136,34 +141,37 @@ async def run(folder: Path, options: argparse.Namespace) -> None:
         tasks = await stack.enter_async_context(TaskSet("failover"))
         for writer in writers:
             tasks.spawn(writer.write_on(), name=writer.name)
-        for name, number in MODES.items():
-            if options.mode in (name, "both"):
-                outages = [
-                    await hit_leader(members, clients, writers, number, options.rng)
-                    for _ in range(options.runs)
-                ]
-                each = [outage for run in outages for outage in run]
-                print(f"-- {name}, election time-out {limit:g} s, {options.runs} times --")
-                report("first writer to write on", [min(run) for run in outages], "s", goal)
-                report("every writer", each, "s", goal)
+        yield partial(hit_leader, members, clients, writers)
         await settle(members, clients)
         await tasks.close()
         for writer in writers:
             await writer.check()
-        print(f"nothing acknowledged was lost; failed attempts: {[w.errors for w in writers]}")
+        print(f"{name} has lost no acknowledged write")
+
+
+async def run(options: argparse.Namespace) -> None:
+    async with written_to("podling", options) as ours, written_to("etcd", options) as theirs:
+        for mode, number in MODES.items():
+            if options.mode in (mode, "both"):
+                podling, etcd = [], []
+                for _ in range(options.runs):
+                    podling.append(min(await ours(number, options.rng)))
+                    etcd.append(min(await theirs(number, options.rng)))
+                report(f"{mode}: podling", podling, "s")
+                report(f"{mode}: etcd", etcd, "s")
+                print(f"{statistics.median(podling) / statistics.median(etcd):.2f} x etcd's time")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--runs", type=int, default=20, help="of each mode")
     parser.add_argument("--mode", choices=(*MODES, "both"), default="both")
-    parser.add_argument("--timeout", type=float, default=0.5, help="of one attempt, in seconds")
+    parser.add_argument("--timeout", type=float, default=0.1, help="of one attempt, in seconds")
     parser.add_argument("--election-timeout", type=float, default=1.0, help="in seconds")
     parser.add_argument("--seed", type=int, help="for the moments of the hits")
     options = parser.parse_args()
     options.rng = random.Random(options.seed)
-    with tempfile.TemporaryDirectory(prefix="podling-") as folder:
-        uvloop.run(run(Path(folder), options))
+    uvloop.run(run(options))
 
 
 if __name__ == "__main__":
