@@ -5,7 +5,7 @@ all streams, so one slow stream does not hold up the others. The proxy and `rpc`
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -50,6 +50,18 @@ def _engine(limits: Http2Limits, *, server: bool) -> ngh2.Connection:
     engine.initiate_connection(settings if server else settings | {ngh2.Setting.ENABLE_PUSH: 0})
     engine.set_local_window_size(min(limits.streams * limits.stream_window, _LARGEST_WINDOW))
     return engine
+
+
+def is_valid_request(frame: bytes) -> bool:
+    """Whether a server accepts this HEADERS frame as the first request of a connection."""
+    client, server = ngh2.Connection(ngh2.Role.CLIENT), ngh2.Connection(ngh2.Role.SERVER)
+    client.initiate_connection()
+    server.initiate_connection()
+    try:
+        server.receive_data(client.data_to_send() + frame)
+    except ngh2.NGH2Error:
+        return False
+    return any(isinstance(event, ngh2.RequestReceived) for event in server.events())
 
 
 class Http2Stream:
@@ -166,6 +178,24 @@ class Http2Session:
         stream.ended = last
         self._send(self._engine.send_response, stream.number, headers, end_stream=last)
 
+    def send_response(
+        self,
+        stream: Http2Stream,
+        headers: Sequence[Header],
+        body: bytes,
+        trailers: Sequence[Header],
+    ) -> None:
+        """Send a whole response, which costs less than its parts."""
+        engine, number = self._engine, stream.number
+        stream.ended = True
+        try:
+            engine.send_response(number, headers)
+            engine.send_data(number, body)
+            engine.send_trailers(number, trailers)
+        except ngh2.NGH2Error:
+            return
+        self._flush_soon()
+
     def send_interim(
         self, stream: Http2Stream, status: int, headers: Sequence[Header] = ()
     ) -> None:
@@ -240,15 +270,17 @@ class Http2Session:
         if not (events := self._engine.events()):
             return
         # A request that its client has already reset gets no work, which defuses floods of them.
-        reset = {event.stream_id for event in events if type(event) is ngh2.StreamReset}
+        reset: Collection[int] = ()
+        if ngh2.StreamReset in map(type, events):
+            reset = {event.stream_id for event in events if type(event) is ngh2.StreamReset}
         for event in events:
-            if isinstance(event, ngh2.StreamClosed):
+            if type(event) is ngh2.DataReceived:
+                self._receive(event)
+            elif type(event) is ngh2.StreamClosed:
                 self._close(event.stream_id, event.error_code)
-            elif isinstance(event, ngh2.RequestReceived):
+            elif type(event) is ngh2.RequestReceived:
                 if event.stream_id not in reset:
                     self._owner.on_request(event.stream_id, event.headers, last=event.end_stream)
-            elif isinstance(event, ngh2.DataReceived):
-                self._receive(event)
             elif isinstance(event, ngh2.ResponseReceived):
                 if stream := self.streams.get(event.stream_id):
                     stream.on_response(event.headers, last=event.end_stream)
@@ -280,7 +312,8 @@ class Http2Session:
         if data:
             stream.unacknowledged += len(data)
             stream.on_data(data)
-            stream.hold(stream.held)
+            if not stream.held:
+                stream.hold(False)
         if event.end_stream:
             stream.on_end(())
 

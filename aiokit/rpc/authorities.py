@@ -1,4 +1,4 @@
-"""Replaces the `:authority` of requests before nghttp2 sees it. Pure.
+"""Replaces an invalid `:authority` before nghttp2 sees it.
 
 Some of etcd's Go clients put a socket's path or a list of endpoints there. gRPC's own servers
 accept that, while nghttp2 resets the stream, and no handler reads the value.
@@ -8,6 +8,8 @@ all its indexes stay valid (RFC 7541, section 4.4). Whatever is not understood h
 """
 
 import struct
+
+from podling.aiokit import http2
 
 _PREFACE_BYTES = 24
 _FRAME = struct.Struct(">IB4x")
@@ -24,12 +26,16 @@ class AuthorityFilter:
     """Filters the bytes that a client sends on one connection."""
 
     def __init__(self) -> None:
+        self._needed: bool | None = None
+        """Whether this client's authority is invalid, which its first request shows."""
         self._passing = _PREFACE_BYTES
         """The bytes to pass on before the next frame begins."""
         self._held = b""
         """The beginning of a frame that cannot be judged yet."""
 
     def filter(self, data: bytes) -> bytes:
+        if self._needed is False:
+            return data
         data = self._held + data
         parts: list[bytes] = []
         copied, at, size = 0, self._passing, len(data)
@@ -41,6 +47,9 @@ class AuthorityFilter:
             if plain_head and length <= _LARGEST_FRAME:
                 if end > size:
                     break
+                self._needed = self._needed or not http2.is_valid_request(data[at:end])
+                if not self._needed:
+                    return data
                 if block := _replaced(data[payload:end]):
                     parts += data[copied:at], len(block).to_bytes(3), data[at + 3 : payload], block
                     copied = end
@@ -53,8 +62,6 @@ def _replaced(block: bytes) -> bytes | None:
     """Return a header block with another authority, or None if it does not spell one out."""
     at = 0
     try:
-        if min(block[:4], default=0) >= 0x80 and 0xFF not in block[:4]:
-            return None  # The usual request has all four pseudo-headers in the table.
         for _ in range(_LEADING_FIELDS):
             first = block[at]
             if first >= 0x80 or 0x20 <= first < 0x40:  # An index, or a size of the table.

@@ -10,6 +10,9 @@ from podling.aiokit.rpc import framing
 from podling.aiokit.rpc.framing import RpcError
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 
+WINDOW = 1 << 20
+ACKNOWLEDGED_BYTES = 8 << 10
+"""What is taken from a stream before its window is opened again."""
 MESSAGES_PER_TURN = 64
 """The messages that one call receives in a row before other work gets its turn."""
 
@@ -48,7 +51,7 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
-        limits = Http2Limits(self.limits.calls, stream_window=1 << 20, head_bytes=16 << 10)
+        limits = Http2Limits(self.limits.calls, stream_window=WINDOW, head_bytes=16 << 10)
         self.session = Http2Session(self.transport, self, limits, server=self._server)
         self._timer = self.loop.call_later(self.limits.handshake, self._expect_life)
 
@@ -130,7 +133,8 @@ class Call(Http2Stream):
     async def receive_only(self) -> bytes:
         """Return the message of a peer that must send exactly one. Raises RpcError."""
         message = await self.receive()
-        if message is None or await self.receive() is not None:
+        drained = self.complete and not self._buffer and self.error is None
+        if message is None or not (drained or await self.receive() is None):
             raise RpcError("INTERNAL", "this method takes exactly one message")
         return message
 
@@ -168,7 +172,7 @@ class Call(Http2Stream):
 
     def _more(self) -> asyncio.Future[None]:
         """Let the peer send more, and return a future for the next thing that arrives."""
-        if self.unacknowledged:
+        if self.unacknowledged >= ACKNOWLEDGED_BYTES:
             self.session.acknowledge(self)
         self._arrival = self.connection.loop.create_future()
         return self._arrival

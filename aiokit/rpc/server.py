@@ -14,8 +14,8 @@ from podling.aiokit.rpc.framing import Metadata, RpcError
 from podling.aiokit.rpc.listeners import Listener, TlsSource
 from podling.aiokit.tasks import TaskSet, contain
 
-#: Receives and sends the messages of a call. It returns for the status OK, or raises RpcError.
-Handler = Callable[["ServerCall"], Awaitable[None]]
+#: Serves a call, or raises RpcError. It returns its only response, or sends any number of them.
+Handler = Callable[["ServerCall"], Awaitable[bytes | None]]
 
 _HEAD = ((b":status", b"200"), (b"content-type", framing.CONTENT_TYPE))
 _OK = ((b"grpc-status", b"0"),)
@@ -48,7 +48,12 @@ class ServerCall(Call):
             if (timeout := self.headers.get(b"grpc-timeout")) is not None:
                 seconds = framing.seconds_of(timeout)
                 self._deadline = self.connection.loop.call_later(seconds, self._expire)
-            await handler(self)
+            response = await handler(self)
+            if response is not None and self.complete and not self._begun:
+                self.session.send_response(self, _HEAD, framing.frame(response), _OK)
+                return
+            if response is not None:
+                self.send(response)
             self.finish(_OK)
         except RpcError as error:
             self.finish(error.trailers())

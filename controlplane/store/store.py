@@ -155,9 +155,9 @@ class Store:
     ) -> rq.RangeResponse:
         request_checks.check_range(request)
         if not request.serializable:
-            await self.linearize()
+            await self._proposer.linearize()
         self._machine.auth.check_read(user, request.key, request.range_end)
-        if ranges.is_plain(request) and not 0 < request.limit <= RANGE_SLICE:
+        if request.range_end and ranges.is_plain(request) and not 0 < request.limit <= RANGE_SLICE:
             response = await self._range_in_slices(request)
             self._machine.auth.check_current(user)
             return response

@@ -6,6 +6,7 @@ after everything before it.
 """
 
 import asyncio
+import operator
 from collections import deque
 from collections.abc import Callable, Sequence
 
@@ -13,7 +14,7 @@ from podling.controlplane.store import errors
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.key_values import Event, KeyValue
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
-from podling.controlplane.store.machine.watchers import Watcher
+from podling.controlplane.store.machine.watchers import Batch, Watcher
 from podling.controlplane.store.requests import WatchCreateRequest, WatchResponse
 
 #: The watch id of a response that is about every watch of the stream, or about none.
@@ -54,7 +55,8 @@ class WatchStream:
         self._progress_interval = progress_interval
         self._max_response_bytes = max_response_bytes
         self._on_close = on_close
-        self._now = asyncio.get_running_loop().time
+        self._loop = asyncio.get_running_loop()
+        self._now = self._loop.time
         self._watches: dict[int, _Watch] = {}
         self._notified: dict[_Watch, None] = {}
         """Watches that get periodic progress notifications."""
@@ -67,6 +69,8 @@ class WatchStream:
         """
         self._waiting: asyncio.Future[None] | None = None
         """The waiter of `next`; a bare future, because thousands of streams wake at every event."""
+        self.schedule: Callable[[Callable[[], None]], None] = operator.call
+        """Decides when new events wake the reader, which is at once unless the owner sets it."""
         self._room = asyncio.Event()
         self._progress_wanted = False
         self._end: errors.StoreError | None = None
@@ -194,8 +198,9 @@ class WatchStream:
         self._notified.pop(watch, None)
 
     def _on_ready(self, watch_id: int) -> None:
+        if not self._ready:
+            self.schedule(self._wake)
         self._ready[watch_id] = None
-        self._wake()
 
     def _take(self) -> WatchResponse | None:
         watch_id = next(iter(self._ready))
@@ -217,13 +222,14 @@ class WatchStream:
             return None
         if watch.request.progress_notify:
             watch.quiet_since = self._now()
-        return self._respond(watch, batch.events, batch.revision)
+        return self._respond(watch, batch)
 
-    def _respond(self, watch: _Watch, events: Sequence[Event], revision: int) -> WatchResponse:
+    def _respond(self, watch: _Watch, batch: Batch) -> WatchResponse:
         """Split events into responses of limited size, return the first, and queue the others."""
-        if len(events) == 1:
-            return WatchResponse(revision, watch.id, events=events)
+        events, revision, size = batch
         limit = self._max_response_bytes
+        if size <= limit:
+            return WatchResponse(revision, watch.id, events=events)
         *earlier, last = _pieces(events, limit, within_revisions=False)
         for piece in earlier:
             self._put_out(watch, piece, piece[-1].kv.mod_revision)
@@ -262,13 +268,12 @@ class WatchStream:
 
     async def _wait(self) -> None:
         """Wait until there may be a response to return."""
-        loop = asyncio.get_running_loop()
-        self._waiting = loop.create_future()
+        self._waiting = self._loop.create_future()
         if not self._notified:
             await self._waiting
             return
         due = min(self._progress_due(watch) for watch in self._notified)
-        timer = loop.call_at(due, self._wake)
+        timer = self._loop.call_at(due, self._wake)
         try:
             await self._waiting
         finally:

@@ -94,7 +94,7 @@ class PeerService:
         finally:
             self._owner.stream_ended(stream)
 
-    async def _snapshot(self, call: ServerCall) -> None:
+    async def _snapshot(self, call: ServerCall) -> bytes:
         peer = self._admit(call).member_id
         try:
             first = wire.parse(pb.SnapshotPiece, await anext(call))
@@ -104,9 +104,9 @@ class PeerService:
         except (SnapshotRefused, wire.UnknownMessage, StopAsyncIteration) as error:
             log.warning("snapshot of member %x is refused: %s", peer, error)
             raise RpcError("FAILED_PRECONDITION", str(error)) from error
-        call.send(pb.Empty().SerializeToString())
+        return pb.Empty().SerializeToString()
 
-    async def _snapshot_offset(self, call: ServerCall) -> None:
+    async def _snapshot_offset(self, call: ServerCall) -> bytes:
         peer = self._admit(call).member_id
         offer = wire.parse(pb.SnapshotOffer, await call.receive_only())
         try:
@@ -114,9 +114,9 @@ class PeerService:
             offset = await self._require_receiver().snapshot_kept(message, offer.size)
         except (SnapshotRefused, wire.UnknownMessage) as error:
             raise RpcError("FAILED_PRECONDITION", str(error)) from error
-        call.send(pb.SnapshotKept(offset=offset).SerializeToString())
+        return pb.SnapshotKept(offset=offset).SerializeToString()
 
-    async def _members(self, call: ServerCall) -> None:
+    async def _members(self, call: ServerCall) -> bytes:
         caller_check = self._owner.caller_check
         try:
             caller_check.check_non_member(call.connection.common_name)
@@ -131,9 +131,9 @@ class PeerService:
             member_id=caller_check.member_id,
             membership=membership.encode(members),
         )
-        call.send(response.SerializeToString())
+        return response.SerializeToString()
 
-    async def _ask(self, call: ServerCall) -> None:
+    async def _ask(self, call: ServerCall) -> bytes:
         self._admit(call)
         call.begin()
         question = wire.parse(pb.Question, await call.receive_only())
@@ -143,7 +143,7 @@ class PeerService:
             answer = await self._owner.query_handler(question.data)
         except QueryFailed as error:
             raise RpcError("FAILED_PRECONDITION", str(error)) from error
-        call.send(pb.Answer(data=answer).SerializeToString())
+        return pb.Answer(data=answer).SerializeToString()
 
     def _admit(self, call: ServerCall) -> Caller:
         connection = call.connection

@@ -32,8 +32,8 @@ class GrpcAdapter:
         )
         self._certificates = certificates
 
-    async def serve(self, call: ServerCall) -> None:
-        method = self._method
+    async def serve(self, call: ServerCall) -> bytes | None:
+        method, only = self._method, None
         self._own.started += 1
         try:
             if method.streams_in:
@@ -44,16 +44,17 @@ class GrpcAdapter:
             if method.streams_out:
                 async with aclosing(outcome) as responses:
                     async for response in responses:
-                        self._send(call, response)
+                        call.send(self._encode(response))
                         await call.drain()
             else:
-                self._send(call, await outcome)
+                only = self._encode(await outcome)
         except BaseException as error:
             self._own.failed(error)
             if isinstance(error, StoreError):
                 raise RpcError(error.status, str(error)) from None
             raise
         self._own.succeeded += 1
+        return only
 
     async def _requests(self, call: ServerCall) -> AsyncIterator[Any]:
         try:
@@ -66,10 +67,10 @@ class GrpcAdapter:
         self._all.received_bytes += len(data)
         return self._method.decode(data)
 
-    def _send(self, call: ServerCall, response: Any) -> None:
-        data = response.SerializeToString()
+    def _encode(self, response: Any) -> bytes:
+        data: bytes = response.SerializeToString()
         self._all.sent_bytes += len(data)
-        call.send(data)
+        return data
 
     def _caller(self, call: ServerCall) -> Caller:
         headers = call.headers

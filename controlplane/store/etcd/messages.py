@@ -8,14 +8,19 @@ from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.key_values import Event, KeyValue
 
+ENCODED_EVENTS_BYTES = 1 << 20
+"""How much of the latest events is kept encoded for further watchers."""
+_ORDERS = {int(each): each for each in rq.SortOrder}
+_TARGETS = {int(each): each for each in rq.SortTarget}
+
 # Messages to requests.
 
 
 def range_request(message: rpc_pb2.RangeRequest) -> rq.RangeRequest:
     """Convert a RangeRequest message. Raises InvalidSortOption."""
     try:
-        order, target = rq.SortOrder(message.sort_order), rq.SortTarget(message.sort_target)
-    except ValueError as error:
+        order, target = _ORDERS[message.sort_order], _TARGETS[message.sort_target]
+    except KeyError as error:
         raise errors.InvalidSortOption from error
     return rq.RangeRequest(
         message.key,
@@ -108,7 +113,8 @@ def watch_create_request(message: rpc_pb2.WatchCreateRequest) -> rq.WatchCreateR
     )
 
 
-# Responses to messages. The header's other fields are the member's.
+# Responses to messages. The header's other fields are the member's. Frequent messages are filled in
+# place, because a constructor copies each nested message that it is given.
 
 
 class ResponseWriter:
@@ -120,6 +126,9 @@ class ResponseWriter:
         self._cluster_id = cluster_id
         self._member_id = member_id
         self._term = term
+        self._bare = rpc_pb2.PutResponse(header={"cluster_id": cluster_id, "member_id": member_id})
+        self._header = self._bare.header
+        self._events = _EncodedEvents()
 
     def header(self, revision: int = 0) -> rpc_pb2.ResponseHeader:
         return rpc_pb2.ResponseHeader(
@@ -130,61 +139,81 @@ class ResponseWriter:
         )
 
     def range(self, response: rq.RangeResponse) -> rpc_pb2.RangeResponse:
-        return _range(response, self.header(response.revision))
+        return _range(response, rpc_pb2.RangeResponse.FromString(self._start(response.revision)))
 
     def put(self, response: rq.PutResponse) -> rpc_pb2.PutResponse:
-        return _put(response, self.header(response.revision))
+        return _put(response, rpc_pb2.PutResponse.FromString(self._start(response.revision)))
 
     def delete_range(self, response: rq.DeleteRangeResponse) -> rpc_pb2.DeleteRangeResponse:
-        return _delete_range(response, self.header(response.revision))
+        message = rpc_pb2.DeleteRangeResponse.FromString(self._start(response.revision))
+        return _delete_range(response, message)
 
     def txn(self, response: rq.TxnResponse) -> rpc_pb2.TxnResponse:
-        return _txn(response, self.header(response.revision))
+        return _txn(response, rpc_pb2.TxnResponse.FromString(self._start(response.revision)))
 
     def watch(self, response: rq.WatchResponse) -> rpc_pb2.WatchResponse:
-        return rpc_pb2.WatchResponse(
-            header=self.header(response.revision),
-            watch_id=response.watch_id,
-            created=response.created,
-            canceled=response.canceled,
-            compact_revision=max(response.compact_revision, 0),
-            cancel_reason=response.cancel_reason,
-            fragment=response.fragment,
-            events=[_event(each) for each in response.events],
-        )
+        parts = [self._start(response.revision), *map(self._events.__getitem__, response.events)]
+        message = rpc_pb2.WatchResponse.FromString(b"".join(parts))
+        message.watch_id = response.watch_id
+        message.fragment = response.fragment
+        if response.created or response.canceled:
+            message.created, message.canceled = response.created, response.canceled
+            message.compact_revision = max(response.compact_revision, 0)
+            message.cancel_reason = response.cancel_reason
+        return message
+
+    def _start(self, revision: int) -> bytes:
+        """Encode a response that has only its header, which is field 1 in all of them."""
+        self._header.revision = revision
+        self._header.raft_term = self._term()
+        return self._bare.SerializeToString()
 
 
-_Header = rpc_pb2.ResponseHeader
+class _EncodedEvents(dict[Event, bytes]):
+    """The latest events as parts of a WatchResponse, so that each is encoded once for all."""
+
+    _bytes = 0
+
+    def __missing__(self, event: Event) -> bytes:
+        if self._bytes > ENCODED_EVENTS_BYTES:
+            self.clear()
+            self._bytes = 0
+        encoded = self[event] = rpc_pb2.WatchResponse(events=[_event(event)]).SerializeToString()
+        self._bytes += len(encoded)
+        return encoded
 
 
-def _range(response: rq.RangeResponse, header: _Header) -> rpc_pb2.RangeResponse:
-    return rpc_pb2.RangeResponse(
-        header=header, kvs=_key_values(response.kvs), more=response.more, count=response.total
-    )
+def _range(response: rq.RangeResponse, message: rpc_pb2.RangeResponse) -> rpc_pb2.RangeResponse:
+    add_key_values(message.kvs, response.kvs)
+    message.more, message.count = response.more, response.total
+    return message
 
 
-def _put(response: rq.PutResponse, header: _Header) -> rpc_pb2.PutResponse:
-    previous = response.prev_kv
-    return rpc_pb2.PutResponse(
-        header=header, prev_kv=key_value(previous) if previous is not None else None
-    )
+def _put(response: rq.PutResponse, message: rpc_pb2.PutResponse) -> rpc_pb2.PutResponse:
+    if response.prev_kv is not None:
+        _fill(message.prev_kv, response.prev_kv)
+    return message
 
 
-def _delete_range(response: rq.DeleteRangeResponse, header: _Header) -> rpc_pb2.DeleteRangeResponse:
-    return rpc_pb2.DeleteRangeResponse(
-        header=header, deleted=response.deleted, prev_kvs=_key_values(response.prev_kvs)
-    )
+def _delete_range(
+    response: rq.DeleteRangeResponse, message: rpc_pb2.DeleteRangeResponse
+) -> rpc_pb2.DeleteRangeResponse:
+    add_key_values(message.prev_kvs, response.prev_kvs)
+    message.deleted = response.deleted
+    return message
 
 
-def _txn(response: rq.TxnResponse, header: _Header) -> rpc_pb2.TxnResponse:
-    return rpc_pb2.TxnResponse(
-        header=header,
-        succeeded=response.succeeded,
-        responses=[_response_op(each) for each in response.responses],
-    )
+def _txn(response: rq.TxnResponse, message: rpc_pb2.TxnResponse) -> rpc_pb2.TxnResponse:
+    message.succeeded = response.succeeded
+    for each in response.responses:
+        field, write = _OPERATIONS[type(each)]
+        inner = getattr(message.responses.add(), field)
+        inner.header.revision = each.revision  # Within a transaction, a header has nothing else.
+        write(each, inner)
+    return message
 
 
-_OPERATIONS: dict[type, tuple[str, Callable[[Any, _Header], Any]]] = {
+_OPERATIONS: dict[type, tuple[str, Callable[[Any, Any], Any]]] = {
     rq.RangeResponse: ("response_range", _range),
     rq.PutResponse: ("response_put", _put),
     rq.DeleteRangeResponse: ("response_delete_range", _delete_range),
@@ -192,25 +221,19 @@ _OPERATIONS: dict[type, tuple[str, Callable[[Any, _Header], Any]]] = {
 }
 
 
-def _response_op(response: rq.OperationResponse) -> rpc_pb2.ResponseOp:
-    """Convert one response of a transaction, whose header has only the revision."""
-    field, write = _OPERATIONS[type(response)]
-    return rpc_pb2.ResponseOp(**{field: write(response, _Header(revision=response.revision))})
-
-
 def key_value(kv: KeyValue) -> kv_pb2.KeyValue:
-    return kv_pb2.KeyValue(
-        key=kv.key,
-        value=kv.value,
-        create_revision=kv.create_revision,
-        mod_revision=kv.mod_revision,
-        version=kv.version,
-        lease=kv.lease,
-    )
+    return _fill(kv_pb2.KeyValue(), kv)
 
 
-def _key_values(kvs: Sequence[KeyValue]) -> list[kv_pb2.KeyValue]:
-    return [key_value(each) for each in kvs]
+def add_key_values(field: Any, kvs: Sequence[KeyValue]) -> None:
+    """Append records to a repeated field."""
+    for each in kvs:
+        _fill(field.add(), each)
+
+
+def _fill(to: kv_pb2.KeyValue, kv: KeyValue) -> kv_pb2.KeyValue:
+    to.key, to.value, to.create_revision, to.mod_revision, to.version, to.lease = kv
+    return to
 
 
 def _event(event: Event) -> kv_pb2.Event:

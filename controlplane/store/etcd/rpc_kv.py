@@ -28,7 +28,7 @@ class KVService:
             return self._writer.range(found)
         response = self._writer.range(found._replace(kvs=()))
         for at in range(0, len(found.kvs), SLICE):
-            response.kvs.extend(map(messages.key_value, found.kvs[at : at + SLICE]))
+            messages.add_key_values(response.kvs, found.kvs[at : at + SLICE])
             await asyncio.sleep(0)
         return response
 

@@ -11,6 +11,7 @@ from podling.controlplane.store.etcd.caller import Caller
 from podling.controlplane.store.etcd.callers_store import create_watch
 from podling.controlplane.store.etcd.leader_guard import LeaderGuard
 from podling.controlplane.store.etcd.messages import ResponseWriter
+from podling.controlplane.store.etcd.turns import Turns
 from podling.controlplane.store.store import Store
 from podling.controlplane.store.watch_streams import WatchStream
 
@@ -26,12 +27,14 @@ class WatchService:
     def __init__(self, store: Store, writer: ResponseWriter, *, leader_timeout: float) -> None:
         self._store = store
         self._writer = writer
+        self._turns = Turns()
         self._leader_guard = LeaderGuard(store.members, leader_timeout)
 
     async def watch(
         self, requests: AsyncIterator[rpc_pb2.WatchRequest], caller: Caller
     ) -> AsyncIterator[rpc_pb2.WatchResponse]:
         stream = self._store.watch_stream()
+        stream.schedule = self._turns.add
         guard = self._leader_guard.guarded(stream) if caller.requires_leader else nullcontext()
         try:
             async with TaskSet("store/watch") as tasks:

@@ -40,6 +40,8 @@ class Batch(NamedTuple):
     events: Sequence[Event]
     revision: int
     """The revision up to which all matching events have now been handed out."""
+    size: int
+    """An upper bound of the events' bytes on the wire."""
 
 
 @dataclass(slots=True, eq=False)
@@ -118,7 +120,7 @@ class Watchers:
 
     def publish(self, events: Sequence[Event]) -> None:
         """Offer the events of the transaction just committed to every synced watcher."""
-        if not events:
+        if not events or not self._all:
             return
         if self._by_key:
             for key in dict.fromkeys(event.kv.key for event in events):
@@ -136,11 +138,11 @@ class Watchers:
         Compacted, after which the watcher must be removed.
         """
         if watcher.pending:
-            events = _joined(watcher.pending)
+            events, size = _joined(watcher.pending), watcher.pending_bytes
             watcher.pending, watcher.pending_bytes = [], 0
             # An unsynced watcher's pending events end before the revision it goes on from.
             delivered = self._store().revision if watcher.synced else watcher.next_revision - 1
-            return Batch(events, delivered)
+            return Batch(events, delivered, size)
         if watcher.synced:
             return None
         return self._catch_up(watcher)
@@ -204,7 +206,7 @@ class Watchers:
         watcher.next_revision = max(watcher.next_revision, last + 1)
         if watcher.next_revision > store.revision:
             self._sync(watcher)
-        return Batch(_shown(watcher, events), last)
+        return Batch(_shown(watcher, events), last, size)
 
     def _sync(self, watcher: Watcher) -> None:
         watcher.synced = True
@@ -240,7 +242,12 @@ def _without_previous(events: Sequence[Event]) -> Sequence[Event]:
 
 
 def _size(events: Sequence[Event]) -> int:
-    return sum(len(each.kv.key) + len(each.kv.value) + EVENT_OVERHEAD for each in events)
+    size = EVENT_OVERHEAD * len(events)
+    for kv, previous, _ in events:
+        size += len(kv.key) + len(kv.value)
+        if previous is not None:
+            size += len(previous.key) + len(previous.value)
+    return size
 
 
 def _discard(groups: dict[K, dict[Watcher, None]], key: K, watcher: Watcher) -> None:

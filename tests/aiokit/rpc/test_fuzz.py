@@ -89,7 +89,7 @@ def test_only_the_authority_changes_while_the_header_table_overflows(requests, s
     client = h2.connection.H2Connection(h2.config.H2Configuration(client_side=True))
     client.initiate_connection()
     expected = []
-    for authority, path, token in requests:
+    for authority, path, token in [("/a", 0, 0), *requests]:
         before = [(b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/%d" % path)]
         after = [(b"token", b"%d" % token * 900)]
         number = client.get_next_available_stream_id()
@@ -104,7 +104,7 @@ def test_only_the_authority_changes_while_the_header_table_overflows(requests, s
 
     assert [each.headers for each in events if isinstance(each, ngh2.RequestReceived)] == expected
     bodies = b"".join(each.data for each in events if isinstance(each, ngh2.DataReceived))
-    assert bodies.count(b"\x41\x01x") == len(requests)
+    assert bodies.count(b"\x41\x01x") == len(expected)
 
 
 def headers_frame(block):
