@@ -59,6 +59,7 @@ e2e/test_csi.py::a_volume_follows_its_pod_past_a_driver_that_hangs
 
 # The store under faults, its membership and its TLS
 faults/test_kills.py
+faults/test_mixed_releases.py
 faults/test_damage.py
 faults/test_full_disk.py
 faults/test_partitions.py::cuts_of_one_direction

@@ -13,8 +13,7 @@ entries count toward a majority only in `persisted`. The package's docstring has
 
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from podling.controlplane.raft import core, election, membership, proposals, read_index, replication
 from podling.controlplane.raft.config import Config
@@ -42,8 +41,7 @@ if TYPE_CHECKING:
 __all__ = ["ProposalRefused", "Proposed", "RawNode", "Ready"]
 
 
-@dataclass(frozen=True, slots=True)
-class Ready:
+class Ready(NamedTuple):
     """One batch of the core's output: state to persist, messages to send and entries to apply."""
 
     number: int
@@ -82,8 +80,7 @@ class Ready:
         return bool(self.entries) or self.hard_state is not None or self.snapshot is not None
 
 
-@dataclass(frozen=True, slots=True)
-class Proposed:
+class Proposed(NamedTuple):
     """The term and log position of accepted proposals."""
 
     term: int
@@ -274,15 +271,18 @@ class RawNode:
         while self._own_votes and self._own_votes[0][0] <= number:
             core.step(self.raft, self._own_votes.popleft()[1])
 
-    def ready(self) -> Ready | None:
-        """Return the work to do now, or None if there is none. Call `advance` afterward."""
+    def ready(self, *, hold_commit: bool = False) -> Ready | None:
+        """Return the work to do now, or None if there is none. Call `advance` afterward.
+
+        With `hold_commit`, a leader sends no message only to announce its commit index.
+        """
         raft = self.raft
         if raft.role is Role.LEADER:
             membership.conclude(raft)
         # A leader whose removal is committed has just stepped down, so the role is checked again.
         if raft.role is Role.LEADER:
             read_index.flush(raft)
-            replication.flush(raft)
+            replication.flush(raft, hold_commit=hold_commit)
         number = self._number + 1
         # This comes first, because `next_unstable_entries` clears the pending snapshot.
         snapshot = raft.log.pending_snapshot
@@ -312,7 +312,7 @@ class RawNode:
             snapshot,
             entries,
             tuple(outbox.messages),
-            self._keep_own_votes(number, outbox.after_persist),
+            self._keep_own_votes(number, outbox.after_persist) if outbox.after_persist else (),
             committed,
             tuple(outbox.reads),
             tuple(outbox.refused),

@@ -48,24 +48,20 @@ def own_log_written(raft: Raft) -> None:
         maybe_commit(raft)
 
 
-def flush(raft: Raft) -> None:
+def flush(raft: Raft, *, hold_commit: bool) -> None:
     """LEADER: send each follower the entries that flow control allows now.
 
-    A commit index that is new since the last flush is not sent on its own yet. The client whose
-    proposal was just committed often sends the next one immediately, and the index then goes along
-    with it.
+    A follower that gets none is told a new commit index by an empty append, unless `hold_commit`.
     """
     committed = raft.log.committed
     last_index = raft.log.last_index
-    commit_has_waited = raft.flushed_commit == committed
-    raft.flushed_commit = committed
     for peer in raft.peers:
         progress = raft.progress[peer]
         commit_sent = False
         while progress.next_index <= last_index and not progress.paused:
             _send_append(raft, peer, progress)
             commit_sent = True
-        if commit_has_waited and not commit_sent and progress.state is State.REPLICATE:
+        if not hold_commit and not commit_sent and progress.state is State.REPLICATE:
             knows_less = progress.sent_commit < min(committed, progress.next_index - 1)
             if knows_less:
                 _send_append(raft, peer, progress, quiet=True)

@@ -104,8 +104,6 @@ class Raft:
         """
         self.uncommitted = Window(sys.maxsize, config.max_uncommitted_bytes)
         """LEADER: the proposals of this term that are not yet committed."""
-        self.flushed_commit = 0
-        """LEADER: the commit index when messages were last sent."""
         self.transfer_target = NONE
         """LEADER: the target of a leadership transfer in progress. Proposals are refused
         meanwhile.

@@ -1,8 +1,8 @@
 """Drives the Raft core, its log on disk and the streams to its peers; only here do the three meet.
 
 * `replica` is the public interface: propose, read_index, status, leadership, membership changes.
-* `driver` is the Ready loop; `persister`, `proposals`, `proposal_batcher`, `reads` and `ticker` are
-  its parts, `running` wires them together, and `recovery` loads the state at startup.
+* `driver` is the Ready loop; `persister`, `proposals`, `proposal_batcher`, `commit_notices`,
+  `reads` and `ticker` are its parts, `running` wires them together, and `recovery` loads the state.
 * `members/`: `membership` lists the members, and `roster` is one replica's view of that list.
   `reconfiguration` says which changes are allowed, `pending_change` waits for one, and `bootstrap`
   derives IDs. `membership_changes`, beside that folder, makes them.

@@ -21,12 +21,14 @@ from podling.controlplane.raft.messages import (
     InstallSnapshot,
     Message,
     ProposeRequest,
+    ReadIndexRequest,
     SnapshotMeta,
     TimeoutNow,
 )
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.rawnode import ProposalRefused, RawNode, Ready
 from podling.controlplane.raft.state import Role
+from podling.controlplane.replica.commit_notices import CommitNotices
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import ReplicaError, ReplicaStopped
 from podling.controlplane.replica.members.pending_change import PendingChange
@@ -131,6 +133,7 @@ class Driver:
         self._refused = False
         """Whether proposals were refused. They stay queued until the next tick or leader."""
         self._batcher = ProposalBatcher(self._loop, self.wake)
+        self._notices = CommitNotices(self._loop, self.wake)
         self._patient: list[ProposeRequest] = []
         """Proposals forwarded by followers that may wait for this leader's next heartbeat."""
         self._on_beat = False
@@ -231,6 +234,8 @@ class Driver:
     def _step(self, messages: Sequence[Message]) -> None:
         try:
             for message in messages:
+                if type(message) in (ProposeRequest, ReadIndexRequest):
+                    self._notices.asked()
                 if isinstance(message, ProposeRequest) and self._waits(patient=message.patient):
                     self._patient.append(message)
                 # A member that cannot write must not be elected.
@@ -250,12 +255,16 @@ class Driver:
         """Report that these Readies are on disk, and send the messages that waited for that."""
         if self.stopped:
             return
-        self._node.persisted(readies[-1].number)
+        node = self._node
+        follows = node.role is Role.FOLLOWER
+        node.persisted(readies[-1].number)
         for ready in readies:
             self._transport.send(ready.messages_after_persist)
             for observer in self.observers:
                 observer.sent(ready.messages_after_persist)
-        self.wake()
+        # A follower has nothing more to do, unless its own disk has just decided a commit.
+        if not follows or self.applied_index < node.raft.log.committed:
+            self.wake()
 
     def _flush(self) -> None:
         self._scheduled = False
@@ -263,7 +272,7 @@ class Driver:
             return
         try:
             self._submit()
-            ready = self._node.ready()
+            ready = self._node.ready(hold_commit=self._notices.held)
             if ready is not None:
                 self._carry_out(ready)
             self._note_leader()
@@ -295,6 +304,8 @@ class Driver:
                 # Only a forwarded batch, which has no index yet, can still be refused by number.
                 proposals.submitted(batch, to.term, 0 if to.first_index else self._request)
                 self._batcher.submitted(len(batch))
+                if to.first_index:
+                    self._notices.proposed()
         self._on_beat = False
         self._submit_change()
         request = reads.next_request(self._loop.time())
@@ -321,7 +332,8 @@ class Driver:
         # The transport must know a new member before the first message to it.
         if ready.configuration is not None:
             self.update_members()
-        self._send(ready.messages)
+        if ready.messages:
+            self._send(ready.messages)
         if ready.snapshot is not None:
             self._install(ready.snapshot)
         # Even with nothing to write, such messages must wait for the earlier writes.
@@ -329,7 +341,6 @@ class Driver:
             self._persister.add(ready)
         for entry in ready.committed:
             self._apply(entry)
-        self.growth.applied(ready.committed)
         self._node.advance(ready)
         for request, reason in ready.refused:
             if not self._changes.refused(request, reason):
@@ -338,6 +349,8 @@ class Driver:
         for request, index in ready.reads:
             self._reads.answered(request, index, self.applied_index)
         if ready.committed:
+            self.growth.applied(ready.committed)
+            self._notices.committed()
             self._reads.applied(self.applied_index)
             self._callbacks.applied()
             if self._has_more(ready.committed):

@@ -33,8 +33,8 @@ class ProposalBatcher:
         self._last = 0
         """Number of proposals in the last submitted batch."""
         self._timer: asyncio.TimerHandle | None = None
-        self._until = 0.0
-        """The event loop time at which the timer fires."""
+        self._due = False
+        """Whether the timer has fired. The clock cannot tell, since uvloop rounds its timers."""
         self._behind_others = False
         """Whether the timer is running because another batch is in flight."""
 
@@ -45,11 +45,13 @@ class ProposalBatcher:
         if self._timer is None or (self._behind_others and not in_flight):
             self.stop()
             patience = MAX_DELAY if in_flight else min(self._last * DELAY_EACH, MAX_DELAY)
-            self._until = self._loop.time() + patience
-            self._timer = self._loop.call_at(self._until, self._wake)
+            self._timer = self._loop.call_later(patience, self._fire)
             self._behind_others = in_flight
-            return True
-        return self._loop.time() < self._until
+        return not self._due
+
+    def _fire(self) -> None:
+        self._due = True
+        self._wake()
 
     def submitted(self, count: int) -> None:
         """Record how many proposals were submitted."""
@@ -60,4 +62,4 @@ class ProposalBatcher:
         """Cancel the timer, so that nothing is held back any more."""
         if self._timer is not None:
             self._timer.cancel()
-            self._timer = None
+            self._timer, self._due = None, False

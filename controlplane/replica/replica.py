@@ -152,8 +152,7 @@ class Replica:
         """
         running = self._require_running()
         self._check_votes()
-        loop = asyncio.get_running_loop()
-        future: asyncio.Future[object] = loop.create_future()
+        future: asyncio.Future[object] = running.loop.create_future()
         proposal = running.proposals.add(command, future, self._deadline(timeout), patient=patient)
         running.driver.wake()
         try:
@@ -326,7 +325,7 @@ class Replica:
     def _deadline(self, timeout: float | None) -> float:
         """Convert a timeout to a deadline on the event loop's clock."""
         seconds = self._config.request_timeout if timeout is None else timeout
-        return asyncio.get_running_loop().time() + seconds
+        return self._require_running().loop.time() + seconds
 
     def _require_running(self) -> Running:
         if self._running is None or self._running.driver.stopped:

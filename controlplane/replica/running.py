@@ -61,6 +61,7 @@ class Running:
         self._dependencies = dependencies
         self._data_dir = data_dir
         self.roster = roster
+        self.loop = asyncio.get_running_loop()
         self._writer = recovered.writer
         self._log_worker = dependencies.disk.start_worker(f"{config.name}-log")
         self._snapshot_worker = dependencies.disk.start_worker(f"{config.name}-snap")
@@ -133,12 +134,12 @@ class Running:
         running._ticker = Ticker(config.heartbeat_interval, running.driver.tick)
         return running
 
-    async def read_index(self, deadline: float) -> int:
+    def read_index(self, deadline: float) -> asyncio.Future[int]:
         """Wait until everything committed so far is applied here. Raises NoLeader at `deadline`."""
-        future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[int] = self.loop.create_future()
         self.reads.add(Read(future, deadline))
         self.driver.wake()
-        return await future
+        return future
 
     def name_of(self, member: int) -> str:
         known = self.roster.membership.members.get(member)

@@ -72,7 +72,7 @@ class PeerLink:
         """The peer's URLs, with the one in use first."""
         self._events = events
         self._backoff = Backoff(first=0.0125, cap=1.0, rng=rng)
-        self._queue: deque[Message] = deque()
+        self._queue: deque[tuple[Message, int]] = deque()
         self._queued_bytes = 0
         self._call: ClientCall | None = None
         self._backlog = asyncio.Event()
@@ -99,7 +99,7 @@ class PeerLink:
         if full or (self._queue and self._queued_bytes + size > MAX_QUEUED_BYTES):
             self._events.lost(self._peer)
             return
-        self._queue.append(message)
+        self._queue.append((message, size))
         self._queued_bytes += size
 
     def flush(self) -> None:
@@ -202,9 +202,9 @@ class PeerLink:
     def _next_batch(self) -> list[Message]:
         batch: list[Message] = []
         size = 0
-        while self._queue and (not batch or size + _size(self._queue[0]) <= BATCH_BYTES):
-            message = self._queue.popleft()
-            size += _size(message)
+        while self._queue and (not batch or size + self._queue[0][1] <= BATCH_BYTES):
+            message, its_size = self._queue.popleft()
+            size += its_size
             batch.append(message)
         self._queued_bytes -= size
         return batch

@@ -176,9 +176,10 @@ class PeerService:
         try:
             async for batch in batches:
                 messages, unknown = wire.decode_batch(wire.parse(pb.Batch, batch))
-                for each in {str(each) for each in unknown} - logged:
-                    logged.add(each)
-                    log.error("skipping a message from member %x: %s", peer, each)
+                for each in map(str, unknown):
+                    if each not in logged:
+                        logged.add(each)
+                        log.error("skipping a message from member %x: %s", peer, each)
                 self._received([each for each in messages if each.sender == peer])
         except (wire.UnknownMessage, RpcError) as error:
             return error

@@ -48,8 +48,11 @@ def parse(kind: type[M], data: bytes) -> M:
 
 def encode_batch(messages: Iterable[raft.Message], version: int = VERSION) -> pb.Batch:
     """Encode messages for a peer at wire `version`, leaving out those that the version lacks."""
-    known = (each for each in messages if _SINCE.get(type(each), 1) <= version)
-    return pb.Batch(version=version, messages=map(encode, known))
+    batch = pb.Batch(version=version)
+    for each in messages:
+        if _SINCE.get(type(each), 1) <= version:
+            _fill(batch.messages.add(), each)
+    return batch
 
 
 def decode_batch(batch: pb.Batch) -> tuple[list[raft.Message], list[UnknownMessage]]:
@@ -71,10 +74,22 @@ def decode_batch(batch: pb.Batch) -> tuple[list[raft.Message], list[UnknownMessa
 
 
 def encode(message: raft.Message) -> pb.Message:
-    field, body = _ENCODERS[type(message)]
-    return pb.Message(
-        sender=message.sender, to=message.to, term=message.term, **{field: body(message)}
-    )
+    return _fill(pb.Message(), message)
+
+
+def _fill(encoded: pb.Message, message: raft.Message) -> pb.Message:
+    """Encode a message in place, because a constructor would copy each nested message."""
+    encoded.sender, encoded.to, encoded.term = message.sender, message.to, message.term
+    field, names = _BODIES[type(message)]
+    body = getattr(encoded, field)
+    body.SetInParent()
+    for name in names:
+        value = getattr(message, name)
+        if name == "commands":
+            body.commands.extend(value)
+        elif value:
+            setattr(body, name, _AS_BYTES[name](value) if name in _AS_BYTES else value)
+    return encoded
 
 
 def decode(message: pb.Message) -> raft.Message:
@@ -115,16 +130,6 @@ def _readable(configuration: Configuration) -> Configuration:
     return configuration
 
 
-def _append_request(message: raft.AppendRequest) -> pb.AppendRequest:
-    return pb.AppendRequest(
-        previous_index=message.previous_index,
-        previous_term=message.previous_term,
-        entries=encoding.encode_entries(message.entries),
-        commit=message.commit,
-        quiet=message.quiet,
-    )
-
-
 def _refusal(reason: int) -> raft.Refusal:
     """Decode a refusal reason. An unknown one from a newer release is treated as retryable."""
     known = reason in raft.Refusal.__members__.values()
@@ -133,59 +138,17 @@ def _refusal(reason: int) -> raft.Refusal:
 
 _SINCE: Mapping[type[raft.Message], int] = {raft.ProposeConfiguration: CHANGES_MEMBERS}
 """The wire version that introduced each message, for those added after version 1."""
-_ENCODERS: Mapping[type[raft.Message], tuple[str, Callable[[Any], Any]]] = {
-    raft.VoteRequest: (
-        "vote_request",
-        lambda m: pb.VoteRequest(
-            last_index=m.last_index, last_term=m.last_term, pre=m.pre, force=m.force
-        ),
-    ),
-    raft.VoteResponse: (
-        "vote_response",
-        lambda m: pb.VoteResponse(granted=m.granted, pre=m.pre),
-    ),
-    raft.AppendRequest: ("append_request", _append_request),
-    raft.AppendResponse: (
-        "append_response",
-        lambda m: pb.AppendResponse(
-            index=m.index, rejected=m.rejected, hint_index=m.hint_index, hint_term=m.hint_term
-        ),
-    ),
-    raft.Heartbeat: (
-        "heartbeat",
-        lambda m: pb.Heartbeat(commit=m.commit, round=m.round, quiet=m.quiet),
-    ),
-    raft.HeartbeatResponse: (
-        "heartbeat_response",
-        lambda m: pb.HeartbeatResponse(round=m.round),
-    ),
-    raft.InstallSnapshot: (
-        "install_snapshot",
-        lambda m: pb.InstallSnapshot(snapshot=encoding.encode_snapshot(m.snapshot)),
-    ),
-    raft.TimeoutNow: ("timeout_now", lambda m: pb.TimeoutNow()),
-    raft.TransferRequest: ("transfer_request", lambda m: pb.TransferRequest(target=m.target)),
-    raft.ProposeRequest: (
-        "propose_request",
-        lambda m: pb.ProposeRequest(request=m.request, commands=m.commands, patient=m.patient),
-    ),
-    raft.ProposeConfiguration: (
-        "propose_configuration",
-        lambda m: pb.ProposeConfiguration(
-            request=m.request,
-            base=configuration_entry.encode(m.base),
-            proposed=configuration_entry.encode(m.proposed),
-        ),
-    ),
-    raft.ProposeRefused: (
-        "propose_refused",
-        lambda m: pb.ProposeRefused(request=m.request, reason=m.reason),
-    ),
-    raft.ReadIndexRequest: ("read_index_request", lambda m: pb.ReadIndexRequest(request=m.request)),
-    raft.ReadIndexResponse: (
-        "read_index_response",
-        lambda m: pb.ReadIndexResponse(request=m.request, index=m.index),
-    ),
+_BODIES: Mapping[type[raft.Message], tuple[str, tuple[str, ...]]] = {
+    getattr(raft, body.name): (field.name, tuple(body.fields_by_name))
+    for field in pb.Message.DESCRIPTOR.fields
+    if (body := field.message_type)
+}
+"""The protobuf field of each kind of message, and its own fields. Both sides use the same names."""
+_AS_BYTES: Mapping[str, Callable[[Any], bytes]] = {
+    "entries": encoding.encode_entries,
+    "snapshot": encoding.encode_snapshot,
+    "base": configuration_entry.encode,
+    "proposed": configuration_entry.encode,
 }
 
 _Head = tuple[int, int, int]

@@ -1,6 +1,9 @@
 """When proposals go, on virtual time."""
 
+import asyncio
+
 import pytest
+import uvloop
 
 from podling.controlplane.replica.proposal_batcher import DELAY_EACH, MAX_DELAY, ProposalBatcher
 from podling.simulate.event_loop import VirtualTime
@@ -110,3 +113,16 @@ def test_nothing_is_held_after_the_end(line: Line) -> None:
     line.time.new_loop("other").call_later(1, line.gone.append, (1, 0))
     line.later()
     assert line.gone == [(0, 1), (1, 0)]
+
+
+@pytest.mark.parametrize("last", [2, 5, 9])
+def test_the_wait_ends_although_uvloop_rounds_timers_to_milliseconds(last: int) -> None:
+    async def held_after_the_timer() -> bool:
+        woken = asyncio.Event()
+        batcher = ProposalBatcher(asyncio.get_running_loop(), woken.set)
+        batcher.submitted(last)
+        assert batcher.hold(1, in_flight=False)
+        await woken.wait()
+        return batcher.hold(1, in_flight=False)
+
+    assert not any(uvloop.run(held_after_the_timer()) for _ in range(5))

@@ -8,6 +8,7 @@ import grpc
 import grpc.aio
 import pytest
 from grpc_health.v1 import health_pb2, health_pb2_grpc
+from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from podling.controlplane.etcdpb import kv_pb2, rpc_pb2
 from podling.controlplane.store.config import StoreConfig
@@ -53,7 +54,6 @@ async def test_calls_and_bytes_are_counted(client: Client, members: Members) -> 
 
 @pytest.mark.slow
 async def test_a_burst_of_calls_is_served(client: Client) -> None:
-    """The library would end some as CANCELLED as soon as a thousand wait for their turn."""
     request = rpc_pb2.RangeRequest(key=b"a", serializable=True)
     answers = await asyncio.gather(
         *(client.kv.Range(request) for _ in range(1500)), return_exceptions=True
@@ -213,6 +213,37 @@ async def test_it_is_healthy_by_the_health_protocol(client: Client) -> None:
     assert answer.status == health_pb2.HealthCheckResponse.SERVING
 
 
+async def test_a_watch_of_its_health_sees_it_stop(members: Members, client: Client) -> None:
+    call: Any = health_pb2_grpc.HealthStub(client.channel).Watch(health_pb2.HealthCheckRequest())
+    assert (await read(call)).status == health_pb2.HealthCheckResponse.SERVING
+    await members.stop(members.servers[0])
+    assert (await read(call)).status == health_pb2.HealthCheckResponse.NOT_SERVING
+
+
+async def test_its_services_are_found_by_reflection(client: Client) -> None:
+    call = reflection_pb2_grpc.ServerReflectionStub(client.channel).ServerReflectionInfo()
+    await call.write(reflection_pb2.ServerReflectionRequest(list_services=""))
+    services = (await read(call)).list_services_response.service
+    assert "etcdserverpb.KV" in [each.name for each in services]
+    call.cancel()
+
+
+async def test_a_watch_request_that_is_too_large_ends_its_stream(client: Client) -> None:
+    call = client.watch.Watch(iter([rpc_pb2.WatchRequest(create_request={"key": bytes(3 << 20)})]))
+    assert await call.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+
+
+async def test_streams_that_take_turns_each_get_every_event(client: Client) -> None:
+    watches = [await client.watching(key=b"a", prev_kv=number % 2 == 1) for number in range(30)]
+    for watch in watches:
+        await watch.next()
+    for value in (b"1", b"2", b"3"):
+        await client.kv.Put(rpc_pb2.PutRequest(key=b"a", value=value))
+    for number, watch in enumerate(watches):
+        seen = [each.prev_kv.value + each.kv.value for each in await watch.events(3)]
+        assert seen == ([b"1", b"12", b"23"] if number % 2 else [b"1", b"2", b"3"])
+
+
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 PING, GOAWAY = 6, 7
 
@@ -223,7 +254,7 @@ def frame(kind: int, payload: bytes = b"") -> bytes:
 
 
 async def test_frequent_pings_are_no_reason_to_hang_up(members: Members) -> None:
-    """Written by hand, because a client of the library would not ping as often as Go's do."""
+    """Written by hand, because grpcio would not ping as often as Go's do."""
     (server,) = await members.start(1, listen=True)
     host, _, port = members.endpoint(server).rpartition(":")
     reader, writer = await asyncio.open_connection(host, int(port))
@@ -243,7 +274,7 @@ async def test_frequent_pings_are_no_reason_to_hang_up(members: Members) -> None
 
 
 async def test_stopping_notifies_watchers_at_once(members: Members) -> None:
-    """Not only when the time for calls to end is over, with words of the library."""
+    """Not only when the time for calls to end is over, when their connections are dropped."""
     (server,) = await members.start(1, listen=True)
     async with grpc.aio.insecure_channel(members.endpoint(server)) as channel:
         watch = await Client(channel).watching(key=b"a")
@@ -266,7 +297,7 @@ async def test_many_keys_are_all_there(client: Client) -> None:
 
 @pytest.mark.slow
 async def test_who_does_not_read_is_not_written_to(members: Members) -> None:
-    """What waits for a slow client waits in the history, not in the library's buffers."""
+    """What waits for a slow client waits in the history, not in the connection's buffers."""
     config = StoreConfig(max_pending_bytes=100_000, min_lease_ttl=1)
     (server,) = await members.start(1, config, listen=True)
     async with grpc.aio.insecure_channel(members.endpoint(server)) as channel:

@@ -1,0 +1,49 @@
+"""Members of this release and of one that ran on grpcio work together during an upgrade."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.faults.members import PODLING_STORE, Members, loopback_places
+from tests.faults.rig import Rig
+
+pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+
+RELEASE = "09cd879a"
+
+
+@pytest.fixture
+def old_store(tmp_path: Path) -> tuple[str, ...]:
+    folders = ("podling", "aiokit", "kube", "controlplane", "node", "proxy")
+    root = Path(__file__).parents[2]
+    command = ["git", "archive", RELEASE, *folders]
+    archive = subprocess.run(command, cwd=root, capture_output=True, check=False)
+    if archive.returncode:
+        pytest.skip("this checkout lacks the history of earlier releases")
+    subprocess.run(["tar", "x", "-C", tmp_path], input=archive.stdout, check=True)
+    python = ("env", f"PYTHONPATH={tmp_path}", sys.executable, "-P")
+    where = "import podling.controlplane as found; print(found.__file__)"
+    assert str(tmp_path) in subprocess.check_output([*python, "-c", where], text=True)
+    return (*python, "-m", "podling", "store")
+
+
+async def test_a_rolling_upgrade_with_tls_loses_nothing(tmp_path: Path, old_store) -> None:
+    members = Members(tmp_path, loopback_places(3))
+    for member in members:
+        member.program = (*old_store, "--peer-auto-tls")
+        member.flags = {
+            name: value if "client" in name else value.replace("http:", "https:")
+            for name, value in member.flags.items()
+        }
+    with members:
+        async with Rig(members, 5) as rig:
+            for member in members:
+                # In the second round, one old and one new member are the only majority.
+                member.kill()
+                await rig.progress()
+                member.program = (*PODLING_STORE, "--peer-auto-tls")
+                member.start()
+                await rig.ready()
+            await rig.progress()
