@@ -3,7 +3,7 @@
 
     benchmarks/store_failover.py [--runs 20] [--mode kill|pause|both] [--timeout 0.1]
 
-Each has three members, and three writers that put a key sequentially over gRPC. Each writer starts
+Each has three members, and three writers that put keys sequentially over gRPC. Each writer starts
 at a different member and moves to the next after an error. The time runs until the first put that
 began after the failure is acknowledged, and includes all errors, timeouts and retries before it.
 Every acknowledged put must still exist at the end.
@@ -38,7 +38,7 @@ PATIENCE = 30.0
 
 
 class Writer:
-    """A client that puts 1, 2, 3 ... to its own key."""
+    """A client that puts numbered keys. On a single key, a put that timed out could land last."""
 
     def __init__(self, name: str, clients: Sequence[EtcdClient]) -> None:
         self.name = name
@@ -51,7 +51,7 @@ class Writer:
         turn = 0
         while True:
             begun = time.monotonic()
-            put = PutRequest(self.name.encode(), b"%d" % (self._acknowledged + 1))
+            put = PutRequest(self._key(self._acknowledged), b"")
             try:
                 await self._clients[turn % len(self._clients)].do(put)
             except grpc.aio.AioRpcError:
@@ -70,13 +70,15 @@ class Writer:
         async with asyncio.timeout(PATIENCE):
             return await self._resumed
 
-    async def check(self) -> None:
-        """Check that the key holds the last acknowledged value or a later one."""
-        found = await self._clients[0].do(RangeRequest(self.name.encode()))
-        if int(found.kvs[0].value) < self._acknowledged:
-            raise SystemExit(
-                f"LOST: {self.name} has {found.kvs[0].value}, not {self._acknowledged}"
-            )
+    async def check(self, client: EtcdClient) -> None:
+        """Check that every acknowledged key exists."""
+        keys = RangeRequest(self._key(0), self._key(self._acknowledged), count_only=True)
+        found = await client.do(keys)
+        if found.total != self._acknowledged:
+            raise SystemExit(f"LOST: {self.name} has {found.total} of {self._acknowledged} keys")
+
+    def _key(self, number: int) -> bytes:
+        return f"{self.name}/{number:09}".encode()
 
 
 async def settle(members: Members, clients: Sequence[EtcdClient]) -> Member:
@@ -136,7 +138,7 @@ async def written_to(
         ]
         await settle(members, clients)
         writers = [
-            Writer(f"writer-{first}", [*clients[first:], *clients[:first]]) for first in range(3)
+            Writer(f"{name}-{first}", [*clients[first:], *clients[:first]]) for first in range(3)
         ]
         tasks = await stack.enter_async_context(TaskSet("failover"))
         for writer in writers:
@@ -144,8 +146,9 @@ async def written_to(
         yield partial(hit_leader, members, clients, writers)
         await settle(members, clients)
         await tasks.close()
-        for writer in writers:
-            await writer.check()
+        async with EtcdClient(members[0].place.client, PATIENCE) as patient:
+            for writer in writers:
+                await writer.check(patient)
         print(f"{name} has lost no acknowledged write")
 
 

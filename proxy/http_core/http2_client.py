@@ -10,6 +10,11 @@ from podling.aiokit.http2 import Http2Session, Http2Stream
 from podling.proxy.http_core import limits
 from podling.proxy.http_core.messages import UNKNOWN, Header, Request, ResponseReceiver, Upstream
 
+LIMITS = http2.Http2Limits(
+    limits.STREAMS, limits.STREAM_WINDOW, limits.HEAD_BYTES, limits.HEADERS, limits.BUFFER_BYTES
+)
+"""The limits of connections to endpoints and from clients."""
+
 
 class Http2Client(asyncio.Protocol):
     """The connection. `changed` is called when it becomes `idle` or `closed`."""
@@ -53,7 +58,7 @@ class Http2Client(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
         self.transport.set_write_buffer_limits(limits.BUFFER_BYTES)
-        self._session = Http2Session(self.transport, self, limits.HTTP2, server=False)
+        self._session = Http2Session(self.transport, self, LIMITS, server=False)
 
     def data_received(self, data: bytes) -> None:
         self._session.data_received(data)

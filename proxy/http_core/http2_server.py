@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from podling.aiokit import http2
 from podling.aiokit.http2 import Http2Session, Http2Stream
 from podling.proxy.http_core.client_connection import NEVER, ClientConnection
-from podling.proxy.http_core.limits import HTTP2
+from podling.proxy.http_core.http2_client import LIMITS
 from podling.proxy.http_core.messages import UNKNOWN, Handler, Header, Headers, Request
 
 _NOTED = frozenset(
@@ -42,7 +42,7 @@ class Http2Server:
 
     def __init__(self, connection: ClientConnection) -> None:
         self._connection = connection
-        self._session = Http2Session(connection.transport, self, HTTP2, server=True)
+        self._session = Http2Session(connection.transport, self, LIMITS, server=True)
         self.limits = connection.service.limits
         self._active = 0
         self._leaving = False

@@ -3,8 +3,6 @@
 import resource
 from dataclasses import dataclass
 
-from podling.aiokit.http2 import Http2Limits
-
 HEAD_BYTES = 64 << 10
 """The size of a request's or a response's first line and headers, and of its trailers."""
 HEADERS = 256
@@ -23,7 +21,6 @@ PIPELINED = 32
 STREAMS = 100
 """The concurrent requests on one HTTP/2 connection."""
 STREAM_WINDOW = 128 << 10
-HTTP2 = Http2Limits(STREAMS, STREAM_WINDOW, HEAD_BYTES, HEADERS, BUFFER_BYTES)
 HOPS = 8
 """The times that a request may pass this proxy before it counts as looping."""
 

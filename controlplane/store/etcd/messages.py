@@ -126,7 +126,9 @@ class ResponseWriter:
         self._cluster_id = cluster_id
         self._member_id = member_id
         self._term = term
-        self._bare = rpc_pb2.PutResponse(header={"cluster_id": cluster_id, "member_id": member_id})
+        self._bare = rpc_pb2.PutResponse(
+            header=rpc_pb2.ResponseHeader(cluster_id=cluster_id, member_id=member_id)
+        )
         self._header = self._bare.header
         self._events = _EncodedEvents()
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping
-from typing import Any
+from typing import Any, TypeAlias
 
 from grpc_health.v1 import health_pb2
 from grpc_reflection.v1alpha import reflection_pb2
@@ -13,7 +13,7 @@ from podling.controlplane.store.etcd.methods import Method, methods_of
 
 _HEALTH = health_pb2.DESCRIPTOR.services_by_name["Health"]
 _REFLECTION = reflection_pb2.DESCRIPTOR.services_by_name["ServerReflection"]
-_Health = health_pb2.HealthCheckResponse
+_Health: TypeAlias = health_pb2.HealthCheckResponse
 
 
 class UnknownService(StoreError):
