@@ -155,7 +155,7 @@ class Store:
     ) -> rq.RangeResponse:
         request_checks.check_range(request)
         if not request.serializable:
-            await self._proposer.linearize()
+            await self.linearize()
         self._machine.auth.check_read(user, request.key, request.range_end)
         if request.range_end and ranges.is_plain(request) and not 0 < request.limit <= RANGE_SLICE:
             response = await self._range_in_slices(request)
