@@ -20,11 +20,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from beside import workloads
-from beside.servers import Podling, Programs, Server, WarmServers, stand_ins
+from beside.servers import PROGRAMS, Podling, Programs, Server, WarmServers, stand_ins
 
 from podling.testing.clusters import Clusters
 
-PROGRAMS = "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"
 ONE_REPLICA = "--replicas=1", "--nodes=0"
 NO_CONTROLLERS = "--controllers="
 WITHOUT_NODE_CARE = "*,-node-lifecycle-controller"

@@ -8,6 +8,8 @@ from typing import Any
 
 JSON = "application/json"
 MERGE = "application/merge-patch+json"
+STRATEGIC = "application/strategic-merge-patch+json"
+TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 PATIENCE = 300.0
 POLL_SECONDS = 0.005
 
@@ -33,7 +35,7 @@ class Connection:
         data = encoded(body)
         self._writer.write(
             f"{method} {path} HTTP/1.1\r\nHost: cluster\r\nUser-Agent: beside\r\n"
-            f"Accept: {JSON}\r\nContent-Type: {media}\r\n"
+            f"Accept: {TABLE if media == TABLE else JSON}\r\nContent-Type: {media}\r\n"
             f"Content-Length: {len(data)}\r\n\r\n".encode()
             + data
         )
@@ -45,6 +47,13 @@ class Connection:
         while size := int(await self._reader.readline(), 16):
             yield (await self._reader.readexactly(size + 2))[:-2]
         await self._reader.readline()
+
+    async def lines(self) -> AsyncIterator[bytes]:
+        incomplete = b""
+        async for chunk in self.chunks():
+            *lines, incomplete = (incomplete + chunk).split(b"\n")
+            for line in lines:
+                yield line
 
     async def ask(self, *request: Any) -> tuple[int, bytes]:
         status, length = await self.begin(*request)

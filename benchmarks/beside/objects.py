@@ -32,6 +32,31 @@ def unscheduled_pod(name: str) -> Object:
     return pod(name, schedulerName="nobody", hostname=name)
 
 
+def running(address: str) -> Object:
+    """Return the patch by which a kubelet reports that a `pod` is ready."""
+    since = "2026-01-01T00:00:00Z"
+    container = {"name": "web", "image": "web:1", "imageID": "web@1", "restartCount": 0}
+    container |= {"ready": True, "started": True, "state": {"running": {"startedAt": since}}}
+    conditions = [
+        {"type": name, "status": "True", "lastTransitionTime": since}
+        for name in ("Initialized", "Ready", "ContainersReady")
+    ]
+    status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "startTime": since}
+    return {"status": status | {"conditions": conditions, "containerStatuses": [container]}}
+
+
+def deployment(name: str, replicas: int) -> Object:
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod(name)["spec"]}
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}
+
+
+def service(name: str) -> Object:
+    """Return a Service for a `deployment`. It is headless, so that addresses do not run out."""
+    spec = {"clusterIP": "None", "selector": {"app": name}, "ports": [{"port": 8080}]}
+    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}
+
+
 def node(number: int) -> Object:
     """Return a Ready node that already has a pod network, since Podling has only 64 to assign."""
     name, network = f"n{number}", f"10.{64 + number // 256}.{number % 256}.0/24"

@@ -24,6 +24,7 @@ from podling.kube.encoding import config_files
 from podling.launcher.forking import process_lock
 from tests.ports import free_ports
 
+PROGRAMS = "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"
 HOST = "127.0.0.1"
 PODLING = str(Path(sys.executable).with_name("podling"))
 IDLE = 0.08

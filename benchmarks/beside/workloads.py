@@ -135,13 +135,10 @@ async def _bound(watch: Connection, missing: int) -> None:
     while missing:
         query = f"watch=1&resourceVersion={revision}&fieldSelector=spec.nodeName%21%3D"
         await watch.begin("GET", f"{PODS}?{query}")
-        incomplete = b""
-        async for chunk in watch.chunks():
-            *events, incomplete = (incomplete + chunk).split(b"\n")
-            for event in events:
-                if found := re.search(rb'"resourceVersion":"(\d+)"', event):
-                    revision = int(found[1])
-                missing -= b"ADDED" in event[:20]
+        async for event in watch.lines():
+            if found := re.search(rb'"resourceVersion":"(\d+)"', event):
+                revision = int(found[1])
+            missing -= b"ADDED" in event[:20]
             if not missing:
                 break
 
