@@ -11,6 +11,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Protocol, runtime_checkable
@@ -88,8 +89,9 @@ from podling.kube.objects.service_cidrs import Routed
 
 log = logging.getLogger(__name__)
 
-#: Controllers, each with its name in `selection.NAMES` without the suffix `-controller`.
-Named = Iterator[tuple[str, Component]]
+#: The builders of controllers, each with its name in `selection.NAMES` without `-controller`.
+#: A disabled one is not built, because its informers and indexes would follow every write.
+Named = Iterator[tuple[str, Callable[[], Component]]]
 
 
 @runtime_checkable
@@ -240,86 +242,117 @@ class ControllerManager:
         if self._provider and (config := self._config.node_autoscaler):
             found.append(NodeAutoscaler(self._context, config, self._provider))
         for area in areas:
-            built = area(self._context, self._config.concurrent_syncs)
-            found += [one for name, one in built if f"{name}-controller" in self._enabled]
+            builders = area(self._context, self._config.concurrent_syncs)
+            found += [build() for name, build in builders if f"{name}-controller" in self._enabled]
         return [*found, *(self._others() if self._enabled else ())]
 
     def _identity(self, context: ControllerContext, workers: int) -> Named:
         config, root_ca = self._config, self._config.root_ca
-        yield "serviceaccount", NamespaceContentsController(context, workers, root_ca)
-        yield "clusterrole-aggregation", ClusterRoleAggregationController(context)
+        yield "serviceaccount", partial(NamespaceContentsController, context, workers, root_ca)
+        yield "clusterrole-aggregation", partial(ClusterRoleAggregationController, context)
         if key := config.service_account_key:
-            yield "serviceaccount-token", TokenSecretsController(context, key, root_ca)
+            yield "serviceaccount-token", partial(TokenSecretsController, context, key, root_ca)
         if config.signing_key:
             authority = CertificateAuthority(root_ca.encode(), config.signing_key)
-            yield "certificatesigningrequest-signing", CertificatesController(context, authority)
+            yield (
+                "certificatesigningrequest-signing",
+                partial(CertificatesController, context, authority),
+            )
         if config.api_server:
-            yield "bootstrap-signer", ClusterInfoController(context, config.api_server, root_ca)
+            yield (
+                "bootstrap-signer",
+                partial(ClusterInfoController, context, config.api_server, root_ca),
+            )
 
     def _nodes(self, context: ControllerContext, workers: int) -> Named:
         grace, partitions = self._config.node_monitor_grace_period, self._config.partitions
         lifecycle = context.named("node-controller")
         eviction = context.named("taint-eviction-controller")
-        monitor = NodeLifecycleController(lifecycle, workers, grace, partitions=partitions)
+        monitor = partial(NodeLifecycleController, lifecycle, workers, grace, partitions=partitions)
         yield "node-lifecycle", monitor
-        yield "taint-eviction", TaintEvictionController(eviction, workers, partitions=partitions)
+        yield (
+            "taint-eviction",
+            partial(TaintEvictionController, eviction, workers, partitions=partitions),
+        )
         if self._provider is not None:
-            yield "cloud-node", CloudNodeController(context, self._provider)
+            yield "cloud-node", partial(CloudNodeController, context, self._provider)
 
     def _workloads(self, context: ControllerContext, workers: int) -> Named:
         config, named = self._config, context.named
-        yield "replicaset", ReplicaSetController(named("replicaset-controller"), workers)
+        yield "replicaset", partial(ReplicaSetController, named("replicaset-controller"), workers)
         replication, kind = named("replication-controller"), kinds.REPLICATION_CONTROLLER
-        yield "replicationcontroller", ReplicaSetController(replication, workers, kind)
-        yield "deployment", DeploymentController(named("deployment-controller"), workers)
-        yield "daemonset", DaemonSetController(named("daemonset-controller"), workers)
-        yield "statefulset", StatefulSetController(named("statefulset-controller"), workers)
-        yield "job", JobController(named("job-controller"), workers, config.pod_failure_backoff)
-        yield "cronjob", CronJobController(named("cronjob-controller"), workers)
-        yield "disruption", DisruptionController(named("controllermanager"), workers, self._served)
-        yield "disruption", StaleDisruptionController(context)
-        autoscaler = HorizontalPodAutoscalerController(
-            named("horizontal-pod-autoscaler"), workers, self._served, config.autoscaler
+        yield "replicationcontroller", partial(ReplicaSetController, replication, workers, kind)
+        yield "deployment", partial(DeploymentController, named("deployment-controller"), workers)
+        yield "daemonset", partial(DaemonSetController, named("daemonset-controller"), workers)
+        yield (
+            "statefulset",
+            partial(StatefulSetController, named("statefulset-controller"), workers),
+        )
+        yield (
+            "job",
+            partial(JobController, named("job-controller"), workers, config.pod_failure_backoff),
+        )
+        yield "cronjob", partial(CronJobController, named("cronjob-controller"), workers)
+        yield (
+            "disruption",
+            partial(DisruptionController, named("controllermanager"), workers, self._served),
+        )
+        yield "disruption", partial(StaleDisruptionController, context)
+        autoscaler = partial(
+            HorizontalPodAutoscalerController,
+            named("horizontal-pod-autoscaler"),
+            workers,
+            self._served,
+            config.autoscaler,
         )
         yield "horizontal-pod-autoscaler", autoscaler
-        yield "resourceclaim", PodClaimsController(named("resource_claim"), workers)
-        yield "resourceclaim", ClaimReleaseController(context, workers)
+        yield "resourceclaim", partial(PodClaimsController, named("resource_claim"), workers)
+        yield "resourceclaim", partial(ClaimReleaseController, context, workers)
 
     def _services(self, context: ControllerContext, workers: int) -> Named:
         size, named = self._config.max_endpoints_per_slice, context.named
         slices = named("endpoint-slice-controller")
         mirroring = named("endpoint-slice-mirroring-controller")
-        yield "endpointslice", EndpointSliceController(slices, workers, size)
-        yield "endpoints", EndpointsController(context, workers)
-        yield "endpointslice-mirroring", EndpointsMirroringController(mirroring, workers)
-        yield "service-cidr", ServiceCidrController(context, self._config.routed_service_blocks)
+        yield "endpointslice", partial(EndpointSliceController, slices, workers, size)
+        yield "endpoints", partial(EndpointsController, context, workers)
+        yield "endpointslice-mirroring", partial(EndpointsMirroringController, mirroring, workers)
+        yield (
+            "service-cidr",
+            partial(ServiceCidrController, context, self._config.routed_service_blocks),
+        )
         if self._config.load_balancer_pool:
             pool = IPv4Network(self._config.load_balancer_pool)
-            yield "service-lb", LoadBalancerController(named("service-controller"), pool)
+            yield "service-lb", partial(LoadBalancerController, named("service-controller"), pool)
 
     def _storage(self, context: ControllerContext, workers: int) -> Named:
         binder, named = "persistentvolume-binder", context.named
         for kind in PROTECTED:
-            protection = InUseProtectionController(context, kind, workers)
+            protection = partial(InUseProtectionController, context, kind, workers)
             yield f"{kind.kind.lower()}-protection", protection
-        yield binder, ClaimBindingController(named("persistentvolume-controller"), workers)
-        yield binder, VolumeReclaimController(named("persistentvolume-controller"), workers)
-        yield "persistentvolume-expander", VolumeResizer(named("volume_expand"), workers)
-        attacher = AttachDetachOnDemand(named("attachdetach-controller"))
+        yield binder, partial(ClaimBindingController, named("persistentvolume-controller"), workers)
+        yield (
+            binder,
+            partial(VolumeReclaimController, named("persistentvolume-controller"), workers),
+        )
+        yield "persistentvolume-expander", partial(VolumeResizer, named("volume_expand"), workers)
+        attacher = partial(AttachDetachOnDemand, named("attachdetach-controller"))
         yield "persistentvolume-attach-detach", attacher
-        yield "ephemeral-volume", EphemeralVolumeController(named("ephemeral_volume"), workers)
+        yield (
+            "ephemeral-volume",
+            partial(EphemeralVolumeController, named("ephemeral_volume"), workers),
+        )
         if self._config.volume_directory is not None:
             folders = self._folders or VolumeFolders(self._config.volume_directory)
-            yield binder, VolumeProvisioner(context, workers, folders)
-            yield binder, VolumeDeleter(context, workers, folders)
+            yield binder, partial(VolumeProvisioner, context, workers, folders)
+            yield binder, partial(VolumeDeleter, context, workers, folders)
 
     def _housekeeping(self, context: ControllerContext, workers: int) -> Named:
         config, pod_gc = self._config, "pod-garbage-collector"
-        yield pod_gc, PodGcController(context, workers, config.missing_node_quarantine)
-        yield pod_gc, FinishedPodsController(context, config.terminated_pod_gc_threshold)
-        yield "storage-version-migrator", StorageMigrationController(context)
+        yield pod_gc, partial(PodGcController, context, workers, config.missing_node_quarantine)
+        yield pod_gc, partial(FinishedPodsController, context, config.terminated_pod_gc_threshold)
+        yield "storage-version-migrator", partial(StorageMigrationController, context)
         # These controllers start informers for every served kind and wait until they have synced.
-        yield "resourcequota", ResourceQuotaController(context, workers, self._served)
-        yield "namespace", NamespaceController(context, workers, self._served)
+        yield "resourcequota", partial(ResourceQuotaController, context, workers, self._served)
+        yield "namespace", partial(NamespaceController, context, workers, self._served)
         collector = context.named("garbage-collector-controller")
-        yield "garbage-collector", GarbageCollector(collector, workers, self._served)
+        yield "garbage-collector", partial(GarbageCollector, collector, workers, self._served)

@@ -1,5 +1,7 @@
 """Terms of leadership, and which controllers run in them."""
 
+from dataclasses import replace
+
 import pytest
 
 from podling.controlplane.controllers import selection
@@ -49,3 +51,9 @@ async def test_a_range_that_cannot_be_cut_is_refused_before_anything_runs() -> N
 )
 def test_controllers_are_selected_by_name_or_alias(given: str, expected: set[str]) -> None:
     assert selection.enabled(given) == expected
+
+
+async def test_a_disabled_controller_watches_nothing() -> None:
+    async with running(replace(CONFIG, controllers="serviceaccount")) as world:
+        assert world.informers.informer(kinds.NAMESPACE).synced
+        assert not world.informers.informer(kinds.DEPLOYMENT).synced
