@@ -8,6 +8,7 @@ in its standard five-field form).
 
 import itertools
 import re
+from bisect import bisect
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
@@ -80,18 +81,22 @@ class Schedule:
         instant = after.timestamp()
         if self.interval:
             return datetime.fromtimestamp(int(instant) + self.interval, after.tzinfo)
-        day, first_hour = after.date(), after.hour - 1
+        day, minutes = after.date(), sorted(self.minutes)
+        # Unless the clocks are about to go back, no earlier time of day can be later than `after`.
+        is_unambiguous = after.replace(fold=0).timestamp() == after.replace(fold=1).timestamp()
+        first_hour, passed = (after.hour, after.minute) if is_unambiguous else (after.hour - 1, -1)
         for _ in range(YEARS * 366):
             for hour in sorted(self.hours) if self._has(day) else ():
                 if hour < first_hour:
                     continue
-                for fold, minute in itertools.product((0, 1), sorted(self.minutes)):
+                left = minutes[bisect(minutes, passed) :] if hour == first_hour else minutes
+                for fold, minute in itertools.product((0, 1), left):
                     start = datetime(
                         day.year, day.month, day.day, hour, minute, tzinfo=after.tzinfo, fold=fold
                     )
                     if start.timestamp() > instant and _exists(start):
                         return start
-            day, first_hour = day + timedelta(days=1), 0
+            day, first_hour, passed = day + timedelta(days=1), 0, -1
         return None
 
     def _has(self, day: date) -> bool:

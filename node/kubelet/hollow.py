@@ -14,8 +14,10 @@ from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.log_directory import LogDirectory
+from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning import pod_spec
+from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.user_namespaces import UserNamespaces
 from podling.node.kubelet.probes.prober import Answer, Prober, Target
@@ -43,6 +45,13 @@ class HollowLogDirectory(LogDirectory):
 
     def remove_pod(self, pod: Object) -> None:
         pass
+
+
+class HollowTerminationMessages(TerminationMessages):
+    """Looks for no messages, since containers have neither message files nor log files."""
+
+    def add_to(self, pod: Object, runtime: PodRuntime) -> PodRuntime:
+        return runtime
 
 
 class HollowNodeFacts(NodeFacts):
@@ -126,5 +135,6 @@ HOLLOW_PARTS = KubeletParts(
     log_rotation=HollowLogRotation,
     image_collector=HollowImageCollector,
     eviction_manager=HollowEvictionManager,
+    messages=HollowTerminationMessages,
     csi=HollowCsiGate,
 )

@@ -37,7 +37,6 @@ from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeCli
 from podling.node.kubelet.cri.runtime_events import RuntimeEvents
 from podling.node.kubelet.csi.context import CsiContext
 from podling.node.kubelet.logs.container_logs import ContainerLogs
-from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.parts import REAL_PARTS, KubeletParts
 from podling.node.kubelet.pods.admissions import Admissions
 from podling.node.kubelet.pods.image_puller import ImagePuller
@@ -393,7 +392,7 @@ class Kubelet:
                     self._config.secrets_in_memory,
                 ),
             ),
-            messages=TerminationMessages(self._config.root_directory),
+            messages=self._parts.messages(self._config.root_directory),
             images=ImagePuller(self._runtime, self._objects, self._clock.real),
             objects=self._objects,
             claims=ClaimedVolumes(self._client),

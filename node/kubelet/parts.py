@@ -11,6 +11,7 @@ from podling.node.kubelet.eviction.eviction_manager import EvictionManager
 from podling.node.kubelet.housekeeping.image_gc import ImageCollector
 from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.log_directory import LogDirectory
+from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.network_gate import NetworkGate, OpenGate
 from podling.node.kubelet.pods.node_tools import NodeTools
 from podling.node.kubelet.pods.user_namespaces import UserNamespaces
@@ -38,6 +39,7 @@ class KubeletParts:
     mount. Without one, those watches take turns on a few connections of the main client."""
     traffic: Callable[[float], object] | None = None
     """Given the event loop's time, returns what the node's API serves as `/traffic`."""
+    messages: type[TerminationMessages] = TerminationMessages
 
 
 REAL_PARTS = KubeletParts()

@@ -5,6 +5,7 @@ Source: the Kubernetes document "CronJob", pkg/controller/cronjob.
 
 from dataclasses import dataclass
 from datetime import UTC, datetime, tzinfo
+from functools import lru_cache
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from podling.kube.objects import cron, meta, timestamps
@@ -13,6 +14,7 @@ from podling.kube.objects.meta import Object
 
 MISSED_MANY = 100
 """Number of missed starts after which an Event suggests checking for clock skew."""
+_parse = lru_cache(maxsize=64)(cron.parse)
 
 
 class ScheduleError(ValueError):
@@ -78,7 +80,7 @@ def _last(schedule: Schedule, start: datetime, now: float) -> datetime:
 def _schedule(cron_job: Object) -> Schedule:
     text = cron_job["spec"].get("schedule", "")
     try:
-        return cron.parse(text)
+        return _parse(text)
     except CronError as error:
         raise ScheduleError(
             "UnparseableSchedule", f'unparseable schedule: "{text}" : {error}'

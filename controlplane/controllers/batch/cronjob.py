@@ -136,7 +136,7 @@ class CronJobController(Controller):
     def _followed(self, cron_job: Object, jobs: Sequence[Object]) -> Object:
         """Return the CronJob's status, updated for the Jobs that are running or have finished."""
         status = dict(cron_job.get("status") or {})
-        active = {one["uid"] for one in status.pop("active", ())}
+        active = {one["uid"]: one for one in status.pop("active", ())}
         running = []
         for job in jobs:
             if job_pods.is_finished(job):
@@ -149,7 +149,8 @@ class CronJobController(Controller):
                 text = f"Saw a job that the controller did not create or forgot: {meta.name(job)}"
                 self.context.recorder.event(cron_job, WARNING, "UnexpectedJob", text)
         if running:
-            status["active"] = [_reference(job) for job in running]
+            # As upstream, a reference keeps its resourceVersion, which saves a write per change.
+            status["active"] = [active.get(meta.uid(job)) or _reference(job) for job in running]
         ends = [(job.get("status") or {}).get("completionTime") for job in jobs]
         if last := max(filter(None, (*ends, status.get("lastSuccessfulTime"))), default=None):
             status["lastSuccessfulTime"] = last

@@ -43,12 +43,19 @@ class JobController(Controller):
         self._backoff = backoff
         self._streaks: dict[str, tuple[str, Streak]] = {}
         """Each Job's UID and consecutive failures, by the Job's key."""
+        self._released: dict[str, tuple[str, str]] = {}
+        """By the Job's key, the pod that was released last, and its resourceVersion before that."""
         self._pods = PodControl(context, kinds.JOB)
         self._pods.pods.add_index(TRACKED_INDEX, by_tracking_job)
         self.also(self._pods.pods, by_tracking_job)
         self.observe(self._pods.pods, self._pods.writes.observe)
 
     async def reconcile(self, key: str) -> Result:
+        if key in self._released:
+            pod, outdated = self._released[key]
+            if self._pods.pods.resource_version(pod) == outdated:
+                return DONE  # Releasing it again would conflict. The informer will enqueue the Job.
+            del self._released[key]
         job = self.owners.get(key)
         await self._release(self._orphans(key, job))
         if job is None or job_pods.is_finished(job):
@@ -72,6 +79,9 @@ class JobController(Controller):
         if await self.write_status(job, plan.status):
             self._record_changes(job, plan.status)
         await self._release(plan.release)
+        if plan.release:
+            last = plan.release[-1]
+            self._released[key] = meta.key(last), meta.resource_version(last)
         await self._carry_out(job, pods, plan)
         waits = [one for one in (behind, plan.wait) if one]
         return RequeueAfter(min(waits)) if waits else DONE

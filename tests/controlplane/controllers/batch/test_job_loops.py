@@ -159,3 +159,20 @@ async def test_a_job_of_another_controller_expires_too(user: User) -> None:
     status = {"startTime": created, "conditions": ended}
     await user.client.patch(JOB, "work", {"status": status}, "default", subresource="status")
     await user.until_count(JOB, "work", 0)
+
+
+@simulated()
+async def test_a_cron_job_is_not_written_for_each_change_of_its_running_job(user: User) -> None:
+    await user.create(CRON_JOB, "tick", specs.cron_job("* * * * *"))
+    versions = set()
+
+    def has_one_reference() -> bool:
+        (cron_job,) = user.state.of(CRON_JOB)
+        versions.update(each["resourceVersion"] for each in cron_job["status"].get("active", ()))
+        return len(versions) <= 1
+
+    with user.always("the reference stays as it is", has_one_reference):
+        await user.until(
+            "a Job succeeded", lambda: "lastSuccessfulTime" in user.state.of(CRON_JOB)[0]["status"]
+        )
+    assert versions
