@@ -46,9 +46,16 @@ def decode(body: bytes) -> Object:
         raise ProtobufError("the protobuf body is nested too deeply") from None
     except (ValueError, OverflowError, OSError) as error:
         raise ProtobufError(f"the protobuf body is malformed: {error}") from None
-    if len(body) > 2 * strict_json.MAX_DEPTH and strict_json.is_too_deep(obj):
+    if len(body) > 2 * strict_json.MAX_DEPTH and _is_too_deep(obj):
         raise ProtobufError("the protobuf body is nested too deeply")
     return obj
+
+
+def _is_too_deep(obj: Object) -> bool:
+    try:
+        return strict_json.is_too_deep(obj, orjson.dumps(obj))
+    except orjson.JSONEncodeError:
+        return strict_json.is_too_deep(obj)
 
 
 def _envelope(body: bytes) -> Object:
@@ -95,14 +102,17 @@ def _fields(data: bytes, at: int, end: int) -> list[tuple[int, bytes]]:
     found: list[tuple[int, bytes]] = []
     while at < end:
         tag, at = _varint(data, at)
-        stop = _skip(data, at, tag & 7)
+        if is_delimited := tag & 7 == 2:
+            length, at = _varint(data, at)
+            stop = at + length
+        else:
+            stop = _skip(data, at, tag & 7)
         if stop > end:
             raise ProtobufError("a field reaches beyond its message")
-        if tag & 7 == 2:
+        if is_delimited:
             if len(found) == _SMALL:
                 raise ProtobufError(f"a small message has more than {_SMALL} fields")
-            length, start = _varint(data, at)
-            found.append((tag >> 3, data[start : start + length]))
+            found.append((tag >> 3, data[at:stop]))
         at = stop
     return found
 

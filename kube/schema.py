@@ -190,9 +190,11 @@ def unknown_field_texts(findings: Findings) -> list[str]:
 def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict: bool) -> None:
     if kind.name in _IRREGULAR:
         _irregular(kind, obj, path, findings)
-    fields = kind.fields
+    fields, texts = kind.fields, kind.texts
     gone: list[str] = []
     for name, value in obj.items():
+        if name in texts and type(value) is str and value:
+            continue
         rule = fields.get(name)
         if rule is None:
             findings.unknown.append(_text((path, name)))
@@ -202,13 +204,9 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
         elif rule.form is _STRING:
             if type(value) is not str or (rule.enum is not None and value not in rule.enum):
                 _string_error(rule, value, (path, name), findings)
-        elif rule.form is _STRUCT:
-            if type(value) is dict:
-                below = strict and (path is not None or name != "status")
-                inner = schema_table.find(rule.type_name)
-                _struct(inner, value, (path, name), findings, strict=below)
-            else:
-                _type_error(findings, (path, name), value)
+        elif rule.form is _STRUCT and type(value) is dict:
+            below = strict and (path is not None or name != "status")
+            _struct(schema_table.find(rule.type_name), value, (path, name), findings, strict=below)
         else:
             obj[name] = _value(rule, value, (path, name), findings, strict)
         if not value and name in kind.omitempty and value is not None and not findings.keep_empty:

@@ -107,6 +107,8 @@ class Type:
     """The fields that Go omits when they are empty, zero or false."""
     preserve_unknown_fields: bool = False
     """Whether undeclared fields are kept, as a CRD may ask."""
+    texts: frozenset[str] = frozenset()
+    """The fields that may be any string. They are most of an object, and quick to check."""
 
 
 Find = Callable[[str], Type]
@@ -166,13 +168,17 @@ def _type(types: Mapping[str, AnyOpenApi], name: str) -> Type:
     schema = types[name]
     properties = schema.get("properties", {})
     required = tuple(schema.get("required", ()))
+    fields = {key: _field(types, one, required=key in required) for key, one in properties.items()}
     return Type(
         name,
-        {key: _field(types, one, required=key in required) for key, one in properties.items()},
+        fields,
         required,
         schema.get("x-kubernetes-map-type", ""),
         frozenset(_table()["omitempty"].get(name, "").split()) - _EMPTY_IS_A_VALUE.get(name, set()),
         bool(schema.get("x-kubernetes-preserve-unknown-fields")),
+        frozenset(
+            key for key, one in fields.items() if one.form is Form.STRING and one.enum is None
+        ),
     )
 
 

@@ -26,8 +26,8 @@ class _Plan(NamedTuple):
     """Fields with their zero values; None for pointers and times."""
     collections: tuple[str, ...]
     structs: tuple[str, ...]
-    below: tuple[tuple[str, Form, "_Plan"], ...]
-    """The fields to descend into: structs, or lists or maps of them."""
+    below: dict[str, tuple[bool, "_Plan"]]
+    """The fields to descend into, and whether each is one struct, or a list or map of them."""
 
 
 def fill(type_name: str, obj: Object, only: Iterable[str] | None = None) -> None:
@@ -58,12 +58,11 @@ def _fill(plan: _Plan, obj: Any) -> None:
     for name in structs:
         if obj.get(name) is None:
             obj[name] = {}
-    for name, form, inner in below:
-        if (value := obj.get(name)) is None:
-            continue
-        if form is Form.STRUCT:
+    for name in below.keys() & obj.keys() if below else ():
+        value, (is_struct, inner) = obj[name], below[name]
+        if is_struct:
             _fill(inner, value)
-        else:
+        elif value is not None:
             for item in value.values() if type(value) is dict else value:
                 _fill(inner, item)
 
@@ -80,7 +79,7 @@ def _partial_plan(type_name: str, only: tuple[str, ...]) -> _Plan:
         tuple(each for each in plan.scalars if each[0] in only),
         tuple(name for name in plan.collections if name in only),
         tuple(name for name in plan.structs if name in only),
-        tuple(each for each in plan.below if each[0] in only),
+        {name: each for name, each in plan.below.items() if name in only},
     )
 
 
@@ -96,7 +95,7 @@ def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Pla
         for name, zero in zeros.items()
         if zero not in ([], {}) and not (is_checked and zero == "" and name in kind.required)
     )
-    below = []
+    below = {}
     for name, field in kind.fields.items():
         inner = field.item or field
         # Only the schemas in a CustomResourceDefinition contain themselves; they have no zeros.
@@ -104,7 +103,7 @@ def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Pla
             checked = is_checked and (bool(parents) or name != "status")
             plan = _plan(inner.type_name, (*parents, type_name), is_checked=checked)
             if any(plan):
-                below.append((name, field.form, plan))
+                below[name] = field.form is Form.STRUCT, plan
     collections = tuple(name for name, zero in zeros.items() if zero == [])
     structs = tuple(name for name, zero in zeros.items() if zero == {})
-    return _Plan(scalars, collections, structs, tuple(below))
+    return _Plan(scalars, collections, structs, below)

@@ -19,6 +19,7 @@ MAX_VALUES = 130_000
 """Most values allowed in a body, counting every type and every depth."""
 MAX_DUPLICATES = 100
 """Most duplicate keys that are reported."""
+_NESTED = (dict, list)
 
 
 class JsonError(ValueError):
@@ -40,7 +41,7 @@ def loads(body: bytes, *, find_duplicates: bool = True) -> tuple[Any, list[str]]
         value = orjson.loads(body)
     except orjson.JSONDecodeError as error:
         raise JsonError(f"error decoding JSON: {error}") from None
-    if len(body) - len(body.translate(None, b"{[")) > MAX_DEPTH and is_too_deep(value):
+    if is_too_deep(value, body):
         raise JsonError(f"error decoding JSON: nested more than {MAX_DEPTH} levels deep")
     if find_duplicates and _may_have_duplicates(body, orjson.dumps(value)):
         return value, _duplicates(body)
@@ -71,16 +72,21 @@ def has_more_values(body: bytes, most: int = MAX_VALUES) -> bool:
     return weigh(b"".join(plain.split(b'"')[::2])) > most
 
 
-def is_too_deep(value: Any) -> bool:
-    """Whether a value is nested more than MAX_DEPTH levels deep."""
-    layer = [value]
+def is_too_deep(value: Any, text: bytes = b"") -> bool:
+    """Whether a value is nested more than MAX_DEPTH levels deep.
+
+    Given the value's JSON as `text`, counting brackets usually saves walking it. Empty objects,
+    which are most of `managedFields`, add only one level together.
+    """
+    if text and text.count(b"{") + text.count(b"[") - text.count(b"{}") < MAX_DEPTH:
+        return False
+    layer = [value] if isinstance(value, _NESTED) else []
     for _ in range(MAX_DEPTH):
         layer = [
             inner
             for one in layer
-            if isinstance(one, dict | list)
             for inner in (one.values() if isinstance(one, dict) else one)
-            if isinstance(inner, dict | list)
+            if isinstance(inner, _NESTED)
         ]
         if not layer:
             return False

@@ -6,6 +6,7 @@ value. Which fields may be used is part of each kind's record. Source: apimachin
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from podling.kube.objects.label_selectors import SelectorError
@@ -56,7 +57,7 @@ def parse(text: str) -> FieldSelector:
     return FieldSelector(tuple(_requirement(term, text) for term in _split(text) if term))
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class SelectableFields:
     """The fields of a kind that a field selector may name."""
 
@@ -95,16 +96,24 @@ class SelectableFields:
     def values(self, obj: Mapping[str, Any]) -> dict[str, str]:
         """Return an object's selectable field values, for `FieldSelector.matches`."""
         values = {}
-        for name, path in self.paths.items():
-            value: Any = obj
-            for step in path:  # Calling `_walk` would double the cost of this loop.
-                value = value.get(step) if isinstance(value, dict) else None
-            values[name] = (
-                value if type(value) is str else _text(value, self.defaults.get(name, ""))
-            )
+        for path, fields in self._by_parent.items():
+            parent = _walk(obj, path)
+            if not isinstance(parent, dict):
+                parent = {}
+            for name, key, default in fields:
+                value = parent.get(key, default)
+                values[name] = value if type(value) is str else _text(value, default)
         for name, path in self.second.items():
             values[name] = values[name] or _text(_walk(obj, path), "")
         return values
+
+    @cached_property
+    def _by_parent(self) -> dict[tuple[str, ...], list[tuple[str, str, str]]]:
+        """Each field's name, key and default, by the path of the object that holds it."""
+        groups: dict[tuple[str, ...], list[tuple[str, str, str]]] = {}
+        for name, path in self.paths.items():
+            groups.setdefault(path[:-1], []).append((name, path[-1], self.defaults.get(name, "")))
+        return groups
 
 
 def escape(value: str) -> str:

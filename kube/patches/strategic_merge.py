@@ -21,6 +21,7 @@ from typing import Any
 
 from podling.kube import schema_table
 from podling.kube.objects.meta import Object
+from podling.kube.patches.granular import SCALARS
 from podling.kube.schema_table import Field, Form
 
 PATCH = "$patch"
@@ -60,16 +61,20 @@ def _merge_map(original: Mapping[str, Any], patch: Mapping[str, Any], rule: Fiel
             return {}
         case other:
             raise StrategicMergeError(f"unknown value {other!r} of {PATCH} in an object")
+    has_directives = False
     for name, value in patch.items():
         if name.startswith("$") and _is_directive(name):
-            continue
-        if value is None or (name not in result and _directive(value) == "delete"):
+            has_directives = True
+        elif type(value) in SCALARS:
+            result[name] = value
+        elif value is None or (name not in result and _directive(value) == "delete"):
             result.pop(name, None)
         else:
             order = patch.get(ORDER_PREFIX + name)
             result[name] = _merge(result.get(name), value, _child(rule, name), order)
-    _reorder(result, patch, rule)
-    _delete_values(result, patch)
+    if has_directives:
+        _reorder(result, patch, rule)
+        _delete_values(result, patch)
     return result
 
 
@@ -227,21 +232,18 @@ def _arrange(
     """
     rank = {identity: place for place, identity in reversed(list(enumerate(wanted)))}
     before = {identify(item): place for place, item in reversed(list(enumerate(original)))}
-    named = [item for item in items if identify(item) in rank]
-    named.sort(key=lambda item: rank[identify(item)])
-    others = [item for item in items if identify(item) not in rank]
-    others.sort(key=lambda item: before.get(identify(item), len(original)))
+    identified = [(identify(item), item) for item in items]
+    named = sorted((each for each in identified if each[0] in rank), key=lambda each: rank[each[0]])
+    others = [(before.get(key, len(original)), item) for key, item in identified if key not in rank]
+    others.sort(key=lambda each: each[0])
     result: list[Any] = []
     left = 0
-    for item in named:
-        place = before.get(identify(item))
-        while place is not None and left < len(others):
-            if before.get(identify(others[left]), len(original)) >= place:
-                break
-            result.append(others[left])
+    for identity, item in named:
+        while left < len(others) and others[left][0] < before.get(identity, 0):
+            result.append(others[left][1])
             left += 1
         result.append(item)
-    return [*result, *others[left:]]
+    return result + [item for _, item in others[left:]]
 
 
 def _check_order(found: Sequence[_Identity], order: Sequence[_Identity]) -> None:
@@ -278,6 +280,8 @@ def _identifier(rule: Field) -> _Identify:
 
 def _scalar(value: Any) -> _Identity:
     """Return the identity of a scalar item. Raises StrategicMergeError for an object or a list."""
+    if type(value) is str:
+        return str, value
     if isinstance(value, dict | list):
         raise StrategicMergeError("a list of plain values cannot hold objects or lists")
     return _identity(value)

@@ -107,18 +107,15 @@ def _parts_before(was: Any, value: Any, field: Field, find: Find) -> Mapping[str
 
 def _everything(value: Any, field: Field, find: Find) -> FieldSet:
     """Return the field set node for a value that was added or removed as a whole."""
-    if type(value) in SCALARS:
-        return EMPTY
     inner = parts(value, field, find)
     if inner is None or not inner.values:
         return EMPTY
-    node = {SELF: EMPTY}
+    node, prefix = {SELF: EMPTY}, inner.prefix
     for name, child in inner.values.items():
-        node[inner.prefix + name] = (
-            EMPTY
-            if type(child) in SCALARS
-            else _everything(child, inner.fields.get(name, inner.rest), find)
-        )
+        if type(child) in SCALARS:
+            node[prefix + name] = EMPTY
+        else:
+            node[prefix + name] = _everything(child, inner.fields.get(name, inner.rest), find)
     return node
 
 

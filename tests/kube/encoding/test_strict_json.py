@@ -94,3 +94,12 @@ def test_values_are_counted_and_text_is_none(body: bytes, refused: bool) -> None
 def test_keys_that_occur_often_are_named_once() -> None:
     body = b"{" + b",".join(b'"%d":1,"%d":1' % (n, n) for n in range(20_000)) + b"}"
     assert len(strict_json.loads(body)[1]) == strict_json.MAX_DUPLICATES
+
+
+@pytest.mark.parametrize("innermost", [b"{}", b"[]", b"{},{},{}", b'["{}{}{}"]'])
+def test_empty_objects_do_not_hide_the_depth(innermost: bytes) -> None:
+    around = strict_json.MAX_DEPTH - 1
+    deepest = b"[" * around + innermost + b"]" * around
+    strict_json.loads(deepest)
+    with pytest.raises(strict_json.JsonError, match="nested"):
+        strict_json.loads(b"[" + deepest + b"]")
