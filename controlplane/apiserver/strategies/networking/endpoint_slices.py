@@ -92,6 +92,9 @@ class EndpointSliceStrategy(BaseStrategy):
         return errors
 
     def _validate_address(self, address: str, type_: str, path: str) -> list[FieldError]:
+        is_ordinary = ip_validation.is_ordinary_ipv4(address, allow_loopback=self._allow_loopback)
+        if is_ordinary and type_ == "IPv4":
+            return []
         if type_ == "FQDN":
             texts = names.dns_subdomain_errors(address.removesuffix("."))
             if not texts and "." not in address.removesuffix("."):

@@ -54,6 +54,8 @@ class EndpointsStrategy(DeclaredStrategy):
 
     def _validate_ip(self, address: Object, path: str) -> list[FieldError]:
         value_, path = address.get("ip") or "", f"{path}.ip"
+        if ip_validation.is_ordinary_ipv4(value_, allow_loopback=self._allow_loopback):
+            return []
         found = ip_validation.parse_address(value_)
         if found is None:
             return ip_validation.address(value_, path)

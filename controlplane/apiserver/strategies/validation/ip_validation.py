@@ -16,6 +16,15 @@ _NO_ADDRESS = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 _NO_NETWORK = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
 
+def is_ordinary_ipv4(value: str, *, allow_loopback: bool) -> bool:
+    """Whether this is surely a valid address for an endpoint, found without parsing it.
+
+    Each change of one endpoint validates all the others of its Service again.
+    """
+    special = ("0.", "169.254.") if allow_loopback else ("0.", "169.254.", "127.")
+    return _CANONICAL_IPV4.fullmatch(value) is not None and not value.startswith(special)
+
+
 def parse_address(value: str) -> IPv4Address | IPv6Address | None:
     """The parsed address, its parts read as decimal numbers even with leading zeros."""
     if "%" in value:
@@ -86,16 +95,14 @@ canonical_network = text(canonical_network_errors)
 
 def address_warnings(value: str, path: str) -> list[str]:
     """The warnings about an address that `address` accepts."""
-    shown = str(parse_address(value))
-    if ":" not in value or shown == value:
+    if ":" not in value or (shown := str(parse_address(value))) == value:
         return []
     return [f'{path}: IPv6 address "{value}" should be in RFC 5952 canonical format ("{shown}")']
 
 
 def network_warnings(value: str, path: str) -> list[str]:
     """The warnings about a CIDR value that `network` accepts."""
-    shown = str(parse_network(value))
-    if ":" not in value or shown == value:
+    if ":" not in value or (shown := str(parse_network(value))) == value:
         return []
     return [f'{path}: IPv6 CIDR value "{value}" should be in RFC 5952 canonical format ("{shown}")']
 
