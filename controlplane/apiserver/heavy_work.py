@@ -26,7 +26,11 @@ WAITS = 1 << 62
 WAITING_MAX = 32
 """The most threads that may block on other servers at once."""
 TURN = 0.005
-"""Seconds that long work may hold the event loop before it yields."""
+"""The most seconds that long work may hold the event loop before it yields."""
+SHORTEST_TURN = 0.2
+"""The share of `TURN` that long work gets while the loop has little else to do."""
+CODING = 20
+"""How many JSON values orjson decodes or encodes in the time that Python takes to check one."""
 SWITCH_INTERVAL = 0.001
 """The GIL switch interval in seconds. Python's 5 ms would delay every response while the worker
 thread is busy.
@@ -102,7 +106,8 @@ class Turn:
     """Time-slices a long job in the event loop. Await `step` about every millisecond of work.
 
     Only one such job gets a turn in each iteration of the loop, so ten long lists block other
-    requests no longer than one does.
+    requests no longer than one does. A write takes several iterations and waits for a turn in each,
+    so turns are short. They grow with the time that the others take, or the job would starve.
     """
 
     def __init__(self, queue: asyncio.Lock, seconds: float) -> None:
@@ -115,5 +120,7 @@ class Turn:
         loop = asyncio.get_running_loop()
         if loop.time() >= self._ends:
             async with self._queue:
+                paused = loop.time()
                 await asyncio.sleep(0)
-            self._ends = loop.time() + self._seconds
+            now = loop.time()
+            self._ends = now + min(max(now - paused, SHORTEST_TURN * self._seconds), self._seconds)

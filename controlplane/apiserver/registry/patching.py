@@ -9,7 +9,8 @@ from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from podling.kube.patches import json_patch, merge_patch, strategic_merge
+from podling.kube.patches import json_patch, manager_entries, merge_patch, strategic_merge
+from podling.kube.patches.managed_fields import with_entries
 
 #: Server-side apply is handled separately, because it needs more than the old object.
 SUPPORTED = (PatchType.JSON_PATCH, PatchType.MERGE, PatchType.STRATEGIC_MERGE)
@@ -35,6 +36,9 @@ def decode(patch_type: PatchType, body: bytes) -> Patch:
 def apply(kind: Kind, patch: Patch, doc: Object, type_name: str) -> Object:
     """Return the patched object, which shares nothing with `doc` or `patch`.
 
+    Untouched `managedFields` are left out, since an update without them keeps the stored ones.
+    That saves copying and checking half of the object.
+
     Raises errors.BadRequest for a malformed patch, and a 422 error for one that does not apply or
     would make the object too large.
     """
@@ -48,6 +52,9 @@ def apply(kind: Kind, patch: Patch, doc: Object, type_name: str) -> Object:
         patched = _apply(patch, doc, type_name)
     except ValueError as error:
         raise _patch_error(kind, doc, str(error)) from error
+    metadata, entries = patched.get("metadata"), manager_entries.of(doc)
+    if isinstance(metadata, dict) and metadata.get("managedFields") is entries:
+        doc, patched = with_entries(doc, []), with_entries(patched, [])
     written = orjson.dumps(patched)
     # One that has more already, from another server, can still be relieved of its finalizers.
     if strict_json.has_more_values(written) and len(written) > len(orjson.dumps(doc)):

@@ -230,6 +230,7 @@ class Registry:
             weight = weigh(kv.value, waits=resource.waits)
             call.weight = max(call.weight, weight)
             call.replaces = kv
+            weight = write_steps.coding_weight(resource, weight, kv.value)
             old = await self._heavy.run(weight, resource.load, kv)
             try:
                 new = old if copies else await self._heavy.run(weight, resource.load, kv)
@@ -341,7 +342,7 @@ class Registry:
         for _ in range(ATTEMPTS):
             old = await self.load(resource, kv)
             try:
-                plan = await self._plan_deletion(resource, kv, options, call)
+                plan = await self._plan_deletion(resource, kv, old, options, call)
             except errors.ApiError:
                 if newest:
                     raise
@@ -388,9 +389,8 @@ class Registry:
         return Deleted(_at(result.revision, marked), gone=True)
 
     async def _plan_deletion(
-        self, resource: Resource, kv: KeyValue, options: DeleteOptions, call: Call
+        self, resource: Resource, kv: KeyValue, old: Object, options: DeleteOptions, call: Call
     ) -> deletion.Deletion:
-        old = await self.load(resource, kv)
         deletion.check_preconditions(resource.kind, old, options)
         namespace, name = meta.namespace(old), meta.name(old)
         await self.admit(
@@ -445,8 +445,9 @@ class Registry:
         key = resource.storage_key(meta.namespace(obj), meta.name(obj))
         expected = kv.mod_revision if kv else 0
         try:
+            weight = write_steps.coding_weight(resource, call.weight)
             value = await self._heavy.run(
-                call.weight, write_steps.dump, resource, obj, kv, self._dependencies.values_max
+                weight, write_steps.dump, resource, obj, kv, self._dependencies.values_max
             )
             if dry_run or value is None:
                 # The value is None if conversion to the stored version leaves no change.

@@ -13,6 +13,7 @@ mutation, so that a webhook cannot make an invalid object. The steps modify the 
 and store nothing, so a write that loses a race can run them again on a fresh one.
 """
 
+from podling.controlplane.apiserver.heavy_work import CODING
 from podling.controlplane.apiserver.registry import object_meta, version_rules
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.resources.record import Resource
@@ -100,6 +101,16 @@ def manage(
 def _raise_invalid(kind: Kind, name: str, wrong: list[FieldError]) -> None:
     if wrong:
         raise errors.Invalid(kind=kind, name=name, errors=wrong)
+
+
+def coding_weight(resource: Resource, weight: int, stored: bytes = b"") -> int:
+    """Return the weight of only decoding or encoding an object that has `weight`.
+
+    For a built-in kind that is one call of orjson, which usually costs less than going to a thread.
+    A custom kind, or a value that kube-apiserver has `stored` as protobuf, is walked in Python.
+    """
+    is_plain = resource.versions is None and not stored.startswith(encoded.PROTOBUF_MAGIC)
+    return weight // CODING if is_plain else weight
 
 
 def is_stored_as(kv: KeyValue, obj: Object) -> bool:

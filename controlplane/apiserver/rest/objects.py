@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork, weigh
-from podling.controlplane.apiserver.registry import object_meta, patching
+from podling.controlplane.apiserver.registry import object_meta, patching, write_steps
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.registry.collection_deletion import delete_all
 from podling.controlplane.apiserver.registry.patching import Patch
@@ -233,8 +233,9 @@ class RestObjects:
         """Update the object or, with `creates`, create a missing one from `change(None)`."""
         where, subresource = (request.hub, request.namespace), request.route.subresource
         update = partial(
-            self._registry.update, *where, request.name, change, call, subresource=subresource
-        )
+            self._registry.update, *where, request.name, change, call, subresource=subresource,
+            copies=request.route.verb == "update",
+        )  # fmt: skip
         try:
             return await self.written(request, await update(), call)
         except errors.NotFound:
@@ -426,7 +427,8 @@ class RestObjects:
     async def written(
         self, request: ObjectRequest, obj: Object, call: Call, *, status: int = 200
     ) -> ApiResponse:
-        value = await self._render(request, await self._heavy.run(call.weight, orjson.dumps, obj))
+        weight = write_steps.coding_weight(request.resource, call.weight)
+        value = await self._render(request, await self._heavy.run(weight, orjson.dumps, obj))
         return _respond(value, status=status, warnings=call.warnings)
 
     async def _delete_options(self, request: ObjectRequest) -> DeleteOptions:
