@@ -43,7 +43,7 @@ class FinishedPodsController(KeyController):
         self._reconciler.enqueue_soon(key, SETTLE_SECONDS)
 
     async def _reconcile(self, key: str) -> Result:
-        count = len(self._pods.keys_by_index(FINISHED_INDEX, key))
+        count = self._pods.count_by_index(FINISHED_INDEX, key)
         if not 0 < self._threshold < count:
             return DONE
         pods = sorted(self._pods.by_index(FINISHED_INDEX, key), key=_rank)
