@@ -75,7 +75,8 @@ class Connection(asyncio.Protocol):
         """Receive a new call, which only a server does."""
 
     def on_ended(self) -> None:
-        self.transport.close()
+        if not self.transport.is_closing():
+            self.transport.close()
 
     def _ping(self) -> None:
         self._heard = False

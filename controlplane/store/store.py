@@ -1,6 +1,6 @@
 """The store's facade for the rest of the program: it takes decoded requests and returns responses.
 
-It does not use the gRPC library, so the gRPC frontend and an API server in the same process call
+It knows nothing of gRPC, so the gRPC frontend and an API server in the same process call
 the same methods. Reads are linearizable unless they ask not to be: the replica confirms that it has
 applied everything that was committed when the read arrived (Raft thesis, section 6.4). Writes are
 proposed to the replicas, and return once this one has applied them. A write that ends in Timeout

@@ -1,6 +1,4 @@
-"""The caller of a gRPC method, as far as the transport knows it. Independent of the gRPC
-library.
-"""
+"""The caller of a gRPC method, as far as the transport knows it."""
 
 from dataclasses import dataclass, field
 

@@ -1,4 +1,4 @@
-"""The etcd v3 API of one member: every method that it serves, by path. Free of the gRPC library."""
+"""The etcd v3 API of one member: every method that it serves, by path."""
 
 from collections.abc import Mapping
 

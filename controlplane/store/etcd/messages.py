@@ -1,4 +1,4 @@
-"""Converts between etcd's protobuf messages and our own values, without the gRPC library."""
+"""Converts between etcd's protobuf messages and our own values."""
 
 from collections.abc import Callable, Sequence
 from typing import Any

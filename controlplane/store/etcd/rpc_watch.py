@@ -1,5 +1,6 @@
 """etcd's Watch service, with one stream of requests from the client and one of responses."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import nullcontext
 
@@ -27,7 +28,7 @@ class WatchService:
     def __init__(self, store: Store, writer: ResponseWriter, *, leader_timeout: float) -> None:
         self._store = store
         self._writer = writer
-        self._turns = Turns()
+        self._turns = Turns(asyncio.get_running_loop().time)
         self._leader_guard = LeaderGuard(store.members, leader_timeout)
 
     async def watch(

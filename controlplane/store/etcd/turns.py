@@ -10,22 +10,27 @@ from collections import deque
 from collections.abc import Callable
 
 PER_ITERATION = 8
+MAX_WAIT = 0.25
+"""Seconds after which a stream wakes out of turn, since a busy loop has few iterations."""
 
 
 class Turns:
     """Calls what it is given in order, a few in each iteration of the event loop."""
 
-    def __init__(self) -> None:
-        self._waiting: deque[Callable[[], None]] = deque()
+    def __init__(self, now: Callable[[], float]) -> None:
+        self._now = now
+        self._waiting: deque[tuple[float, Callable[[], None]]] = deque()
 
     def add(self, wake: Callable[[], None]) -> None:
         if not self._waiting:
             asyncio.get_running_loop().call_soon(self._run)
-        self._waiting.append(wake)
+        self._waiting.append((self._now() + MAX_WAIT, wake))
 
     def _run(self) -> None:
-        # The share keeps the delay within a bounded number of iterations, however many wait.
-        for _ in range(min(PER_ITERATION + len(self._waiting) // 256, len(self._waiting))):
-            self._waiting.popleft()()
-        if self._waiting:
+        waiting, now, woken = self._waiting, self._now(), 0
+        while waiting and (woken < PER_ITERATION or waiting[0][0] <= now):
+            _, wake = waiting.popleft()
+            wake()
+            woken += 1
+        if waiting:
             asyncio.get_running_loop().call_soon(self._run)
