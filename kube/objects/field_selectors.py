@@ -6,7 +6,6 @@ value. Which fields may be used is part of each kind's record. Source: apimachin
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from functools import cached_property
 from typing import Any, NamedTuple
 
 from podling.kube.objects.label_selectors import SelectorError
@@ -57,7 +56,7 @@ def parse(text: str) -> FieldSelector:
     return FieldSelector(tuple(_requirement(term, text) for term in _split(text) if term))
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, slots=True)
 class SelectableFields:
     """The fields of a kind that a field selector may name."""
 
@@ -69,6 +68,15 @@ class SelectableFields:
     """The value to compare with when a field is absent, if it is not the empty string."""
     second: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Maps a selector's field name to a fallback path, used when the first path has no value."""
+    _by_parent: dict[tuple[str, ...], list[tuple[str, str, str]]] = field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
+    """Each field's name, key and default, by the path of the object that holds it."""
+
+    def __post_init__(self) -> None:
+        for name, path in self.paths.items():
+            siblings = self._by_parent.setdefault(path[:-1], [])
+            siblings.append((name, path[-1], self.defaults.get(name, "")))
 
     def __or__(self, other: "SelectableFields") -> "SelectableFields":
         """Return the union of both sets of selectable fields."""
@@ -106,14 +114,6 @@ class SelectableFields:
         for name, path in self.second.items():
             values[name] = values[name] or _text(_walk(obj, path), "")
         return values
-
-    @cached_property
-    def _by_parent(self) -> dict[tuple[str, ...], list[tuple[str, str, str]]]:
-        """Each field's name, key and default, by the path of the object that holds it."""
-        groups: dict[tuple[str, ...], list[tuple[str, str, str]]] = {}
-        for name, path in self.paths.items():
-            groups.setdefault(path[:-1], []).append((name, path[-1], self.defaults.get(name, "")))
-        return groups
 
 
 def escape(value: str) -> str:
