@@ -36,7 +36,7 @@ def table(
         "columnDefinitions": (
             [column.definition() for column in printer.columns] if with_columns else None
         ),
-        "rows": [_row(printer, obj, include_object, now, api_version) for obj in objects],
+        "rows": [row(printer, obj, include_object, now, api_version) for obj in objects],
     }
 
 
@@ -49,17 +49,16 @@ def partial_object(obj: Object, api_version: str = META_API_VERSION) -> Object:
     }
 
 
-def _row(
-    printer: Printer, obj: Object, include_object: str, now: float, api_version: str
-) -> Object:
-    row: Object = {"cells": _cells(printer, obj, now)}
+def row(printer: Printer, obj: Object, include_object: str, now: float, api_version: str) -> Object:
+    """The row of one object in a Table."""
+    shown: Object = {"cells": _cells(printer, obj, now)}
     if conditions := printer.conditions(obj):
-        row["conditions"] = conditions
+        shown["conditions"] = conditions
     if include_object == INCLUDE_OBJECT:
-        row["object"] = obj
+        shown["object"] = obj
     elif include_object != INCLUDE_NONE:
-        row["object"] = partial_object(obj, api_version)
-    return row
+        shown["object"] = partial_object(obj, api_version)
+    return shown
 
 
 def _cells(printer: Printer, obj: Object, now: float) -> list[Any]:
