@@ -64,8 +64,8 @@ def backup(
     """Back up the cluster's objects and keys to the file or directory PATH.
 
     The contents of volumes are not included. Without PATH, the backup goes to `backups` in the
-    cluster's directory. Restore it with `podling up --restore FILE`. A cluster on an external etcd
-    is backed up with etcd's tools instead.
+    cluster's directory. Restore it with `podling up --restore FILE`. Any backup can be restored
+    into the built-in store, or with --etcd-servers into an etcd.
     """
     context, cluster = click.get_current_context(), cluster_file.load(layout.cluster_file)
     layout.check_owner()
@@ -133,7 +133,7 @@ def restore(
     deadline = Deadline(archive.SNAPSHOT_SECONDS, say)
     with progress(lambda: "restoring the stores"), local_cluster(layout).one_at_a_time(deadline):
         former = archive.restore(
-            layout, path, spec, given, new_keys=new_keys, passphrase=passphrase
+            layout, path, spec, given, new_keys=new_keys, passphrase=passphrase, say=say
         )
     if former is not None:
         say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")

@@ -74,7 +74,8 @@ STAND_IN_DATA = (
     cls=SectionOption,
     section=Section.RESTORE.value,
     type=FILE,
-    help="Create the cluster from a file that `podling backup` wrote.",
+    help="Create the cluster from a file that `podling backup` wrote. With --etcd-servers, its "
+    "objects go into that etcd, which must not hold a cluster.",
 )
 @click.option(
     "--new-keys",

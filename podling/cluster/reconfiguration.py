@@ -101,6 +101,8 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
                 yield f"{fixed} keeps its own: {'none' if current == '' else current}"
                 if name == "advertise" and cluster.machine is not None:
                     yield membership.how_to_move(cluster.machine)
+                if name == "etcd_servers":
+                    yield "to move it, restore a `podling backup` with --restore and --etcd-servers"
 
 
 def _is_in_effect(keys: Path, wanted: bool | Path) -> bool:

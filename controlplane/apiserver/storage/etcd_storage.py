@@ -2,7 +2,8 @@
 
 It restricts itself to the requests kube-apiserver sends (KV.Range, KV.Txn with one compare,
 KV.Compact, Lease.LeaseGrant, Watch with previous values), so whatever serves a kube-apiserver
-serves this; only `put_all` takes a transaction over many keys. All reads are linearizable.
+serves this; only `put_all` takes a transaction over many keys, and backups use three more
+methods. All reads are linearizable.
 
 An old etcd may send a progress notification ahead of the events that it covers. With such a member
 a watch follows all keys: every revision then arrives as an event, and notifications are not needed.
@@ -123,6 +124,20 @@ class EtcdStorage:
         operation = rpc_pb2.RequestOp(request_delete_range=delete)
         return await self._write(key, expected_revision, operation, guard)
 
+    async def touch(self, key: bytes, guard: Guard) -> int:
+        """Write an empty value, and return the revision, or 0 if the guard does not hold."""
+        return await self._if(guard, [rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key))])
+
+    async def delete_ranges(self, ranges: Sequence[tuple[bytes, bytes]], guard: Guard) -> int:
+        """Delete each [start, end), and return the revision, or 0 if the guard does not hold."""
+        deletes = (rpc_pb2.DeleteRangeRequest(key=start, range_end=end) for start, end in ranges)
+        return await self._if(guard, [rpc_pb2.RequestOp(request_delete_range=d) for d in deletes])
+
+    async def _if(self, guard: Guard, operations: Sequence[rpc_pb2.RequestOp]) -> int:
+        request = rpc_pb2.TxnRequest(compare=_guarded(guard), success=operations)
+        response = await self._transact(request)
+        return response.header.revision if response.succeeded else 0
+
     async def _write(
         self, key: bytes, expected_revision: int, operation: rpc_pb2.RequestOp, guard: Guard | None
     ) -> WriteResult:
@@ -199,6 +214,17 @@ class EtcdStorage:
         except grpc.aio.AioRpcError as error:
             raise etcd_errors.to_storage_error(error, writing=True) from error
         return response.ID
+
+    async def time_to_live(self, lease: int) -> int:
+        """Return the seconds that a lease has left, or -1 if it has expired."""
+        request = rpc_pb2.LeaseTimeToLiveRequest(ID=lease)
+        try:
+            response = await self._endpoints.read(
+                lambda member: member.leases.LeaseTimeToLive(request, timeout=self._timeout)
+            )
+        except grpc.aio.AioRpcError as error:
+            raise etcd_errors.to_storage_error(error, writing=False) from error
+        return response.TTL
 
     async def compact(self, revision: int) -> None:
         try:

@@ -17,6 +17,7 @@ import asyncio
 import contextlib
 import dataclasses
 import gzip
+import hashlib
 import os
 import shutil
 import tarfile
@@ -28,13 +29,19 @@ from urllib.parse import quote
 
 import grpc.aio
 
-from podling.admin.backups import inheritance, passphrases, schedule, snapshot_download
+from podling.admin.backups import (
+    etcd_transfer,
+    inheritance,
+    passphrases,
+    schedule,
+    snapshot_download,
+)
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
 from podling.aiokit import ids
 from podling.aiokit.durable_files import replacing, sync_folder
 from podling.aiokit.file_trees import remove_tree
-from podling.cluster import cluster_spec
+from podling.cluster import cluster_spec, etcd_access
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
@@ -47,7 +54,7 @@ from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import reported
 from podling.controlplane.etcdpb.rpc_pb2 import RangeRequest
 from podling.controlplane.etcdpb.rpc_pb2_grpc import KVStub
-from podling.controlplane.store.offline import replay
+from podling.controlplane.store.offline import current_keys, replay
 from podling.controlplane.store.offline import restore as store_restore
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal.disk import OsDisk
@@ -64,6 +71,8 @@ OPTIONAL = ("images.yaml", clock_file.NAME)
 SCHEDULE = "backups.json"
 ENCRYPTION = "pki/encryption.yaml"
 MEMBERS = (VERSION, SNAPSHOT, SETTINGS, SCHEDULE, ENCRYPTION, *KEYS, *OPTIONAL)
+SOURCE = "run/restored-from"
+"""The file in a cluster's directory that identifies the restore which created it."""
 SNAPSHOT_SECONDS = 20.0
 REVISION_BUMP = 1_000_000_000
 """Added to the revision on restore, so it exceeds any that clients saw (etcd, "Disaster
@@ -94,12 +103,10 @@ def save(
     check_administers(layout, cluster)
     if cluster.in_memory:
         raise BackupError("an in-memory cluster has no store to back up: see `podling snapshot`")
-    if cluster.etcd_servers:
-        raise BackupError(f"the cluster uses an external etcd: back up that etcd, and {layout.pki}")
     if problem := secret_keys.problem(layout):  # This backup might replace the last useful one.
         raise BackupError(problem)
     old = outdated.find(layout, cluster).restart
-    if any(each.name in old and store_of(each.name) not in old for each in cluster.replicas):
+    if any(each.name in old and store_of(each.name) not in old for each in cluster.stores):
         raise BackupError(
             "the cluster still runs an older version of Podling, which cannot make backups: "
             "restart it with `podling up`, or stop it with `podling down`, and try again"
@@ -126,7 +133,10 @@ def save(
             if keys:
                 write_private(scratch / "keys", keys)
                 archive.add(scratch / "keys", ENCRYPTION)
-            for name in (SETTINGS, *KEYS, *OPTIONAL):
+            # Only a restore's own --etcd-servers decides where the objects go.
+            cluster_file.save(dataclasses.replace(cluster, etcd_servers=""), scratch / SETTINGS)
+            archive.add(scratch / SETTINGS, SETTINGS)
+            for name in (*KEYS, *OPTIONAL):
                 if name not in OPTIONAL or (layout.root / name).exists():
                     archive.add((layout.root / name).resolve(), name)
             if planned is not None:  # The first one is made before its schedule is saved.
@@ -162,6 +172,11 @@ def _snapshot(layout: Layout, cluster: Cluster, path: Path) -> None:
     """
     running = [r for r in cluster.replicas if process_lock.holder(layout.lock(store_of(r.name)))]
     try:
+        if cluster.etcd_servers:
+            config = etcd_access.stored_config(layout, cluster.etcd_servers)
+            keys = asyncio.run(etcd_transfer.read(config, etcd_access.owner(layout)))
+            current_keys.save(OsDisk(), path, keys)
+            return
         if not running:
             replay.save(OsDisk(), (layout.data(each.name) for each in cluster.replicas), path)
             return
@@ -197,6 +212,7 @@ def restore(
     *,
     new_keys: bool,
     passphrase: bytes = b"",
+    say: Callable[[str], None] = lambda _: None,
 ) -> Schedule | None:
     """Create a new cluster from a backup's objects, keys and settings, with the `given` options of
     `spec`.
@@ -208,19 +224,12 @@ def restore(
     Return the old backup schedule, which is not resumed automatically because its directory may be
     gone. Raises LauncherError.
     """
+    with path.open("rb") as file:
+        source = f"{hashlib.file_digest(file, 'sha256').hexdigest()} {new_keys} {spec.etcd_servers}"
+    if _lacks_only_its_start(layout, source):
+        return None
     _undo_interrupted(layout)
-    if layout.cluster_file.exists() or layout.has_data():
-        raise BackupError(
-            f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
-            "with: podling down --purge --keep-volumes"
-        )
-    if spec.etcd_servers:
-        raise BackupError("a backup cannot be restored into an etcd: leave out --etcd-servers")
-    if given & {"encrypt_secrets", "encryption_provider_config"}:
-        raise BackupError(
-            "a restored cluster encrypts Secrets as the backup did; change that afterwards with: "
-            "podling encryption rotate"
-        )
+    _check_restorable(layout, given)
     spec = dataclasses.replace(spec, encrypt_secrets=False)  # No key is generated.
     with _scratch(layout) as scratch:
         _extract(path, scratch, passphrase)
@@ -233,8 +242,10 @@ def restore(
         if new_keys:
             former = dataclasses.replace(former, static_tokens="")
         cluster = inheritance.settings(cluster, former, given)
-        write_private(layout.root / RESTORING, "", durable=True)
-        cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
+        if cluster.etcd_servers:
+            _restore_etcd(layout, cluster, spec, scratch / SNAPSHOT, say)
+        else:
+            cluster = _restore_stores(layout, cluster, scratch / SNAPSHOT)
         if (scratch / ENCRYPTION).exists():
             secret_keys.save(layout, (scratch / ENCRYPTION).read_bytes())
         for name in OPTIONAL if new_keys else (*KEYS, *OPTIONAL):
@@ -243,10 +254,31 @@ def restore(
         planned = None
         with contextlib.suppress(TypeError, ValueError):
             planned = schedule.load(Layout(scratch))
+    write_private(layout.root / SOURCE, source)
     cluster_spec.create(layout, cluster, spec)
     (layout.root / RESTORING).unlink()
     sync_folder(layout.root)
     return planned
+
+
+def _lacks_only_its_start(layout: Layout, source: str) -> bool:
+    """Return whether the same restore has created the cluster, which never became Ready."""
+    recorded = layout.root / SOURCE
+    is_same = layout.cluster_file.exists() and recorded.exists() and recorded.read_text() == source
+    return is_same and not cluster_file.load(layout.cluster_file).established
+
+
+def _check_restorable(layout: Layout, given: Set[str]) -> None:
+    if layout.cluster_file.exists() or layout.has_data():
+        raise BackupError(
+            f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
+            "with: podling down --purge --keep-volumes"
+        )
+    if given & {"encrypt_secrets", "encryption_provider_config"}:
+        raise BackupError(
+            "a restored cluster encrypts Secrets as the backup did; change that afterwards with: "
+            "podling encryption rotate"
+        )
 
 
 def _undo_interrupted(layout: Layout) -> None:
@@ -284,10 +316,29 @@ def _extract(path: Path, folder: Path, passphrase: bytes) -> None:
         raise BackupError(f"{path} is not from `podling backup`: it has no {missing[0]}")
 
 
+def _restore_etcd(
+    layout: Layout, cluster: Cluster, spec: ClusterSpec, snapshot: Path, say: Callable[[str], None]
+) -> None:
+    files = spec.etcd_cafile, spec.etcd_certfile, spec.etcd_keyfile
+    config = etcd_access.config(cluster.etcd_servers, files)
+    try:
+        keys = current_keys.load(OsDisk(), snapshot)
+    except OfflineError as error:
+        raise BackupError(f"the backup cannot be restored: {error}") from None
+
+    async def copy() -> None:
+        reserved = await etcd_transfer.reserve(config, keys, cluster.cluster_id)
+        write_private(layout.root / RESTORING, "", durable=True)
+        await etcd_transfer.write(config, keys, reserved, say)
+
+    asyncio.run(copy())
+
+
 def _restore_stores(layout: Layout, cluster: Cluster, snapshot: Path) -> Cluster:
     """Restore each replica's store from the snapshot, and return the cluster with the new member
     IDs.
     """
+    write_private(layout.root / RESTORING, "", durable=True)
     urls = {replica.name: [replica.peer_url] for replica in cluster.replicas}
     replicas = []
     for replica in cluster.replicas:

@@ -1,16 +1,10 @@
 """The external etcd of `podling up --etcd-servers`, reserved as the storage of a single cluster."""
 
-import hashlib
-
-from podling.aiokit import pem_files
-from podling.cluster.config import etcd_urls
-from podling.cluster.layout import ETCD_FILES, Layout
-from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
+from podling.cluster import etcd_access
+from podling.cluster.etcd_access import OWNER
+from podling.cluster.layout import Layout
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
 from podling.controlplane.apiserver.storage.interface import StorageError
-
-OWNER = b"/podling/authority"
-"""The etcd key that holds the SHA-256 of the owning cluster's CA certificate."""
 
 
 class ExternalEtcd(EtcdStorage):
@@ -20,12 +14,10 @@ class ExternalEtcd(EtcdStorage):
     accepts.
     """
 
-    def __init__(self, layout: Layout, urls: str) -> None:
-        addresses = [url.address for url in etcd_urls.parse("etcd_servers", urls)]
-        files = (layout.pki / each for each in ETCD_FILES)
-        authority, certificate, key = (pem_files.read(f) if f.exists() else None for f in files)
-        super().__init__(EtcdConfig(addresses, "https:" in urls, authority, certificate, key))
-        self._owner = hashlib.sha256(layout.certificate("ca").read_bytes()).hexdigest().encode()
+    def __init__(self, layout: Layout, urls: str, cluster_id: int = 0) -> None:
+        super().__init__(etcd_access.stored_config(layout, urls))
+        self._owner = etcd_access.owner(layout)
+        self._reservation = etcd_access.reservation(cluster_id)
 
     async def start(self) -> None:
         """Connect and claim the etcd. Raises OSError if it does not respond or belongs to another
@@ -33,10 +25,17 @@ class ExternalEtcd(EtcdStorage):
         """
         await super().start()
         try:
-            await self.put(OWNER, self._owner, expected_revision=0)
+            found = (await self.put(OWNER, self._owner, expected_revision=0)).current
+            if found is not None and found.value == self._reservation:
+                await self.put(OWNER, self._owner, expected_revision=found.mod_revision)
             found = (await self.get(OWNER)).kv
         except StorageError as error:
             raise OSError(f"cannot use --etcd-servers: {error}") from None
+        if found is not None and found.value.startswith(etcd_access.RESERVED):
+            raise OSError(
+                "--etcd-servers hold an unfinished restore: run `podling down --purge "
+                "--keep-volumes`, then repeat `podling up --restore FILE`"
+            )
         if found is None or found.value != self._owner:
             raise OSError(
                 "--etcd-servers hold another cluster: run `podling down --purge`, then join that "

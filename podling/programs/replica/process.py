@@ -101,7 +101,7 @@ def _storage(
 ) -> StorageClient | EtcdStorage:
     if not cluster.etcd_servers:
         return StorageClient(str(layout.socket(store_of(name))), ids.system_rng(), stop.fail)
-    return ExternalEtcd(layout, cluster.etcd_servers)
+    return ExternalEtcd(layout, cluster.etcd_servers, cluster.cluster_id)
 
 
 def _store_reports(store: StorageClient | EtcdStorage) -> StoreReports:
