@@ -31,6 +31,8 @@ SECONDS = 10.0
 PATH = "/stats/summary"
 SUMMARY_MAX = 8 << 20
 """The largest accepted report of a node in bytes; each pod takes a few thousand."""
+KUBELET_WINDOW = 10
+"""The seconds between the samples of Kubernetes' own kubelet, whose report does not state them."""
 _UNREADABLE = (AttributeError, LookupError, TypeError, ValueError)
 """The exceptions that a report with an unexpected shape causes."""
 
@@ -144,7 +146,7 @@ def _metrics(kind: Kind, obj: Object, summary: Object, used: Object) -> Object:
         "apiVersion": kind.api_version,
         "metadata": metadata,
         "timestamp": used["cpu"]["time"],
-        "window": f"{summary['windowSeconds']:g}s",
+        "window": f"{summary.get('windowSeconds', KUBELET_WINDOW):g}s",
     }
 
 
