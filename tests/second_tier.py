@@ -29,6 +29,11 @@ machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxl
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines
 machines/test_systemd.py::the_service_has_the_cluster_also_after_down_and_a_reboot[root]
 
+# Growing out
+e2e/test_move_to_etcd.py::a_cluster_moves_to_etcd_and_back
+podling/admin/backups/test_etcd_transfer.py
+machines/test_add_kubelet.py::the_script_gives
+
 # An ordinary user's cluster
 machines/test_rootless_images.py
 machines/test_subordinate_ids.py::users_groups_and_owners

@@ -45,10 +45,10 @@ def untracked(network: IPv4Network) -> list[Chain]:
     return [Chain(name, hook, nft.RAW, rules) for name, hook in hooks.items()]
 
 
-def egress(network: IPv4Network) -> Chain:
-    """Return the chain that masquerades traffic which leaves `network`."""
+def egress(network: IPv4Network, exempt: Sequence[IPv4Network] = ()) -> Chain:
+    """Return the chain that masquerades traffic which leaves `network`, except to `exempt`."""
     rules = [
-        nft.daddr(network) + nft.accept(),
+        *(nft.daddr(addresses) + nft.accept() for addresses in (network, *exempt)),
         nft.fib_daddr_local() + nft.accept(),
         nft.saddr(network) + nft.masquerade(),
     ]

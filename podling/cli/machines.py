@@ -1,9 +1,11 @@
 """The commands `podling join`, `token` and `machine`, for clusters of several machines."""
 
+from ipaddress import IPv4Address
+
 import click
 
-from podling.admin.machines import joining
-from podling.admin.machines.administration import Administration
+from podling.admin.machines import joining, kubelets
+from podling.admin.machines.administration import REQUEST_SECONDS, Administration
 from podling.admin.machines.tokens import Token
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.launching import announce, local_cluster
@@ -131,6 +133,38 @@ def revoke(layout: Layout, token_id: str) -> None:
 @click.group()
 def machine() -> None:
     """Manage the machines of a cluster. `podling status` lists them."""
+
+
+@machine.command("add-kubelet")
+@directory
+@click.argument("name")
+@click.argument("address", type=IPv4Address)
+@click.option(
+    "--server",
+    default="",
+    metavar="URL",
+    help="URL at which the kubelet calls the API, such as a load balancer's whose name is in "
+    "--tls-san (default: the replica on this machine).",
+)
+@click.option(
+    "--ttl", type=duration, default="1h", show_default=True, help="How long the token is valid."
+)
+@click.pass_obj
+def add_kubelet(layout: Layout, name: str, address: IPv4Address, server: str, ttl: float) -> None:
+    """Print a script with which Kubernetes' own kubelet joins.
+
+    This creates the Node NAME and a bootstrap token. Run the script as root on the machine at
+    ADDRESS, which needs containerd, the CNI plugins, kubelet and kube-proxy, and a link that it
+    shares with the other nodes. Repeating the command replaces the token, and deleting the Node
+    revokes it.
+    """
+    spec = kubelets.KubeletSpec(name, address, server, system_wall_clock() + ttl)
+    click.echo(kubelets.admit(layout, spec, Deadline(REQUEST_SECONDS, say)))
+    say(f"warning: NetworkPolicies and the mesh will not be enforced on {name}")
+    say(
+        "logs, exec and top work once you approve the kubelet's serving certificate; after it has "
+        "started, see: podling kubectl get csr"
+    )
 
 
 @machine.command()

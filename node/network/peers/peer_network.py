@@ -19,6 +19,8 @@ log = logging.getLogger(__name__)
 RETRY_SECONDS = 1.0
 PATIENCE = 10
 """Failed attempts to reach a peer before an Event is recorded; it may just be starting."""
+ROUTED_LABEL = "node-restriction.kubernetes.io/podling-address"
+"""The label with the address of a node that runs no Podling. Kubelets cannot set this prefix."""
 
 #: Called with reason and message of a Warning Event about this node.
 OnProblem = Callable[[str, str], None]
@@ -32,6 +34,8 @@ class Peer(NamedTuple):
     pods: IPv4Network
     created: str = ""
     """The Node's creationTimestamp."""
+    foreign: bool = False
+    """Whether an administrator has admitted it by `ROUTED_LABEL`. Only a plain route reaches it."""
 
 
 class Members(Protocol):
@@ -74,7 +78,8 @@ def read_node(node: Object) -> Peer | None:
     if address is None or pods is None:
         return None
     created = node["metadata"].get("creationTimestamp", "")
-    return Peer(meta.name(node), IPv4Address(address), IPv4Network(pods), created)
+    foreign = meta.labels(node).get(ROUTED_LABEL) == address
+    return Peer(meta.name(node), IPv4Address(address), IPv4Network(pods), created, foreign)
 
 
 def plan_peers(own: Peer, others: Iterable[Peer]) -> tuple[list[Peer], list[str]]:
@@ -150,7 +155,7 @@ class PeerNetwork:
             node
             for node in found
             if node.pods.subnet_of(self._pod_network)
-            and (node.name, str(node.address)) in self._members.nodes
+            and (node.foreign or (node.name, str(node.address)) in self._members.nodes)
         }
         own = self._own or next((node for node in nodes if node.name == self._node), None)
         if own is None or nodes == self._known:

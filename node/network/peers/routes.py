@@ -2,7 +2,8 @@
 
 Every peer starts with VXLAN. Machines that share a link may still not be able to send pod addresses
 over it, since most clouds drop them. So at first only the network address (.0) of each pod CIDR is
-routed directly, and the whole range follows once a TCP handshake between two of them succeeds.
+routed directly, and the whole range follows once a TCP handshake between two of them succeeds. A
+foreign peer has neither a tunnel nor a server for that handshake, and gets its route at once.
 
 Routes outlast the node process. Those through the machine's own links use an address of the
 router's link as their source, so the kernel removes them with that link.
@@ -61,8 +62,15 @@ class Routes:
         router = self._router
         self._neighbours = {peer: link for peer in peers if (link := self._shared_link(peer))}
         routed = [(link, peer.pods) for peer, link in self._neighbours.items()]
-        tunnelled = [peer.address for peer in peers]
-        router.put_rules(firewall.guard(router.network, router.link.index, routed, tunnelled))
+        # kube-proxy and the machine's own processes call pods from the machine's address.
+        hosts = [
+            (link, IPv4Network(p.address)) for p, link in self._neighbours.items() if p.foreign
+        ]
+        tunnelled = [peer.address for peer in peers if not peer.foreign]
+        router.put_rules(
+            firewall.guard(router.network, router.link.index, routed + hosts, tunnelled),
+            firewall.egress(router.network, [address for _, address in hosts]),
+        )
         for route in router.host.routes():
             ours = route.source == self._own.pods[1] and route.table == MAIN_TABLE
             if ours and not any(route.destination.subnet_of(peer.pods) for peer in peers):
@@ -70,6 +78,15 @@ class Routes:
                 router.inside.delete_route(Route(route.destination, self._tunnel))
 
     async def connect(self, peer: Peer) -> None:
+        if not peer.foreign:
+            await self._probe(peer)
+        elif peer in self._neighbours:
+            self._use_link(peer)
+        else:
+            raise OSError(f"it runs no Podling, so it must share a link with {self._own.address}")
+        await asyncio.sleep(RECHECK_SECONDS)
+
+    async def _probe(self, peer: Peer) -> None:
         if self._router.host.route_to(peer.pods[1]).gateway != peer.address:
             self._use_tunnel(peer)
         if peer in self._neighbours:
@@ -81,7 +98,6 @@ class Routes:
                 f"no answer from {peer.pods[1]}; if that node runs, allow UDP port "
                 f"{firewall.VXLAN_PORT} between {self._own.address} and {peer.address}"
             )
-        await asyncio.sleep(RECHECK_SECONDS)
 
     def _probed(self, _: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Switch to a direct route on an incoming probe, whose handshake proves both directions."""

@@ -149,7 +149,9 @@ class Tunnels:
         router = self._router
         if (vxlan := router.inside.find_link(routes.TUNNEL)) is not None:
             router.inside.delete_link(vxlan)
-        router.put_rules(firewall.guard(router.network, router.link.index))
+        router.put_rules(
+            firewall.guard(router.network, router.link.index), firewall.egress(router.network)
+        )
         for route in self._routes_to_peers():
             if route.gateway != router.address:
                 router.host.delete_route(route)

@@ -191,6 +191,11 @@ class Cluster(Settings):
         return (AGENT,) if self.machine else tuple(replica.name for replica in self.replicas)
 
     @property
+    def machine_dns_address(self) -> str:
+        """The address at which each of several machines has its own DNS server."""
+        return str(ipaddress.IPv4Network(self.network)[0xFE01])
+
+    @property
     def node_cidr_mask_size(self) -> int:
         """The prefix length of each node's pod range: 24, or less if `max_pods` needs more
         addresses.

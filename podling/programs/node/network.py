@@ -53,8 +53,8 @@ from podling.proxy.traffic import TrafficCounts
 
 
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
-    """Return the address for the node's DNS server, which other machines cannot reach."""
-    return str(IPv4Network(cluster.network)[0xFE01]) if cluster.machine else node.address
+    """Return the address for the node's DNS server, which only the cluster can reach."""
+    return cluster.machine_dns_address if cluster.machine else node.address
 
 
 def machine_address(cluster: Cluster) -> str:
