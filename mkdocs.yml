@@ -46,6 +46,7 @@ nav:
       - docs/guide/own-or-managed.md
       - docs/guide/operating.md
       - docs/guide/machines.md
+      - docs/guide/growing.md
       - docs/guide/access.md
       - docs/guide/security-checklist.md
   - Interfaces:

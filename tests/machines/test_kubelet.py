@@ -53,6 +53,13 @@ CONFIGURATION = {
 @pytest.fixture
 def machine(lan: Lan) -> Machine:
     """With IMAGE in its store."""
+    write_image(lan[1])
+    lan[1]("podling image load image")
+    return lan[1]
+
+
+def write_image(machine: Machine) -> None:
+    """Write IMAGE to the directory `image`."""
     applets = subprocess.check_output(["busybox", "--list"], text=True).split()
     links = {
         name: made_images.link(f"bin/{name}", "busybox") for name in applets if name != "busybox"
@@ -62,11 +69,9 @@ def machine(lan: Lan) -> Machine:
         made_images.layer({**links, "www/index.html": b"hello"}),
     ]
     made_images.write_layout(
-        lan[1].home / "image",
+        machine.home / "image",
         {IMAGE: made_images.image(layers, Cmd=["sleep", "inf"], Env=["PATH=/bin"])},
     )
-    lan[1]("podling image load image")
-    return lan[1]
 
 
 @pytest.fixture
