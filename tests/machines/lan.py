@@ -189,6 +189,20 @@ class Lan:
         self.switch.power_off()
 
 
+def until(machine: Machine, line: str, expected: str = "") -> str:
+    """Repeat a command until it succeeds and prints `expected`, and return its output."""
+    printed = ""
+
+    def succeeds() -> bool:
+        nonlocal printed
+        done = machine.run(line)
+        printed = done.stdout
+        return not done.returncode and expected in printed
+
+    eventually(succeeds, 90, lambda: f"{expected!r} from {line}\n{printed}")
+    return printed
+
+
 def join_line(printed: str) -> str:
     (line,) = re.findall(r"podling join .*", printed)
     return str(line)

@@ -4,8 +4,7 @@ import json
 
 import pytest
 
-from tests.machines.lan import Lan
-from tests.machines.test_kubelet import until
+from tests.machines.lan import Lan, until
 
 pytestmark = pytest.mark.slow
 ADD = "podling machine add-kubelet"

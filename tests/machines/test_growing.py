@@ -11,10 +11,9 @@ from podling.kube.objects.meta import Object
 from tests.docs.guide_runner import File, steps
 from tests.e2e.pki import Pki
 from tests.machines import real_node
-from tests.machines.lan import Lan, Machine
-from tests.machines.test_kubelet import CONTAINERD, IMAGE, write_image
+from tests.machines.busybox_image import CONTAINERD, IMAGE, write_image
+from tests.machines.lan import Lan, Machine, until
 from tests.referee import PROGRAMS
-from tests.waiting import eventually
 
 pytestmark = [pytest.mark.foreign("growing"), pytest.mark.timeout(1200)]
 
@@ -55,20 +54,6 @@ class Reader:
             for word, pattern in {"TOKEN": r"--token (\S+)", "CSR": r"(csr-\w+)"}.items():
                 if found := re.search(pattern, printed):
                     self._words[word] = found[1]
-
-
-def until(machine: Machine, line: str, expected: str = "") -> str:
-    """Repeat a command until it succeeds and prints `expected`, and return its output."""
-    printed = ""
-
-    def succeeds() -> bool:
-        nonlocal printed
-        done = machine.run(line)
-        printed = done.stdout
-        return not done.returncode and expected in printed
-
-    eventually(succeeds, 90, lambda: f"{expected!r} from {line}\n{printed}")
-    return printed
 
 
 def start_etcd(lan: Lan) -> None:

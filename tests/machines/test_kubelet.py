@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,8 +9,8 @@ import pytest
 import yaml
 
 from podling.kube.objects.meta import Object
+from tests.machines.busybox_image import CONTAINERD, IMAGE, write_image
 from tests.machines.lan import USER, Lan, Machine
-from tests.node.images import made_images
 from tests.waiting import eventually
 
 pytestmark = [
@@ -19,18 +18,7 @@ pytestmark = [
     pytest.mark.skipif(not shutil.which("busybox"), reason="busybox is not installed"),
 ]
 
-IMAGE = "test.local/busybox:1"
 CASES = yaml.safe_load(Path(__file__).with_name("pods.yaml").read_bytes())
-CONTAINERD = f"""
-version = 2
-root = "/mnt/containerd"
-disabled_plugins = ["io.containerd.internal.v1.opt"]
-[plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "{IMAGE}"
-restrict_oom_score_adj = true
-disable_apparmor = true
-cni = {{bin_dir = "/usr/lib/cni", conf_dir = "/mnt/cni"}}
-"""
 CNI = {
     "cniVersion": "0.4.0",
     "name": "pods",
@@ -56,22 +44,6 @@ def machine(lan: Lan) -> Machine:
     write_image(lan[1])
     lan[1]("podling image load image")
     return lan[1]
-
-
-def write_image(machine: Machine) -> None:
-    """Write IMAGE to the directory `image`."""
-    applets = subprocess.check_output(["busybox", "--list"], text=True).split()
-    links = {
-        name: made_images.link(f"bin/{name}", "busybox") for name in applets if name != "busybox"
-    }
-    layers = [
-        made_images.programs("busybox"),
-        made_images.layer({**links, "www/index.html": b"hello"}),
-    ]
-    made_images.write_layout(
-        machine.home / "image",
-        {IMAGE: made_images.image(layers, Cmd=["sleep", "inf"], Env=["PATH=/bin"])},
-    )
 
 
 @pytest.fixture
