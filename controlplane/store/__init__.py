@@ -8,7 +8,7 @@ Each layer imports only those below it:
 
 * `store_server`: the wiring of one member.
 * `etcd/`: the gRPC frontend. `messages` (our values <-> protobuf), `rpc_*`, `grpc_listener`.
-* `store`: the asynchronous facade, from decoded request to response, without the gRPC library.
+* `store`: the asynchronous facade, from decoded request to response, without any transport.
 * `housekeeping`, `authentication` (with `token_providers`), `alarms`: parts of the facade, which
   reach the replicas through `proposer`.
 * `machine/`: the replicated state. Pure: no clock, rng, sockets or asyncio.

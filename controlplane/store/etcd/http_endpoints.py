@@ -6,7 +6,7 @@
     GET /metrics    this process's Prometheus metrics
     GET /version    the etcd version that it serves
 
-etcd also serves these on its client addresses. Here those belong to the gRPC library, which serves
+etcd also serves these on its client addresses. Here those belong to the gRPC server, which serves
 nothing else, so the endpoints have addresses of their own (etcd's flag for that is
 --listen-metrics-urls, which is where kubeadm looks for them).
 """

@@ -28,7 +28,7 @@ class WatchService:
     def __init__(self, store: Store, writer: ResponseWriter, *, leader_timeout: float) -> None:
         self._store = store
         self._writer = writer
-        self._turns = Turns(asyncio.get_running_loop().time)
+        self._turns = Turns(lambda: asyncio.get_running_loop().time())
         self._leader_guard = LeaderGuard(store.members, leader_timeout)
 
     async def watch(

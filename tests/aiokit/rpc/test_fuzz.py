@@ -57,7 +57,9 @@ def test_any_bytes_are_messages_within_the_limit_or_a_status(parts, encoding) ->
     assert outcome
 
 
-@pytest.mark.parametrize("data", [b"\0\0\0\0\x65", flagged(1, gzip.compress(bytes(10_000)))])
+@pytest.mark.parametrize(
+    "data", [b"\0\0\0\0\x65", flagged(1, gzip.compress(bytes(10_000)))], ids=["plain", "compressed"]
+)
 def test_a_large_message_is_refused_before_it_takes_memory(data) -> None:
     with pytest.raises(RpcError, match="RESOURCE_EXHAUSTED"):
         messages([data])
