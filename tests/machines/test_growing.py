@@ -169,3 +169,7 @@ def test_a_cluster_grows_into_kubernetes(lan: Lan) -> None:
         assert containers(first, THEIRS) > running
         revisions = first(f"{THEIRS} get controllerrevisions,replicasets -o jsonpath={{..uid}}")
         assert set(revisions.split()) <= before.keys(), "a rollout has begun"
+
+        first(f"{THEIRS} set env deploy/old --from secret/password")
+        first(f"{THEIRS} rollout status deploy/old --timeout 120s")
+        until(first, f"{THEIRS} exec deploy/old -- env", "swordfish")

@@ -5,12 +5,13 @@ individually by name, so it would need one connection for each. Upstream solves 
 Podling with gRPC: each watch is a separate call, authorized like any other request.
 
 gRPC does not tell which replica a call goes to. So while `podling chaos` has a link fault in force,
-everything takes the HTTP transport, which obeys it.
+everything takes the HTTP transport, which obeys it. So it does if a real kube-apiserver has taken
+the place of the replicas.
 """
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
 import grpc
@@ -81,8 +82,17 @@ class SharedWatches(Client):
     ) -> None:
         """The arguments are those of `Client`, plus `channel`, which the caller must close."""
         super().__init__(transport, user_agent=user_agent, request_timeout=request_timeout)
+        self._channel = channel
         self._objects = ObjectsStub(channel)
         self._links = links
+
+    async def _needs_http(self) -> bool:
+        if self._links.rules:
+            return True
+        if self._channel.get_state() is not grpc.ChannelConnectivity.TRANSIENT_FAILURE:
+            return False
+        # A replica that has merely restarted must not get a connection for each watch.
+        return b"+podling" not in (await self.raw("GET", "/version")).body
 
     async def pages(
         self,
@@ -94,7 +104,7 @@ class SharedWatches(Client):
         limit: int = 0,
         resource_version: str = "",
     ) -> AsyncGenerator[ObjectList, None]:
-        if self._links.rules:
+        if await self._needs_http():
             pages = super().pages(
                 kind,
                 namespace,
@@ -125,7 +135,8 @@ class SharedWatches(Client):
                 return
             request.continue_token, request.resource_version = answer.continue_token, ""
 
-    def watch(
+    @asynccontextmanager
+    async def watch(
         self,
         kind: Kind,
         namespace: str = "",
@@ -135,9 +146,9 @@ class SharedWatches(Client):
         field_selector: str = "",
         timeout_seconds: int = 0,
         bookmarks: bool = True,
-    ) -> AbstractAsyncContextManager[AsyncIterator[WatchEvent]]:
-        if self._links.rules:
-            return super().watch(
+    ) -> AsyncIterator[AsyncIterator[WatchEvent]]:
+        if await self._needs_http():
+            async with super().watch(
                 kind,
                 namespace,
                 resource_version=resource_version,
@@ -145,7 +156,9 @@ class SharedWatches(Client):
                 field_selector=field_selector,
                 timeout_seconds=timeout_seconds,
                 bookmarks=bookmarks,
-            )
+            ) as events:
+                yield events
+            return
         request = pb.WatchRequest(
             kind=pb.Kind(api_version=kind.api_version, kind=kind.kind),
             namespace=namespace,
@@ -155,10 +168,6 @@ class SharedWatches(Client):
             bookmarks=bookmarks,
             timeout_seconds=timeout_seconds,
         )
-        return self._open(request)
-
-    @asynccontextmanager
-    async def _open(self, request: pb.WatchRequest) -> AsyncIterator[AsyncIterator[WatchEvent]]:
         call = self._objects.Watch(request)
         try:
             async with asyncio.timeout(OPEN_SECONDS):

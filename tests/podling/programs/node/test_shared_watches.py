@@ -17,7 +17,7 @@ from podling.controlplane.apiserver.frontends.grpc.server import (
 from podling.controlplane.apiserver.frontends.http_server import TlsFiles
 from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
 from podling.kube import kinds
-from podling.kube.client.transport import TransportError
+from podling.kube.client.transport import HttpResponse, TransportError
 from podling.kube.objects import errors
 from podling.programs.node.shared_watches import SharedWatches
 from tests.controlplane.apiserver.api import ADMIN, PATIENCE, Api, config_map, running_api
@@ -47,13 +47,28 @@ async def server(api: Api, tmp_path: Path) -> AsyncIterator[GrpcServer]:
     await server.stop()
 
 
+class Replaceable(InProcessTransport):
+    """A server that can turn into kube-apiserver, as far as its version tells."""
+
+    is_upstream = False
+
+    async def request(self, request, *, timeout):
+        if self.is_upstream and request.path == "/version":
+            return HttpResponse(200, {}, b'{"gitVersion": "v1.34.3"}')
+        return await super().request(request, timeout=timeout)
+
+
 @pytest.fixture
-async def node(api: Api, server: GrpcServer, tmp_path: Path) -> AsyncIterator[SharedWatches]:
+def transport(api: Api) -> Replaceable:
+    return Replaceable(api.core.handler.handle, ADMIN)
+
+
+@pytest.fixture
+async def node(transport, server: GrpcServer, tmp_path: Path) -> AsyncIterator[SharedWatches]:
     """As the agent of node-1."""
     files = ("ca.crt", "kubelet.key", "kubelet.crt")
     tls = grpc.ssl_channel_credentials(*((tmp_path / name).read_bytes() for name in files))
     async with grpc.aio.secure_channel(f"{HOST}:{server.port}", tls) as channel:
-        transport = InProcessTransport(api.core.handler.handle, ADMIN)
         yield SharedWatches(transport, channel, user_agent="test", request_timeout=PATIENCE)
 
 
@@ -118,3 +133,17 @@ async def test_a_server_that_goes_breaks_its_watches(
         await server.stop()
         with pytest.raises(TransportError):
             await anext(events)
+
+
+async def test_only_a_server_without_grpc_is_watched_over_http(api, server, transport, node):
+    revision = await mount(api, "mine")
+    await server.stop()
+    for _ in range(3):
+        with pytest.raises(TransportError):
+            await node.list(kinds.CONFIG_MAP, "default", field_selector="metadata.name=mine")
+
+    transport.is_upstream = True
+    assert (await node.list(kinds.CONFIG_MAP, "default", field_selector="metadata.name=mine")).items
+    async with node.watch(kinds.CONFIG_MAP, "default", resource_version=revision) as events:
+        await api.patch(f"{CONFIG_MAPS}/mine", {"data": {"new": "value"}})
+        assert (await anext(events)).object["data"] == {"new": "value"}
