@@ -108,17 +108,17 @@ def keep_a_configuration_that_is_overwritten(patch: pytest.MonkeyPatch) -> None:
 FIRST_SEEDS = {
     commit_without_quorum: 0,
     count_learners: 290,
-    decide_by_the_new_voters_alone: 250,
+    decide_by_the_new_voters_alone: 1320,
     vote_twice: 0,
-    forget_the_vote_in_a_crash: 2250,
+    forget_the_vote_in_a_crash: 1780,
     vote_for_short_logs: 0,
     answer_before_the_disk: 0,
-    read_without_quorum: 120,
+    read_without_quorum: 680,
     read_before_committing_in_the_term: 0,
     two_changes_at_once: 80,
     keep_a_configuration_that_is_overwritten: 0,
 }
-"""Where to begin, to keep the test short; a thousand seeds in a row find each."""
+"""Where to begin, to keep the test short; a few thousand seeds in a row find each."""
 
 
 @pytest.mark.slow

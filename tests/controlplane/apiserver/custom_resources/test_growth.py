@@ -105,10 +105,14 @@ async def test_a_deleted_definition_is_freed_without_the_cycle_collector():
             before = alive()
             for number in range(10):
                 await come_and_go(world, widget(number, 1000))
-            grown = alive() - before
+
+            async def freed():
+                return max((alive() - before).values(), default=0) < 5
+
+            # The last kind is still served for a moment after its definition has gone.
+            await world.until("what the kinds needed is freed", freed)
         finally:
             gc.enable()
-    assert {name: count for name, count in grown.items() if count >= 5} == {}
 
 
 async def is_served(world, kind):
