@@ -42,11 +42,11 @@ printf '[Service]\\nBusName=org.freedesktop.login1\\nExecStart={SYSTEMD}-logind\
 mount --bind /run/units /lib/systemd/system
 cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /run/dev
 mount --bind /run/dev /dev
-mount --bind {HOME}/var /var
-ln -sfn /run /var/run
-# The checkout stays visible even if it is below /tmp.
+# The checkout stays visible even if it is below /tmp or /var.
 mkdir /run/checkout
 mount --bind -o ro {CHECKOUT} /run/checkout
+mount --bind {HOME}/var /var
+ln -sfn /run /var/run
 for empty in /tmp /lib/systemd/*-generators; do mount -t tmpfs none $empty; done
 mkdir -p {CHECKOUT}
 mount --bind /run/checkout {CHECKOUT}
