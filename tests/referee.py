@@ -35,8 +35,11 @@ class Referee:
 
 
 @contextlib.contextmanager
-def running_referee(folder: Path, *flags: str) -> Iterator[Referee]:
-    """Run the server with more `flags`; its data and logs go to the existing `folder`."""
+def running_referee(folder: Path, *flags: str, store_urls: str = "") -> Iterator[Referee]:
+    """Run the server with more `flags`; its data and logs go to the existing `folder`.
+
+    With `store_urls`, it uses that store, and no etcd is started.
+    """
     certificates = Certificates(folder)
     port, store_port, peer_port = free_ports(3)
     store, key = f"http://{HOST}:{store_port}", certificates.path("server.key")
@@ -48,7 +51,7 @@ def running_referee(folder: Path, *flags: str) -> Iterator[Referee]:
             f"--listen-peer-urls=http://{HOST}:{peer_port}",
         ],
         "kube-apiserver": [
-            f"--etcd-servers={store}",
+            f"--etcd-servers={store_urls or store}",
             f"--bind-address={HOST}",
             f"--advertise-address={HOST}",
             f"--secure-port={port}",
@@ -65,6 +68,8 @@ def running_referee(folder: Path, *flags: str) -> Iterator[Referee]:
             *flags,
         ],
     }
+    if store_urls:
+        del commands["etcd"]
     with contextlib.ExitStack() as stack:
         processes = []
         for name, arguments in commands.items():

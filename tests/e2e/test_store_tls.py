@@ -53,6 +53,22 @@ def test_members_and_clients_show_certificates(
 
 
 @pytest.mark.slow
+def test_the_debug_log_says_why_a_handshake_has_failed(tmp_path: Path, pki: Pki) -> None:
+    with StoreCluster(tmp_path, 1, "https") as cluster:
+        cluster.flags = (*pki.flags("", "server"), *pki.flags("peer-", "member"))
+        cluster.flags += ("--client-cert-auth", "--log-level=debug")
+        cluster.client_flags = pki.client_flags("client")
+        (member,) = cluster.start().members
+
+        cluster.client_flags = (f"--cacert={pki.authority}",)
+        cluster.etcdctl("get", "a", *SOON, fails=True)
+
+        reason = "did not return a certificate"
+        wait_for(lambda: reason in member.said(), 30, lambda: f"the reason:\n{member.said()}")
+        assert all("127.0.0.1" in line for line in member.said().splitlines() if reason in line)
+
+
+@pytest.mark.slow
 def test_a_member_joins_by_its_certificate_only(
     three: StoreCluster, pki: Pki, tmp_path: Path
 ) -> None:

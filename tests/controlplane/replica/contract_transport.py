@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 
@@ -158,9 +158,14 @@ class TransportContract:
         with pytest.raises(QueryFailed, match="no link to that member"):
             await one.query(3, b"name", 10)
 
-    async def test_sending_to_an_unknown_peer_does_no_harm(self, one: Transport) -> None:
-        await one.start(Recorder())
-        one.send([append(1)])
+    async def test_a_message_to_an_unknown_peer_is_dropped_alone(
+        self, one: Transport, two: Transport
+    ) -> None:
+        _, second = await self.started(one, two)
+        one.send([append(1), replace(append(2), to=3), append(3)])
+        await until(lambda: append(3) in second.messages, "the last has arrived")
+
+        assert second.messages == [append(1), append(3)]
 
     async def test_a_snapshot_is_streamed(self, one: Transport, two: Transport) -> None:
         first, second = await self.started(one, two)
