@@ -1,5 +1,6 @@
 """Keys go into a real etcd, and come out again."""
 
+import json
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
@@ -52,6 +53,20 @@ async def test_a_restore_replaces_an_unfinished_one_and_stops_it(
     assert {kv.key: kv.value for kv in found.records} == values
     assert all(kv.mod_revision > 9 and found.leases[kv.lease] > 3000 for kv in found.records)
     assert (await etcd.get(b"/other")).kv
+
+
+async def test_an_etcd_that_was_reserved_in_format_1_can_be_restored_into(
+    config: EtcdConfig, etcd: EtcdStorage
+) -> None:
+    fixture = Path(__file__).parents[3] / "releases/formats/etcd-reservation-1.json"
+    for key, value in json.loads(fixture.read_text()).items():
+        await etcd.put(key.encode(), value.encode(), expected_revision=0)
+    keys = CurrentKeys(9, [KeyValue(b"/registry/new", b"", 2, 9, 1, 0)], {})
+
+    await etcd_transfer.write(config, keys, await etcd_transfer.reserve(config, keys, 1), print)
+
+    found = await etcd.list(b"/registry/", b"/registry0")
+    assert [kv.key for kv in found.kvs] == [b"/registry/new"]
 
 
 async def test_an_unfit_etcd_is_left_unchanged(config: EtcdConfig, etcd: EtcdStorage) -> None:
