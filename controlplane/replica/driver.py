@@ -47,6 +47,8 @@ log = logging.getLogger(__name__)
 
 READ_RETRY = 0.5
 """Seconds after which a read that the leader has not answered is retried, as in etcd."""
+PATIENT_BATCH = 8
+"""The number of patient proposals that are written without waiting for the tick."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +105,7 @@ class Driver:
     out each Ready once, and going on without part of one would make this replica diverge.
 
     A patient proposal waits for the leader's next tick, so that writes which are not urgent share
-    one disk sync and one round of messages.
+    one disk sync and one round of messages. Once `PATIENT_BATCH` wait, more would save little.
     """
 
     def __init__(
@@ -136,10 +138,8 @@ class Driver:
         self._notices = CommitNotices(self._loop, self.wake)
         self._patient: list[ProposeRequest] = []
         """Proposals forwarded by followers that may wait for this leader's next heartbeat."""
-        self._on_beat = False
-        """Whether a heartbeat is about to be sent, so that the proposals waiting for it go
-        along.
-        """
+        self._releasing = False
+        """Whether the next submission includes the patient proposals."""
         self.growth = LogGrowth(config)
         self.stalled = False
         """Whether a disk write has been unfinished for as long as an election takes."""
@@ -197,9 +197,19 @@ class Driver:
         if self._tick_core() or waiting:
             self.wake()
         if self._patient or proposals.waiting:
-            self._on_beat = True
-            patient, self._patient = self._patient, []
-            self._step(patient)
+            self._release_patient()
+
+    def _holds_full_batch(self) -> bool:
+        held = self._proposals.queued
+        for forwarded in self._patient:
+            held += len(forwarded.commands)
+        return held >= PATIENT_BATCH and self._waits(patient=self._proposals.patient)
+
+    def _release_patient(self) -> None:
+        """Schedule a flush that includes the patient proposals."""
+        self._releasing = True
+        patient, self._patient = self._patient, []
+        self._step(patient)
 
     def _tick_core(self) -> bool:
         """Tick the Raft core, and return whether that produced any work.
@@ -249,7 +259,7 @@ class Driver:
         """Whether these proposals should be held until the next heartbeat, which only the leader
         does.
         """
-        return patient and not self._on_beat and self._node.role is Role.LEADER
+        return patient and not self._releasing and self._node.role is Role.LEADER
 
     def persisted(self, readies: Sequence[Ready]) -> None:
         """Report that these Readies are on disk, and send the messages that waited for that."""
@@ -271,6 +281,10 @@ class Driver:
         if self.stopped:
             return
         try:
+            # Refused proposals stay queued, and would be released again and again.
+            if self._holds_full_batch() and not self._refused:
+                self._release_patient()
+                return
             self._submit()
             ready = self._node.ready(hold_commit=self._notices.held)
             if ready is not None:
@@ -287,8 +301,8 @@ class Driver:
             patient = proposals.patient
             if self._waits(patient=patient):
                 break
-            # After a tick everything goes out. Otherwise a short wait may gather a larger batch.
-            if not self._on_beat and self._batcher.hold(
+            # A release sends everything. Otherwise a short wait may gather a larger batch.
+            if not self._releasing and self._batcher.hold(
                 proposals.queued, in_flight=proposals.in_flight
             ):
                 break
@@ -306,7 +320,7 @@ class Driver:
                 self._batcher.submitted(len(batch))
                 if to.first_index:
                     self._notices.proposed()
-        self._on_beat = False
+        self._releasing = False
         self._submit_change()
         request = reads.next_request(self._loop.time())
         if request and not self._node.read_index(request):

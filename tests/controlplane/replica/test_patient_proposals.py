@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
+import pytest
+
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.raft.messages import AppendRequest, Heartbeat, Message
 from podling.simulate.store.network import MemoryNetwork
@@ -55,6 +57,28 @@ async def test_a_proposal_that_cannot_wait_takes_the_others_along(tmp_path: Path
         await patient
 
 
+@pytest.mark.parametrize("forwarded", [0, 3, 8])
+async def test_eight_proposals_do_not_wait_for_a_heartbeat(tmp_path: Path, forwarded: int) -> None:
+    settings = {"heartbeat_interval": 1.0, "election_timeout": 100.0}
+    async with memory_group(tmp_path, **settings) as (group, network):
+        leader = await group.leader()
+        follower = next(each for each in group.replicas.values() if each is not leader)
+        proposers = [follower] * forwarded + [leader] * (8 - forwarded)
+        await asyncio.gather(*(each.propose(b"begin") for each in group.replicas.values()))
+        found = sent_with_entries(network)
+
+        for _ in range(5):  # A batch may meet a heartbeat by chance.
+            await asyncio.gather(*(each.propose(b"renewal", patient=True) for each in proposers))
+
+        assert sum(Heartbeat in map(type, messages) for messages in found) < len(found) / 2
+
+
 async def test_a_single_member_does_not_wait_for_ever(tmp_path: Path) -> None:
     async with memory_group(tmp_path, size=1) as (group, _):
-        await (await group.leader()).propose(b"patient", patient=True)
+        leader = await group.leader()
+        await leader.propose(b"begin")
+        before = leader.applied_index
+
+        await leader.propose(b"patient", patient=True)
+
+        assert leader.applied_index > before
