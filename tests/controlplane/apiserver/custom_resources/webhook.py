@@ -1,7 +1,6 @@
 """A conversion webhook on a real TLS socket: `hostPort: a:1` in v1 is host and port in v2."""
 
 import base64
-import ssl
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -13,6 +12,7 @@ from podling.cluster.identity.certificates import Subject
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.custom_resources.definitions import definition, version
 from tests.controlplane.apiserver.server import HOST, Certificates
+from tests.controlplane.apiserver.webhook_site import serving
 
 
 class Webhook:
@@ -77,19 +77,11 @@ async def running_webhook(
     certificates = Certificates(folder)
     if subject is not None:
         certificates.issue("server", subject)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificates.path("server.crt"), certificates.path("server.key"))
     webhook = Webhook("", base64.b64encode(certificates.path("ca.crt").read_bytes()).decode())
     webhook.convert = convert
     app = web.Application()
     app.router.add_post("/convert", webhook.answer)
-    runner = web.AppRunner(app)
-    await runner.setup()
-    try:
-        site = web.TCPSite(runner, HOST, 0, ssl_context=context)
-        await site.start()
-        webhook.port = runner.addresses[0][1]
+    async with serving(app, certificates) as port:
+        webhook.port = port
         webhook.client_config["url"] = f"https://{HOST}:{webhook.port}/convert"
         yield webhook
-    finally:
-        await runner.cleanup()

@@ -2,7 +2,6 @@
 
 import base64
 import inspect
-import ssl
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -15,6 +14,7 @@ from podling.cluster.identity.certificates import Subject
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import Api
 from tests.controlplane.apiserver.server import HOST, Certificates
+from tests.controlplane.apiserver.webhook_site import serving
 
 GROUP = "/apis/admissionregistration.k8s.io/v1"
 ALLOWED: Object = {"allowed": True}
@@ -86,19 +86,12 @@ async def running_hooks(folder: Path) -> AsyncIterator[Hooks]:
     certificates.issue(
         "server", Subject("hook", host_names=("hook.default.svc",), addresses=(HOST,))
     )
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificates.path("server.crt"), certificates.path("server.key"))
     hooks = Hooks(base64.b64encode(certificates.path("ca.crt").read_bytes()).decode())
     app = web.Application()
     app.router.add_post("/{number}", hooks.answer)
-    runner = web.AppRunner(app, handler_cancellation=True, access_log=None)
-    await runner.setup()
-    try:
-        await web.TCPSite(runner, HOST, 0, ssl_context=context).start()
-        hooks.port = runner.addresses[0][1]
+    async with serving(app, certificates) as port:
+        hooks.port = port
         yield hooks
-    finally:
-        await runner.cleanup()
 
 
 async def register(api: Api, phase: str, *webhooks: Object, name: str = "hooks") -> None:
