@@ -32,13 +32,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from podling.aiokit import portable, user_paths
-from podling.cluster.config.host_names import is_node_process
+from podling.cluster import ownership
 from podling.cluster.errors import LauncherError
 from podling.compat import old_names
 
 SOCKET_PATH_MAX = 103
 """The maximum length of a Unix socket's path in bytes on macOS. Linux allows four more."""
-FOLDERS = ("pki", "data", "logs", "run")
+FOLDERS = ownership.FOLDERS
 LAUNCHER = "launcher"
 """The name of the `busy` lock that a command holds while it starts or stops processes."""
 RESTORING = "restoring"
@@ -234,8 +234,7 @@ class Layout:
 
     def has_traces(self) -> bool:
         """Return whether a cluster is or was here, even if it was copied or removed in part."""
-        has_mounts = any(is_node_process(each.parent.name) for each in self.kubelet_directories())
-        return (self.root / "run").exists() or self._is_cluster() or has_mounts
+        return ownership.is_cluster(self.root) or ownership.has_only_leftovers(self.root)
 
     def has_data(self) -> bool:
         """Return whether a replica or a node has data here. Volumes do not count."""
@@ -246,12 +245,13 @@ class Layout:
         if self.root.exists() and not self.root.is_dir():
             raise DirectoryError(f"{self.root} is a file; a cluster needs a directory of its own")
         try:
-            self._check_no_foreign_files()
+            self.check_no_foreign_files()
             if not any_owner:
                 self.check_owner()
             for folder in (self.root, *(self.root / name for name in FOLDERS)):
                 folder.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _check_usable(folder)
+            ownership.mark(self.root)
         except OSError as error:
             raise DirectoryError(f"cannot make {error.filename}: {error.strerror}") from error
 
@@ -284,38 +284,12 @@ class Layout:
         except OSError:
             return os.geteuid()
 
-    def _check_no_foreign_files(self) -> None:
-        """Refuse a directory with other files in `data` or `logs`, which `down --purge` would
-        remove.
-        """
-        is_store = (self.image_store / ".fetching").exists()
-        names = FOLDERS if is_store else (*FOLDERS, self.image_store.name)
-        found = (path for name in names for path in self.root.glob(f"{name}/*"))
-        # Another `up` or `down` may be at work, so the file is looked for before and after.
-        with contextlib.suppress(FileNotFoundError):
-            path = next((path for path in found if not self._may_remain(path)), None)
-            if path and not self._is_cluster() and os.path.lexists(path):
-                raise DirectoryError(
-                    f"{self.root} has files that are not a cluster's, such as {path}: "
-                    "use another --dir"
-                )
-
-    def _may_remain(self, path: Path) -> bool:
-        """Return whether the path can be left over from `--keep-volumes`, or from a mounted
-        volume.
-        """
-        is_node = path.match("data/*") and is_node_process(path.name) and path.is_dir()
-        return path == self.volumes or (is_node and os.listdir(path) in ([], ["kubelet"]))
-
-    def _is_cluster(self) -> bool:
-        """Return whether this is a cluster's directory, even one that is half created or half
-        purged.
-        """
-        return (
-            all((self.root / name).is_dir() for name in FOLDERS)
-            or self.busy(LAUNCHER).exists()
-            or (self.cluster_file.exists() and self.certificate("ca").exists())
-        )
+    def check_no_foreign_files(self) -> None:
+        """Raise DirectoryError if `down --purge` would remove a file that is not a cluster's."""
+        if path := ownership.foreign_file(self.root):
+            raise DirectoryError(
+                f"{self.root} has files that are not a cluster's, such as {path}: use another --dir"
+            )
 
 
 def _owner(path: Path) -> int | None:

@@ -15,7 +15,7 @@ from typing import Any, BinaryIO
 
 import podling
 from podling.aiokit import pidfds
-from podling.cluster import cluster_spec, reconfiguration
+from podling.cluster import cluster_spec, ownership, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import in_memory
 from podling.cluster.config.host_names import is_node_process
@@ -211,6 +211,8 @@ class LocalCluster:
         grace periods.
         """
         if not self._end_strays() and not self.layout.has_traces():
+            if (self.layout.root / "run").exists():  # It looks like a cluster, so say why not.
+                self.layout.check_no_foreign_files()
             return False
         FaultBoard(self.layout).clear()  # first, so that the pods can stop gracefully
         graceful = not purge or keep_volumes or grace_period is not None
@@ -245,8 +247,7 @@ class LocalCluster:
             self._say(f"files of the cluster were removed while it was running: ending {names}")
             strays.end(found)
             # Whatever is left in the directory is known to be the cluster's.
-            self.layout.busy(LAUNCHER).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self.layout.busy(LAUNCHER).touch(mode=0o600)
+            ownership.mark(self.layout.root)
         return bool(found)
 
     def restart(self, timeout: float, *, pods: bool, new_code: bool) -> None:

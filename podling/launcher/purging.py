@@ -1,15 +1,16 @@
 """Removes the files of a cluster that has stopped, including those of its subordinate IDs."""
 
 import contextlib
+import os
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
 from podling.aiokit.durable_files import UNFINISHED
 from podling.aiokit.file_trees import remove_tree
+from podling.cluster import ownership
 from podling.cluster.errors import LauncherError
-from podling.cluster.layout import RESTORING, Layout
-from podling.cluster.state import clock_file
+from podling.cluster.layout import Layout
 from podling.cluster.user_ids import user_namespace
 from podling.node.kubelet.volumes import node_mounts
 
@@ -29,25 +30,34 @@ def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> 
     """Remove all that is the cluster's, and say what has to stay."""
     root = layout.root
     data = set(root.glob("data/*")) - {layout.volumes} if keep_volumes else {root / "data"}
-    needs_ids = keep_volumes
+    is_complete = True
     # The keys come last: a store that outlived them could never be opened again.
     for folder in (*data, root / "images", root / "logs", root / "pki"):
         if reason := _remove(layout, folder):
             say(f"kept in {folder}: {reason}")
-            needs_ids = True
-    files = [layout.kubeconfig, layout.images, layout.roster]
-    files += [root / clock_file.NAME, root / RESTORING]
-    files += [layout.backup_schedule, layout.service, layout.service_environment]
-    files += [layout.cluster_file, *(() if needs_ids else [layout.user_ids])]
-    for file in (*files, *root.glob(f".*{UNFINISHED}")):
-        file.unlink(missing_ok=True)
+            is_complete = False
+    _remove_files(layout, keep_ids=keep_volumes or not is_complete)
+    if not is_complete:
+        return  # The mark stays, so that another purge can finish.
     # Last and in one step, because the lock is there, and another `up` may be waiting for it.
-    removed = root / "removed"
+    removed = root / f".podling-removed-{os.getpid()}"
     remove_tree(removed)
     (root / "run").rename(removed)
     remove_tree(removed)
     with contextlib.suppress(OSError):  # It may hold the user's own files.
         root.rmdir()
+
+
+def _remove_files(layout: Layout, *, keep_ids: bool) -> None:
+    files = [layout.root / name for name in ownership.FILES]
+    if not (layout.root / ownership.SUPPLIED_IMAGES).exists():
+        files.append(layout.images)
+    if keep_ids:
+        files.remove(layout.user_ids)
+    for file in files:
+        for path in (file, *layout.root.glob(f".{file.name}.????????{UNFINISHED}")):
+            if not path.is_dir():
+                path.unlink(missing_ok=True)
 
 
 def _remove(layout: Layout, folder: Path) -> str:

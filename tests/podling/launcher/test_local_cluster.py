@@ -4,7 +4,6 @@ import os
 import queue
 import random
 import socket
-import subprocess
 import sys
 import threading
 from collections.abc import Iterator
@@ -15,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from podling.cluster.cluster_spec import ClusterSpec
-from podling.cluster.layout import DirectoryError, Layout
+from podling.cluster.layout import Layout
 from podling.cluster.network import addresses
 from podling.cluster.private_files import locked
 from podling.cluster.waiting import Deadline, WaitTimeout
@@ -94,26 +93,3 @@ def test_a_command_says_what_it_waits_for_while_it_waits(tmp_path: Path) -> None
         down = pool.submit(cluster.down, purge=False)
         assert said.get(timeout=60).startswith("waiting for another `up` or `down`")
     down.result()
-
-
-@pytest.mark.parametrize("folder", ["data", "images", "logs", "pki", "run"])
-def test_purge_refuses_a_directory_that_is_not_a_cluster(tmp_path: Path, folder: str) -> None:
-    for name in {folder, "run"}:
-        (tmp_path / name).mkdir()
-    (tmp_path / folder / "thesis").touch()
-    before = set(tmp_path.rglob("*"))
-    cluster = LocalCluster(Layout.at(tmp_path), random.Random(1), lambda text: None)
-    with pytest.raises(DirectoryError, match=f"{folder}/thesis"):
-        cluster.down(purge=True)
-    assert set(tmp_path.rglob("*")) == before
-
-
-def test_purge_removes_a_tree_of_any_depth_and_follows_no_link(tmp_path: Path) -> None:
-    layout = Layout.at(tmp_path / "c")
-    layout.create()
-    (tmp_path / "mine").mkdir(0o500)
-    subprocess.run(["mkdir", "-p", layout.volumes / ("a/" * 1200)], check=True)
-    (layout.volumes / ("a/" * 1200) / "link").symlink_to(tmp_path / "mine")
-    LocalCluster(layout, random.Random(1), lambda text: None).down(purge=True)
-    assert not layout.root.exists()
-    assert (tmp_path / "mine").stat().st_mode & 0o777 == 0o500

@@ -36,6 +36,7 @@ def test_a_purge_unmounts_what_is_the_kubelets_and_keeps_other_mounts(machine, d
     assert "kept in" in Shell(layout.root)("down", "--purge", *options)
     assert points(layout.root) == kept
     assert not (layout.root / "data/node-1").exists()
+    assert "kept in" in Shell(layout.root)("down", "--purge"), "another purge tries again"
 
 
 @pytest.mark.slow
