@@ -10,7 +10,7 @@ from click.core import ParameterSource
 from podling.admin.backups import archive, passphrases, schedule
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import Administration
-from podling.aiokit import durable_files
+from podling.aiokit import durable_files, output_files
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.launching import local_cluster
 from podling.cli.options import directory, duration
@@ -109,7 +109,7 @@ def _follow(layout: Layout, planned: Schedule) -> None:
 def _save(layout: Layout, path: Path, secret: str, planned: Schedule | None = None) -> None:
     passphrase = passphrases.read_file(Path(secret)) if secret else b""
     archive.save(layout, path, say, planned, progress, passphrase)
-    click.echo(f"saved {path}")
+    click.echo(f"saved {path}", err=output_files.is_standard_output(path))
 
 
 @click.command()

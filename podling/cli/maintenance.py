@@ -59,7 +59,7 @@ def install(layout: Layout, unit: str) -> None:
     _check_unit(layout, unit, path)
     durable_files.make_folder(path.parent)
     supervision.save_private_environment(layout)
-    durable_files.write(path, os.fsencode(supervision.unit(layout, user=user)), 0o644)
+    durable_files.write(path.resolve(), os.fsencode(supervision.unit(layout, user=user)), 0o644)
     click.echo(f"wrote {path}")
     if not SYSTEMD_RUNS.is_dir():
         command = shlex.join(supervision.command(layout, "supervise"))
@@ -85,6 +85,8 @@ def _check_unit(layout: Layout, name: str, path: Path) -> None:
     """Refuse an invalid unit name, or one that belongs to another cluster that still exists."""
     if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
         raise click.ClickException(f"--unit takes letters, digits and dashes, not {name!r}")
+    if path.exists() and not path.is_file():
+        raise click.ClickException(f"{path.name} is masked: unmask it, or choose another --unit")
     if path.exists() and path.read_bytes().strip(b"\0"):  # A power cut may have emptied it.
         owner = supervision.cluster_of(path) or path
         if owner.exists() and not owner.samefile(layout.cluster_file):

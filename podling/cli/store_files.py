@@ -4,6 +4,8 @@ They work on a member's files, by means of `podling.controlplane.store.offline`.
 """
 
 import json
+import shutil
+import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,6 +15,7 @@ import click
 
 from podling.admin.backups import snapshot_download
 from podling.admin.backups.snapshot_download import Endpoint
+from podling.aiokit import output_files
 from podling.cli.value_types import Timeout, UserPath
 from podling.cluster.config import etcd_urls
 from podling.cluster.errors import LauncherError
@@ -140,10 +143,19 @@ def snapshot() -> None:
 )
 def save(file: Path, endpoints: str, command_timeout: float, **access: Any) -> None:
     """Save a snapshot of a running member to FILE."""
-    with _told():
+    # The default place for temporary files may be too small for a snapshot.
+    beside = file.resolve().parent if output_files.is_replaceable(file) else None
+    with _told(), tempfile.TemporaryDirectory(prefix=".podling-", dir=beside) as scratch:
         endpoint = _endpoint(endpoints, **access)
-        size = snapshot_download.save(OsDisk(), endpoint, file, command_timeout)
-    click.echo(f"Snapshot saved at {file} ({_bytes(size)})")
+        draft = Path(scratch, file.name)
+        size = snapshot_download.save(OsDisk(), endpoint, draft, command_timeout)
+        if beside:
+            OsDisk().rename(draft, file.resolve())
+        else:
+            with draft.open("rb") as source, output_files.writing(file) as target:
+                shutil.copyfileobj(source, target)
+    message = f"Snapshot saved at {file} ({_bytes(size)})"
+    click.echo(message, err=output_files.is_standard_output(file))
 
 
 def _endpoint(
@@ -253,9 +265,10 @@ def restore_command(
     with _told():
         cluster = etcd_urls.parse_cluster("initial-cluster", initial_cluster)
         peers = etcd_urls.parse("initial-advertise-peer-urls", initial_advertise_peer_urls)
+        data_dir = data_dir or Path(f"{name}.podling")
         request = RestoreRequest(
             snapshot=file,
-            data_dir=data_dir or Path(f"{name}.podling"),
+            data_dir=data_dir.resolve() if data_dir.is_symlink() else data_dir,
             name=name,
             cluster={member: [url.text for url in urls] for member, urls in cluster.items()},
             token=options["initial_cluster_token"],

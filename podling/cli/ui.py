@@ -12,7 +12,7 @@ from pathlib import Path
 
 import click
 
-from podling.aiokit import components
+from podling.aiokit import components, output_files
 from podling.cli.options import directory
 from podling.cli.value_types import UserPath
 from podling.cluster.layout import Layout
@@ -86,7 +86,7 @@ def _export(config: Kubeconfig, layout: Layout | None, target: Path) -> None:
     message = f"wrote {written} writes to {target}"
     if left_out:
         message += f"; {left_out} did not fit"
-    click.echo(message)
+    click.echo(message, err=output_files.is_standard_output(target))
 
 
 async def _serve(

@@ -10,9 +10,9 @@ from typing import Final
 
 import orjson
 
+from podling.aiokit import output_files
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.private_files import write_private
 from podling.kube.client.client import Client
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.kube.client.transport import TransportError
@@ -44,7 +44,8 @@ async def write(
         await _read_writes(follower, clients)
         await asyncio.gather(*(_read_writers(follower, client) for client in clients))
     data = content(follower, title)
-    write_private(path, document(data))
+    with output_files.writing(path) as file:
+        file.write(document(data))
     return len(data["rows"]), data["leftOut"]
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from prometheus_client import Counter
 
+from podling.aiokit import output_files
 from podling.aiokit.clock import WallClock
 
 log = logging.getLogger(__name__)
@@ -81,7 +82,8 @@ class LogFile:
             return
         size = path.stat().st_size if path.is_file() else 0
         if size and 0 < limit < size + needed:
-            self._rotate(path)
+            if output_files.is_replaceable(path):
+                self._rotate(path.resolve())
             size = 0
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
         self._descriptor, self._size = os.open(path, flags, 0o600), size

@@ -17,7 +17,7 @@ from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from podling.controlplane.store.offline import saved_snapshot
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.wal import snapshot_file
-from podling.controlplane.wal.data_dir import RESTORED_INDEX, DataDir
+from podling.controlplane.wal.data_dir import IDENTITY, RESTORED_INDEX, DataDir
 from podling.controlplane.wal.disk import Disk
 from podling.controlplane.wal.part_file import PART_SUFFIX
 from podling.controlplane.wal.segments import Identity
@@ -115,6 +115,9 @@ def _state(disk: Disk, request: RestoreRequest) -> StoreStateMachine:
 
 def _clear(disk: Disk, part: Path) -> None:
     """Remove whatever an interrupted restore left behind."""
+    own = {"wal", "snapshots", "lock", IDENTITY, IDENTITY + PART_SUFFIX}
+    if disk.exists(part) and not own.issuperset(disk.list_files(part)):
+        raise OfflineError(f"{part} has files that no restore has left; name another directory")
     for directory in (part, part / "wal", part / "snapshots"):
         if not disk.exists(directory):
             continue

@@ -38,8 +38,8 @@ from podling.admin.backups import (
 )
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
-from podling.aiokit import ids
-from podling.aiokit.durable_files import replacing, sync_folder
+from podling.aiokit import ids, output_files
+from podling.aiokit.durable_files import sync_folder
 from podling.aiokit.file_trees import remove_tree
 from podling.cluster import cluster_spec, etcd_access
 from podling.cluster.cluster_spec import ClusterSpec
@@ -95,7 +95,7 @@ def save(
     progress: Progress = contextlib.nullcontext,
     passphrase: bytes = b"",
 ) -> None:
-    """Write a backup atomically. `planned` is the schedule that it belongs to, if any.
+    """Write a backup. `planned` is the schedule that it belongs to, if any.
 
     Raises LauncherError.
     """
@@ -119,7 +119,7 @@ def save(
             keys = _snapshot_with_keys(layout, cluster, scratch / SNAPSHOT)
         with (
             reported(lambda: f"{path} to be written", say),
-            replacing(path, durable=True) as file,
+            output_files.writing(path) as file,
             progress(lambda: f"writing {path.name}: {file.tell() / 1e6:.1f} MB"),
             passphrases.encrypting(file, passphrase)
             if passphrase

@@ -7,13 +7,11 @@ entries of `kind` embed their credentials instead, as its users expect, and name
 
 import contextlib
 import os
-import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from podling.aiokit import user_paths
-from podling.aiokit.durable_files import replacing
+from podling.aiokit import output_files, user_paths
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity.kubeconfigs import Access
 from podling.cluster.layout import ADMIN, Layout
@@ -118,9 +116,9 @@ def _entries(config: dict[str, Any], section: str) -> list[Any]:
 
 
 def load(path: Path) -> dict[str, Any]:
-    """Read a kubeconfig, which may be missing or empty. Raises LauncherError."""
+    """Read a kubeconfig, which may be missing, empty or a device. Raises LauncherError."""
     try:
-        config = config_files.parse(path.read_bytes()) if path.exists() else None
+        config = config_files.parse(path.read_bytes()) if path.is_file() else None
     except config_files.FileError as error:
         raise LauncherError(f"{path}: {error}") from None
     config = {"apiVersion": "v1", "kind": "Config"} if config is None else config
@@ -136,7 +134,16 @@ def load(path: Path) -> dict[str, Any]:
 @contextlib.contextmanager
 def _editing(path: Path) -> Iterator[dict[str, Any]]:
     """Yield the content under kubectl's lock, and save it with the file's mode and owner."""
-    lock, target = Path(f"{path}.lock"), path.resolve()
+    is_stream = path.exists() and not path.is_file()  # It has no content that could be lost.
+    with contextlib.nullcontext() if is_stream else _locked(path):
+        yield (config := load(path))
+        with output_files.writing(path, keep_access=True) as file:
+            file.write(yaml_writer.dumps(config))
+
+
+@contextlib.contextmanager
+def _locked(path: Path) -> Iterator[None]:
+    lock = Path(f"{path}.lock")
 
     def take() -> bool:
         with contextlib.suppress(FileExistsError):
@@ -146,12 +153,6 @@ def _editing(path: Path) -> Iterator[dict[str, Any]]:
 
     wait_for(take, LOCK_SECONDS, lambda: f"{lock} to go; remove it if no kubectl is running")
     try:
-        yield (config := load(path))
-        with replacing(target, durable=True) as file:
-            with contextlib.suppress(FileNotFoundError, PermissionError):
-                before = target.stat()
-                os.fchmod(file.fileno(), stat.S_IMODE(before.st_mode))
-                os.fchown(file.fileno(), before.st_uid, before.st_gid)
-            file.write(yaml_writer.dumps(config))
+        yield
     finally:
         lock.unlink()

@@ -141,3 +141,16 @@ def test_recover_reports_first_and_does_then(directory: Path) -> None:
     assert again.exit_code == 0
     assert "is already a cluster with only" in again.output
     assert "voters a (m1, http://127.0.0.1:2390) (entry 10)" in podling("inspect", directory).output
+
+
+def test_restore_fills_a_linked_directory_and_clears_no_other(saved: Path, tmp_path: Path) -> None:
+    (tmp_path / "disk").mkdir()
+    (tmp_path / "link").symlink_to("disk")
+    assert podling("snapshot", "restore", saved, "--data-dir", tmp_path / "link").exit_code == 0
+    assert (tmp_path / "disk/member.json").exists()
+
+    (tmp_path / "new.part").mkdir()
+    (tmp_path / "new.part/thesis").touch()
+    refused = podling("snapshot", "restore", saved, "--data-dir", tmp_path / "new")
+    assert "new.part has files that no restore has left" in refused.output
+    assert (tmp_path / "new.part/thesis").exists()

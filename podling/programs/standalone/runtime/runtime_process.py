@@ -22,6 +22,8 @@ def run(options: RuntimeOptions) -> int:
     """Serve until a signal arrives or the shim dies, and return the exit code. Raises OSError."""
     logs.configure("runtime")
     for path in (options.socket, options.nri_socket):
+        if path and os.path.lexists(path) and not path.is_socket():
+            raise OSError(errno.EEXIST, "it exists and is not a socket", str(path))
         if path and _listening_process(path):
             raise OSError(errno.EADDRINUSE, "another runtime serves it", str(path))
     options.state.mkdir(mode=0o700, parents=True, exist_ok=True)

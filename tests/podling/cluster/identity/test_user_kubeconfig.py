@@ -8,6 +8,7 @@ import yaml
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import user_kubeconfig
 from podling.cluster.layout import Layout
+from tests.special_files import every_kind, special
 
 LAYOUT = Layout(Path("/clusters/one"))
 SERVER = "https://127.9.0.1:6443"
@@ -85,3 +86,9 @@ def test_the_clusters_own_kubeconfig_is_never_the_target(path):
 
     assert target(f"{LAYOUT.kubeconfig}:/missing:{path}") == path
     assert target(str(LAYOUT.kubeconfig)) == target("") == Path.home() / ".kube" / "config"
+
+
+@every_kind
+def test_a_special_file_stays_what_it_is(tmp_path, kind):
+    with special(kind, tmp_path, SERVER.encode()) as path:
+        assert user_kubeconfig.merge(LAYOUT, SERVER, path, "podling")
