@@ -5,7 +5,7 @@ import stat
 from pathlib import Path
 
 from podling.node.images.mapped_images import MappedImage
-from podling.node.runtime.shim.isolation.credentials import CREDENTIALS
+from podling.node.runtime.shim.isolation.credentials import common
 
 
 def missing(image: MappedImage) -> list[str]:
@@ -35,7 +35,7 @@ def base_python(venv: str) -> list[Path]:
 
 def credentials() -> set[Path]:
     """Return where credentials are or may come to be, with and without symlinks resolved."""
-    places = {path.parent.resolve() / path.name for path in map(Path, CREDENTIALS)}
+    places = {path.parent.resolve() / path.name for path in map(Path, common())}
     return places | {Path(os.path.realpath(path)) for path in places}
 
 

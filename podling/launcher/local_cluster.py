@@ -42,6 +42,7 @@ from podling.launcher.pod_stopping import PodStopping
 from podling.launcher.startup import Startup
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.runtime.shim import leftovers
+from podling.node.runtime.shim.isolation.credentials import register_cluster
 from podling.node.runtime.shim.process_files import StateError
 
 LISTENER_SECONDS = 3.0
@@ -99,6 +100,7 @@ class LocalCluster:
             cluster_spec.check_network(spec)
             reconfiguration.check_version(spec, None)
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
+            register_cluster(self.layout.root)
             with deadline.paused():  # Unpacking images may take long.
                 self._prepare_files(spec)
             cluster, listener = self._load_or_design(spec, changes)

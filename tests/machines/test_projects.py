@@ -148,3 +148,25 @@ def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
     machine("mv elsewhere shop")
     wait_for(machine, "cat log", "late/app] fixed")
     edit("echo back; exec sleep 600", "back")
+
+
+@every_user
+def test_the_keys_of_other_clusters_are_hidden_wherever_they_are(machine):
+    def create(directory):
+        machine(f"export PODLING_DIR={directory}; podling up --in-memory; podling down")
+
+    create("elsewhere")
+    create("shop/cluster")
+    machine("mkdir -p .config/gh; echo PRIVATE KEY | tee .config/gh/hosts.yml .pgpass shop/shown")
+    machine("podling image map shop --project shop -- sleep 600")
+    inside = start(machine, pod("app"))
+    create(".podling-kind/later")
+    assert inside("grep -rlsE 'PRIVATE KEY|client-key-data' /mnt") == "/mnt/shop/shown"
+
+
+def test_a_cluster_hides_the_credentials_of_its_own_home_after_one_with_another(machine):
+    machine("podling down --purge; mkdir -p second/.kube; echo secret >second/.kube/config")
+    machine("HOME=$PWD/second podling --dir .podling up --replicas 1 --nodes 1")
+    machine("echo shown >second/page; podling image map shop -- sleep 600")
+    inside = start(machine, pod("app"))
+    assert inside("grep -hs . /mnt/second/.kube/config /mnt/second/page; true") == "shown"

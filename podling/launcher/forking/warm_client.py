@@ -37,7 +37,20 @@ GO = b"!"
 """The client's confirmation, after the server's response, that it still waits for the fork."""
 STATUS = ("Umask", "Uid", "Gid", "Groups", "Cap", "NoNewPrivs", "Seccomp", "Cpus_allowed")
 """Prefixes of the lines in /proc/self/status that describe what a child process inherits."""
-READ_AT_START = ("GRPC_", "LANG", "LC_", "LD_", "MALLOC_", "OPENSSL_", "PYTHON", "SSL_", "TZ")
+READ_AT_START = (
+    "AIOHTTP_",
+    "GRPC_",
+    "LANG",
+    "LC_",
+    "LD_",
+    "MALLOC_",
+    "OPENSSL_",
+    "PROMETHEUS_",
+    "PROTOCOL_BUFFERS_",
+    "PYTHON",
+    "SSL",
+    "TZ",
+)
 """Prefixes of the environment variables that libraries read only when they are loaded."""
 SIGNAL_SECONDS = 0.2
 """The longest delay before Ctrl-C is passed on to a command."""

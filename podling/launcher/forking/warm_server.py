@@ -27,6 +27,7 @@ import os
 import signal
 import socket
 import sys
+import tempfile
 import threading
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -180,6 +181,7 @@ def _become(
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.environ.clear()
         os.environ.update(environment)
+        tempfile.tempdir = None  # It remembers $TMPDIR.
         # A client that timed out has done without us.
         code = run() if connection.recv(1) == GO else 0
     except Exception:  # the last frame of this process

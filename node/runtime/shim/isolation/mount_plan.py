@@ -46,6 +46,8 @@ class NodeFiles:
     """Files that a mask or a volume will cover. They must get no mount of their own, since what
     is mounted on top of that is detached when the node replaces the file.
     """
+    secret: tuple[str, ...] = ()
+    """The keys and data of other clusters, which are masked, also in volumes."""
 
 
 @dataclass(frozen=True, slots=True)

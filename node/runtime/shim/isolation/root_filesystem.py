@@ -18,8 +18,7 @@ from pathlib import Path
 
 from podling.aiokit.file_trees import is_mount_point
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.isolation import kernel_files, mount_plan, overlays
-from podling.node.runtime.shim.isolation.credentials import CREDENTIALS
+from podling.node.runtime.shim.isolation import credentials, kernel_files, mount_plan, overlays
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
@@ -42,14 +41,16 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     Leaves descriptors open. Raises OSError with the name of the failed call.
     """
     os.umask(0o022)
+    node = replace(node, secret=tuple(credentials.of_other_clusters(node.hidden)))
     if sandbox.spec.mapped_ids:
         linux.create_files_as(sandbox.spec.host_uid, sandbox.spec.host_gid)
     # Before the next line: a bidirectional volume has to remain a peer of the node's mount.
     volumes = [_node_volume(bind, spec, sandbox, node) for bind in spec.binds if not bind.layers]
     linux.mount("none", "/", flags=linux.MS_REC | linux.MS_PRIVATE)
     layers = overlays.Overlays(spec, sandbox)
-    credentials = _node_credentials(spec)
-    covered = filter(os.path.isfile, (*credentials, *(bind.target for bind in spec.binds)))
+    reserved = _to_mask(spec, _places_of_other_clusters(node))
+    masked = _to_mask(spec, [*reserved, *credentials.common(), *node.secret])
+    covered = filter(os.path.isfile, (*masked, *(bind.target for bind in spec.binds)))
     layers.mount(replace(node, covered=tuple(map(os.path.realpath, covered))))
     for number, bind in enumerate(spec.binds):
         if bind.layers:
@@ -57,6 +58,9 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     kernel_files.mount(layers.root, spec, sandbox)
     linux.pivot_root(layers.root)
     # From here on, every path and symbolic link resolves inside the container.
+    for path in reserved:  # A mask needs a mount point, to hide a cluster that is created later.
+        with contextlib.suppress(OSError):
+            os.mkdir(path)
     if spec.root.read_only:
         for path in spec.root.writable_paths:
             _keep_writable(os.path.realpath(path))
@@ -67,7 +71,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     _make_home_and_cwd(spec, sandbox)
     for path in filter(os.path.exists, spec.root.read_only_paths):
         linux.bind(path, path, read_only=True)
-    for path in (*spec.root.masked_paths, *credentials):
+    for path in (*spec.root.masked_paths, *masked):
         _mask(path)
     # This comes last, since the steps above create mount points. It is not recursive, so that
     # volumes stay writable.
@@ -84,16 +88,23 @@ def _make_home_and_cwd(spec: ProcessSpec, sandbox: Sandbox) -> None:
         os.chown(spec.root.home, sandbox.node_uid(spec), -1)
 
 
-def _node_credentials(spec: ProcessSpec) -> list[str]:
-    """Return the credential paths to mask in a container on the node's files, unless mounted
-    over.
-    """
+def _places_of_other_clusters(node: NodeFiles) -> list[str]:
+    """Return the default directories of clusters that can be hidden as a whole."""
+    return [
+        path
+        for path in credentials.default_directories()
+        if path != node.hidden and not any(mount_plan.is_in(each, path) for each in node.shown)
+    ]
+
+
+def _to_mask(spec: ProcessSpec, paths: list[str]) -> list[str]:
+    """Return those of the node's paths that the container would see, apart from its volumes."""
     if spec.root.layers or spec.root.privileged:
         return []
     targets = [bind.target for bind in spec.binds]
     return [
         path
-        for path in CREDENTIALS
+        for path in paths
         if not any(mount_plan.is_in(path, each) or mount_plan.is_in(each, path) for each in targets)
     ]
 
@@ -109,7 +120,7 @@ def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFile
         linux.set_read_only(tree, recursive=bind.recursive_read_only)
     if bind.device or bind.propagation == "shared":  # A mask would propagate to the node.
         return _Volume(bind, tree)
-    secret = [node.hidden]
+    secret = [node.hidden, *node.secret]
     if not spec.root.privileged and (bind.source == "/" or mount_plan.is_in(bind.source, "/dev")):
         secret += kernel_files.disks()
     return _Volume(bind, tree, tuple(mount_plan.seen_through(bind, secret)))
@@ -178,10 +189,14 @@ def _keep_writable(path: str) -> None:
 
 def _mask(path: str) -> None:
     """Hide a path, if it exists, under an empty directory or /dev/null."""
-    if os.path.isdir(path):
-        linux.mount("tmpfs", path, "tmpfs", linux.MS_RDONLY)
-    elif os.path.exists(path):
-        linux.bind(os.devnull, path)
+    try:
+        if os.path.isdir(path):
+            linux.mount("tmpfs", path, "tmpfs", linux.MS_RDONLY)
+        elif os.path.exists(path):
+            linux.bind(os.devnull, path)
+    except FileNotFoundError:
+        if os.path.exists(path):  # Otherwise it was another cluster's, which has just been purged.
+            raise
 
 
 def _cannot_mount(bind: Bind, reason: str) -> OSError:

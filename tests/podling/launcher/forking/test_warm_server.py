@@ -205,3 +205,29 @@ def test_only_a_process_like_the_first_finds_it(change: str) -> None:
         for command in ("true", change)
     }
     assert len(found) == (1 if change == "true" else 2)
+
+
+READ_AT_IMPORT = """
+import importlib, os, pkgutil, sys
+import podling
+read = os._Environ.__getitem__
+def traced(environment, name):
+    frame = sys._getframe()
+    while frame.f_code.co_name != "<module>":
+        frame = frame.f_back
+    if frame.f_globals["__name__"].startswith("podling"):
+        print(os.fsdecode(name))
+    return read(environment, name)
+podling.__version__  # It looks for git, and is a part of the server's address.
+os._Environ.__getitem__ = traced
+for module in pkgutil.walk_packages(podling.__path__, "podling."):
+    if not module.name.startswith(("podling.__main__", "podling.conformance")):
+        importlib.import_module(module.name)
+"""
+
+
+@pytest.mark.slow
+def test_no_module_keeps_a_variable_in_which_the_next_cluster_may_differ() -> None:
+    names = subprocess.check_output([sys.executable, "-c", READ_AT_IMPORT], text=True).split()
+    kept = {name for name in names if not name.startswith(warm_client.READ_AT_START)}
+    assert kept <= {"TEMPORARILY_DISABLE_PROTOBUF_VERSION_CHECK"}
