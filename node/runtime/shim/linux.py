@@ -12,6 +12,7 @@ import gc
 import os
 import signal
 import struct
+import sys
 from collections.abc import Iterable, Iterator
 from typing import NoReturn
 
@@ -172,8 +173,7 @@ def new_user_namespace() -> Iterator[int]:
         for descriptor in (ready, wait, done):
             stack.callback(os.close, descriptor)
         try:
-            if (pid := fork()) == 0:
-                _hold_user_namespace(report, wait)
+            pid = _start_holder(report, wait)
         finally:
             os.close(report)
         stack.callback(os.waitpid, pid, 0)
@@ -181,6 +181,17 @@ def new_user_namespace() -> Iterator[int]:
         if not os.read(ready, 1):
             raise PermissionError(errno.EPERM, "this user may not create user namespaces")
         yield pid
+
+
+def _start_holder(report: int, wait: int) -> int:
+    if len(os.listdir("/proc/self/task")) > 1:
+        # As in a user's tests. A `fork` could wait forever for a lock of another thread.
+        streams = [(os.POSIX_SPAWN_DUP2, wait, 0), (os.POSIX_SPAWN_DUP2, report, 1)]
+        command = [sys.executable, "-IS", __file__]
+        return os.posix_spawn(command[0], command, os.environ, file_actions=streams)
+    if (pid := fork()) == 0:
+        _hold_user_namespace(report, wait)
+    return pid
 
 
 def _hold_user_namespace(report: int, wait: int) -> NoReturn:
@@ -338,3 +349,7 @@ def _check(result: int, call: str, target: str = "") -> None:
     if result != 0:
         number = ctypes.get_errno()
         raise OSError(number, f"{call}: {os.strerror(number)}", *((target,) if target else ()))
+
+
+if __name__ == "__main__":
+    _hold_user_namespace(report=1, wait=0)
