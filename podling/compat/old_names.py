@@ -22,6 +22,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
     "podling.aiokit.ids": {"system_dice": "podling.aiokit.ids:system_rng"},
     "podling.kube.client": {name: f"podling.kube.client.client:{name}" for name in _CLIENT},
     "podling.kube.kinds": {name: f"{_DETAILS}:{name}" for name in _KINDS},
+    "podling.launcher.chaos": {"Target": "podling.launcher.chaos.targets:Target"},
     "podling.launcher.chaos.injector": {"Chaos": "podling.launcher.chaos:Chaos"},
     "podling.launcher.local_cluster": {"Wanted": "podling.cluster.cluster_spec:ClusterSpec"},
     "podling.programs.in_memory": {"run": "podling.programs.in_memory.process:run"},

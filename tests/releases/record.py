@@ -98,6 +98,7 @@ def _use_other_formats(podling: Release, target: Path, scratch: Path) -> None:
         shutil.copy(HERE / name, target / name)
     podling("up", "--config", target.absolute() / "config.yaml")
     podling("image", "map", "manager:1", "--user=65532", "--path=/manager", "--", "true")
+    podling("image", "map", "greeter:1", "--env=GREETING=hello", "--", "true")
     podling("kubectl", "apply", "--namespace=kept", "-f", HERE / "network-policy.yaml")
     wait_for(lambda: any(scratch.glob("cluster/data/*/shim/packet-rules-*")), 60, lambda: "rules")
     podling("encryption", "rotate")  # `_make` has removed the first key.

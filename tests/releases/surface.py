@@ -15,6 +15,7 @@ from pathlib import Path
 import click
 from click.testing import CliRunner
 
+from podling.cli.kind.program import kind
 from podling.cli.main import main
 from podling.controlplane.clusterpb import cluster_pb2
 
@@ -23,6 +24,7 @@ PUBLIC_NAMES = Path(__file__).resolve().parents[2] / "docs/reference/public-name
 
 def lines() -> Iterator[str]:
     yield from commands(main, "podling")
+    yield from commands(kind, "kind")
     yield from grpc()
     yield from envtest()
     plugin = importlib.import_module("podling.pytest_plugin")

@@ -178,3 +178,8 @@ def test_old_commands_work_and_are_hidden(tmp_path: Path):
 def test_every_old_module_path_leads_to_todays_module():
     for old in MOVED.keys() - CHANGED:
         assert importlib.import_module(old) is importlib.import_module(MOVED[old])
+
+
+def test_a_chaos_target_takes_its_old_arguments():
+    target = importlib.import_module("podling.launcher.chaos").Target("node-1", ("a",), "node-1")
+    assert (target.description, target.processes, target.node) == ("node-1", ("a",), "node-1")

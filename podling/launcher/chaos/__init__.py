@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from podling.cluster.state.faults import ChaosError, Fault
+from podling.compat import old_names
 from podling.launcher.chaos.injector import Injector
 
 if TYPE_CHECKING:
@@ -31,3 +32,6 @@ class Chaos(Injector):
         self._targets.load()
         chosen = self._rng.randrange(1_000_000) if seed is None else seed
         return runner.run(self._cluster, seconds, chosen, say or (lambda _: None))
+
+
+old_names.restore(__name__)

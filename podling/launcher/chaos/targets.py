@@ -39,8 +39,6 @@ ROLES = ("leader", "follower", *LEASES)
 class Target:
     """A target of a fault, resolved to its processes."""
 
-    name: str
-    """The target's lasting name: that of a role is its holder's."""
     description: str
     """The target as it is shown to users, such as `replica-2 (leader)`."""
     processes: tuple[str, ...] = ()
@@ -49,6 +47,8 @@ class Target:
     """Set if the pods of this node belong to the target."""
     containers: tuple[str, ...] = ()
     """Set, together with `node`, if only these containers are the target."""
+    name: str = ""
+    """The target's lasting name: that of a role is its holder's."""
 
 
 def names(cluster: Cluster) -> list[str]:
@@ -61,7 +61,7 @@ def replica(name: str, description: str) -> Target:
     """Return a replica as a target. Its API server comes first, so that it logs no store
     failure.
     """
-    return Target(name, description, (name, store_of(name)))
+    return Target(description, (name, store_of(name)), name=name)
 
 
 class Targets:
@@ -88,9 +88,9 @@ class Targets:
             return replica(target, target)
         if target in {node.name for node in cluster.nodes}:
             # The agent first, lest it sees its shim die and says so.
-            return Target(target, target, (target, shim_of(target)), node=target)
+            return Target(target, (target, shim_of(target)), node=target, name=target)
         if target in (HOLLOW_NODES, AGENT, *names(cluster)) and target in cluster.process_names:
-            return Target(target, target, (target,))
+            return Target(target, (target,), name=target)
         if target.startswith("pod/"):
             return self._pod(cluster, namespace, target.removeprefix("pod/"))
         raise ChaosError(
@@ -138,7 +138,7 @@ class Targets:
     def _by_role(self, cluster: Cluster, role: str, taken: Collection[str]) -> Target:
         if role in LEASES:
             holder = self._lease_holder(cluster, role)
-            return Target(holder, f"{holder} ({role})", (holder,))
+            return Target(f"{holder} ({role})", (holder,), name=holder)
         states = self._ask_replicas(cluster, STATE_PATH)
         rafts = {name: each["replica"] for name, each in states.items() if each.get("replica")}
         found = [name for name, raft in rafts.items() if raft["role"] == role]
@@ -201,7 +201,7 @@ class Targets:
         if node not in cluster.process_names:
             raise ChaosError(f"pod {namespace}/{name} is on {node}: run this on its machine")
         description = f"pod {namespace}/{name} on {node}"
-        return Target(f"pod/{name}", description, node=node, containers=containers)
+        return Target(description, node=node, containers=containers, name=f"pod/{name}")
 
 
 def _container_ids(pod: Any) -> Iterable[str]:
