@@ -28,8 +28,10 @@ With `--podling-timeline DIR`, each failed test leaves a page there that shows a
 A cluster stops when its pytest process ends, however that happens.
 
 This module is imported by every pytest run on a machine that has Podling installed, so it imports
-nothing but pytest until a fixture is used.
+nothing but pytest until a fixture is used, and nothing that pytest 6 lacks, such as its stash.
 """
+
+from __future__ import annotations
 
 import contextlib
 import os
@@ -38,6 +40,7 @@ import shlex
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
 
 import pytest
 
@@ -50,8 +53,8 @@ if TYPE_CHECKING:
 
 REPORTED = ("podling_api", "podling_namespace", "podling_cluster")
 """A failed test's report describes the first of these fixtures that it has."""
-_RECORDINGS: "pytest.StashKey[dict[str, Recording | Exception]]" = pytest.StashKey()
-_IMPLIED: "pytest.StashKey[dict[str, Any]]" = pytest.StashKey()
+_RECORDINGS: WeakKeyDictionary[pytest.Item, dict[str, Recording | Exception]] = WeakKeyDictionary()
+_IMPLIED: WeakKeyDictionary[pytest.Item, dict[str, Any]] = WeakKeyDictionary()
 """The fixture that `podling_kubeconfig` uses, which the test need not have named."""
 
 
@@ -129,7 +132,7 @@ def podling_kubernetes_version(request: pytest.FixtureRequest) -> str | None:
 
 
 @pytest.fixture(scope="session")
-def podling_clusters(request: pytest.FixtureRequest) -> "Iterator[Clusters]":
+def podling_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
     """All clusters of this pytest process; use `podling_cluster` instead."""
     if not hasattr(os, "fork"):
         pytest.fail("Podling does not run on Windows itself: install it in WSL 2", pytrace=False)
@@ -145,9 +148,9 @@ def podling_clusters(request: pytest.FixtureRequest) -> "Iterator[Clusters]":
 @pytest.fixture
 def podling_cluster(
     request: pytest.FixtureRequest,
-    podling_clusters: "Clusters",
+    podling_clusters: Clusters,
     podling_kubernetes_version: str | None,
-) -> "Iterator[TestCluster]":
+) -> Iterator[TestCluster]:
     """A running cluster. It is shared by all tests, unless the `podling` mark asks for a fresh
     one.
     """
@@ -162,14 +165,14 @@ def podling_cluster(
 
 
 @pytest.fixture
-def podling_namespace(podling_cluster: "TestCluster") -> "Iterator[ClusterNamespace[TestCluster]]":
+def podling_namespace(podling_cluster: TestCluster) -> Iterator[ClusterNamespace[TestCluster]]:
     """A new namespace for this test, deleted afterwards."""
     with podling_cluster.namespace() as namespace:
         yield namespace
 
 
 @pytest.fixture(scope="session")
-def podling_prepare() -> "Prepare | None":
+def podling_prepare() -> Prepare | None:
     """Override this to return a function that installs CRDs, RBAC or a chart for `podling_api`.
 
     The function is called once, with the cluster from which each test's own is forked.
@@ -180,10 +183,10 @@ def podling_prepare() -> "Prepare | None":
 @pytest.fixture
 def podling_api(
     request: pytest.FixtureRequest,
-    podling_clusters: "Clusters",
-    podling_prepare: "Prepare | None",
+    podling_clusters: Clusters,
+    podling_prepare: Prepare | None,
     podling_kubernetes_version: str | None,
-) -> "Iterator[ClusterFork]":
+) -> Iterator[ClusterFork]:
     """An in-memory cluster for this test alone, with controllers and simulated nodes."""
     wanted = _marked(request.node) | {"kubernetes_version": podling_kubernetes_version}
     for implied in ("fresh", "replicas", "in_memory"):  # A test may use `podling_cluster` too.
@@ -202,7 +205,7 @@ def podling_kubeconfig(
     The cluster is that of the test's other fixture, or else `podling_api`.
     """
     name = next((each for each in REPORTED if each in request.fixturenames), "podling_api")
-    request.node.stash[_IMPLIED] = {name: (cluster := request.getfixturevalue(name))}
+    _IMPLIED[request.node] = {name: (cluster := request.getfixturevalue(name))}
     from podling.testing import default_cluster
 
     with default_cluster.using(environment := cluster.environment()):
@@ -211,8 +214,8 @@ def podling_kubeconfig(
 
 @pytest.fixture
 def podling_explore(
-    request: pytest.FixtureRequest, podling_api: "ClusterFork", podling_kubeconfig: str
-) -> "Callable[..., Report]":
+    request: pytest.FixtureRequest, podling_api: ClusterFork, podling_kubeconfig: str
+) -> Callable[..., Report]:
     """A function that explores an operator in forks of `podling_api`, and fails for any finding.
 
     Its arguments are those of `Scenario`: the operator's command, the steps, and options.
@@ -227,7 +230,7 @@ def podling_explore(
         test = f"{os.path.relpath(request.path)}::{request.node.nodeid.partition('::')[2]}"
         return shlex.join(["pytest", test, *options])
 
-    def explore(*arguments: Any, **options: Any) -> "Report":
+    def explore(*arguments: Any, **options: Any) -> Report:
         for name in ("only", "patience"):
             if given := request.config.getoption(f"podling_{name}"):
                 options[name] = given
@@ -252,12 +255,11 @@ def _timelines(config: pytest.Config) -> Path | None:
 
 
 @contextlib.contextmanager
-def _recorded(
-    request: pytest.FixtureRequest, cluster: "TestCluster | ClusterFork"
-) -> Iterator[None]:
+def _recorded(request: pytest.FixtureRequest, cluster: TestCluster | ClusterFork) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         if _timelines(request.config):
-            recordings, name = request.node.stash.setdefault(_RECORDINGS, {}), request.fixturename
+            recordings = _RECORDINGS.setdefault(request.node, {})
+            name = str(request.fixturename)
             stack.callback(recordings.clear)
             try:
                 from podling.ui.export_of_test import Recording
@@ -271,7 +273,7 @@ def _recorded(
 
 def _export_timelines(item: pytest.Item, directory: Path) -> Iterator[str]:
     """Yield the path of the timeline of each of the test's clusters, or why there is none."""
-    recordings = item.stash.get(_RECORDINGS, {})
+    recordings = _RECORDINGS.get(item, {})
     for fixture, recording in recordings.items():
         try:
             if isinstance(recording, Exception):
@@ -291,7 +293,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     directory = _timelines(item.config)
     if directory and (paths := "\n".join(_export_timelines(item, directory))):
         report.sections.append(("Podling: timeline", paths))
-    fixtures = item.stash.get(_IMPLIED, {}) | (getattr(item, "funcargs", None) or {})
+    fixtures = _IMPLIED.get(item, {}) | (getattr(item, "funcargs", None) or {})
     name = next((each for each in REPORTED if fixtures.get(each) is not None), None)
     if name is not None:
         # The test may have removed its cluster, and a project may have overridden the fixture.

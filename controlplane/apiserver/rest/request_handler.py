@@ -42,6 +42,7 @@ from podling.controlplane.apiserver.rest.responses import Responses
 from podling.controlplane.apiserver.storage import api_errors
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import User
+from podling.kube.cel.errors import CelUnavailable
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
@@ -300,6 +301,8 @@ def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:
         return error
     if isinstance(error, StorageError):
         return api_errors.to_api_error(error)
+    if isinstance(error, CelUnavailable):
+        return errors.BadRequest(str(error))
     log.error("%s %s failed", request.method, request.path, exc_info=error)
     return errors.InternalError(f"{type(error).__name__}, see the log of this server")
 

@@ -1,12 +1,15 @@
 """What operators and deployment tools write to custom objects, by the corners of a schema."""
 
+import sys
 from typing import Any
 
 import pytest
 
+from podling.kube.cel import library
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import Api, Reply
 from tests.controlplane.apiserver.custom_resources.definitions import (
+    CRDS,
     CRONTABS,
     crontab,
     define,
@@ -104,3 +107,12 @@ async def test_a_boolean_is_no_number(api: Api, before: Any, after: Any, generat
     stored = (await api.get(URL)).json
     assert stored["metadata"]["generation"] == generation
     assert repr(stored["spec"]["value"]) == repr(after if generation == 2 else before)
+
+
+async def test_without_the_cel_library_a_rule_is_refused_with_the_remedy(api, monkeypatch):
+    monkeypatch.setitem(sys.modules, "cel_expr_python.cel", None)
+    library.load.cache_clear()
+    schema = struct(never=TEXT) | {"x-kubernetes-validations": [{"rule": "has(self.never)"}]}
+    reply = await api.ask("POST", CRDS, definition(version(schema={"openAPIV3Schema": schema})))
+    assert reply.status == 400
+    assert "install Podling with Python 3.11 to 3.14" in reply.json["message"]
