@@ -52,6 +52,8 @@ class Mac:
 @pytest.fixture(scope="session")
 def installation(tmp_path_factory):
     """A virtual environment, because Podling's own processes ignore PYTHONPATH."""
+    if not os.path.exists("/bin/ps"):
+        pytest.skip("every Mac has /bin/ps, and this machine has not (apt install procps)")
     folder = tmp_path_factory.mktemp("mac")
     venv.create(folder, symlinks=True)
     [packages] = folder.glob("lib/*/site-packages")

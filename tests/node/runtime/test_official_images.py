@@ -1,7 +1,7 @@
 """Stand-ins without a runtime; tests/machines/test_servers.py runs the real servers."""
 
 import os
-import tarfile
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -83,8 +83,8 @@ def test_a_stand_in_s_data_counts_while_its_persistent_volume_exists(tmp_path: P
 
 
 def test_version_1_of_the_record_of_written_volumes_is_read(tmp_path: Path) -> None:
-    with tarfile.open(Path(__file__).parents[2] / "releases/formats/stand-ins-1.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    archive = Path(__file__).parents[2] / "releases/formats/stand-ins-1.tar.gz"
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", tmp_path], check=True)
     assert WrittenVolumes(tmp_path).exist(IMAGES["postgres"])
 
 

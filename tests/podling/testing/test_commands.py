@@ -78,6 +78,7 @@ def test_kill_ends_all_descendants_from_any_thread(log):
     assert command.status == -signal.SIGKILL
 
 
+@pytest.mark.skipif(not os.path.exists("/bin/ps"), reason="there is no ps (apt install procps)")
 def test_without_linux_it_finds_orphans_by_session_and_others_by_parent(log, tmp_path, monkeypatch):
     other_system = tmp_path / "other_system.py"
     other_system.write_text(

@@ -112,6 +112,7 @@ def channel(rig):
 
 
 async def test_grpc_calls_on_one_connection_are_balanced_and_keep_their_trailers(rig):
+    rig.set_limits(requests=500)  # The default follows the limit of open files, which nodes raise.
     for name in "ab":
         await grpc_endpoint(rig, name)
     rig.serve()
