@@ -16,6 +16,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--foreign", metavar="NAME", help="run only the tests marked `foreign(NAME)`")
     parser.addoption("--new-examples", action="store_true", help="give property tests random seeds")
     parser.addoption("--quick", action="store_true", help="run only what tests/quick.py allows")
+    parser.addoption("--first-tier", action="store_true", help="leave skipped tests to the second")
     parser.addoption("--second-tier", action="store_true", help="run only tests/second_tier.py's")
 
 
@@ -24,8 +25,10 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(leaks)
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
+    if config.getoption("--first-tier"):
+        config.pluginmanager.register(second_tier.FirstTier())
     if config.getoption("--second-tier"):
-        config.pluginmanager.register(second_tier.SecondTier())
+        config.pluginmanager.register(second_tier.SecondTier(config))
     # How long an example takes depends on what else the machine does. The examples are the same in
     # every run, so that a result depends on nothing but the code.
     settings.register_profile(
@@ -44,9 +47,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if foreign or config.getoption("--foreign"):
             return bool(foreign) and foreign.args[0] == config.getoption("--foreign")
         is_slow = bool(item.get_closest_marker("slow"))
-        if config.getoption("--second-tier"):
-            return is_slow
-        return config.getoption("--slow") or not is_slow
+        return config.getoption("--slow") or config.getoption("--second-tier") or not is_slow
 
     config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
     items[:] = filter(is_chosen, items)

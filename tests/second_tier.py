@@ -1,8 +1,11 @@
-"""Chooses CI's second tier: the most telling slow tests of each subsystem, in about 15 minutes.
+"""Chooses CI's second tier: what needs root, and the most telling slow tests of each subsystem.
 
-An entry is a file, for all its slow tests, or a file with the beginning of a test's name. They run
-in this order: the longest first, and those with the shortest deadlines after the busy minutes of
-the conformance suite. A test joins only if it is steady on a busy machine.
+CI runs the first tier as an ordinary user, and this one as root, in at most 25 minutes. It has
+every test that the last run of the first tier skipped, those of `AGAIN_AS_ROOT`, and `CHOSEN`.
+
+An entry there is a file, for all its slow tests, or a file with the beginning of a test's name.
+They run in this order: the longest first, and those with the shortest deadlines after the busy
+minutes of the conformance suite. A test joins only if it is steady on a busy machine.
 """
 
 from pathlib import Path
@@ -10,6 +13,10 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent
+SKIPPED = "podling/skipped"
+"""The key in pytest's cache of the tests that the first tier has skipped."""
+AGAIN_AS_ROOT = ("tests/e2e/", "tests/node/runtime/", "tests/releases/test_stored_clusters.py")
+"""These tests of the first tier pass for every user, but root's nodes run other code for them."""
 CHOSEN = """
 # Conformance. Its last test waits ten minutes for a compaction.
 machines/test_conformance.py::three_nodes_conform
@@ -41,6 +48,9 @@ machines/test_subordinate_ids.py::a_mapped_command_reads
 machines/test_subordinate_ids.py::a_privileged_pod
 machines/test_develop_guide.py::an_app_is_edited_debugged_and_then_run_as_an_image[1235]
 machines/test_projects.py::credentials_and_the_cluster_stay_hidden_if_the_project_is_the_home[1235]
+machines/test_projects.py::the_keys_of_other_clusters_are_hidden_wherever_they_are[1235]
+podling/cluster/user_ids/test_subordinate_ids.py
+podling/launcher/forking/test_warm_server.py::no_module_keeps
 machines/test_rootless_network.py::the_user_reaches_workloads
 machines/test_images_and_stand_ins.py::an_existing_cluster_keeps
 machines/test_images_and_stand_ins.py::without_namespaces
@@ -60,6 +70,7 @@ machines/test_action.py::inputs_never
 
 # Power cuts and storage
 e2e/test_power_cuts.py
+e2e/test_output_paths.py
 e2e/test_csi.py::a_volume_follows_its_pod_past_a_driver_that_hangs
 
 # The store under faults, its membership and its TLS
@@ -122,20 +133,36 @@ test_leaks.py
 ENTRIES = [line for line in CHOSEN.splitlines() if line and not line.startswith("#")]
 
 
+class FirstTier:
+    """A pytest plugin that records the skipped tests, so that none of them drops out of CI."""
+
+    def pytest_terminal_summary(self, terminalreporter, config):
+        reports = terminalreporter.stats.get("skipped", ())
+        if not hasattr(config, "workerinput"):
+            config.cache.set(SKIPPED, sorted(report.nodeid for report in reports))
+
+
 class SecondTier:
     """A pytest plugin that keeps only those tests, and refuses an entry that matches none."""
 
+    def __init__(self, config):
+        self._again = (*AGAIN_AS_ROOT, *config.cache.get(SKIPPED, ()))
+        named = (*self._again, *(f"tests/{entry}" for entry in ENTRIES))
+        self._paths = {ROOT.parent / name.partition("::")[0] for name in named}
+
     def pytest_ignore_collect(self, collection_path):
-        files = {ROOT / entry.partition("::")[0] for entry in ENTRIES}
-        return (collection_path.is_file() and collection_path not in files) or None
+        is_unnamed = self._paths.isdisjoint((collection_path, *collection_path.parents))
+        return (collection_path.is_file() and is_unnamed) or None
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items):
+        slow = [item for item in items if item.get_closest_marker("slow")]
+        fast = [item for item in items if not item.get_closest_marker("slow")]
         chosen = []
         for entry in ENTRIES:
             beginning = "tests/" + entry.replace("::", "::test_")
-            found = [item for item in items if item.nodeid.startswith(beginning)]
+            found = [item for item in slow if item.nodeid.startswith(beginning)]
             if not found:
                 raise pytest.UsageError(f"no slow test matches {entry} in tests/second_tier.py")
             chosen += found
-        items[:] = chosen
+        items[:] = chosen + [item for item in fast if item.nodeid.startswith(self._again)]

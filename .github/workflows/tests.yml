@@ -11,14 +11,13 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
   tests:
-    name: Python ${{ matrix.python }} as ${{ matrix.user }}
+    name: Python ${{ matrix.python }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         python: ["3.11", "3.12", "3.13", "3.14"]
-        user: [root, runner]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -27,10 +26,7 @@ jobs:
       - uses: ./.github/actions/prepare
         with:
           python: ${{ matrix.python }}
-      - if: matrix.user == 'root'
-        run: sudo env "PATH=$PATH" .ci/run
-      - if: matrix.user != 'root'
-        run: .ci/run
+      - run: sudo env "PATH=$PATH" "PYTHON=$(command -v python3)" .ci/run
   macos:
     name: Python ${{ matrix.python }} on macOS
     runs-on: macos-15
@@ -47,4 +43,4 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
-      - run: scripts/test tests/macos --slow
+      - run: scripts/test

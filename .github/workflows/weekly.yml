@@ -17,6 +17,8 @@ jobs:
           - command: scripts/test --all
             packages: busybox redis-server
           - command: scripts/long_simulation --hours 2
+          - command: scripts/check_dependencies wheels
+          - command: scripts/check_dependencies lowest
           - command: scripts/thousand_kills
           - command: scripts/test-vm
             packages: debootstrap debian-archive-keyring qemu-system-x86
@@ -42,7 +44,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, porcupine, schemathesis]
+        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, porcupine, schemathesis, clients]
     steps:
       - uses: actions/checkout@v5
         with:

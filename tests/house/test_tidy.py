@@ -5,6 +5,7 @@ import functools
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 FLOORS = ("aiokit", "kube", "controlplane", "node", "proxy", "podling")
@@ -32,11 +33,18 @@ def sources() -> list[Path]:
     return [path for path in tracked() if path.suffix == ".py" and not is_generated(path)]
 
 
+class Outline(NamedTuple):
+    functions: list[tuple[str, int]]
+    imports: list[str]
+
+
 @functools.cache
-def outline(path: Path) -> list[ast.AST]:
-    """The functions and imports of a file. Several tests need them, and parsing is slow."""
-    wanted = ast.FunctionDef | ast.AsyncFunctionDef | ast.Import | ast.ImportFrom
-    return [node for node in statements(ast.parse(path.read_text())) if isinstance(node, wanted)]
+def outline(path: Path) -> Outline:
+    """Parsing is slow, so it is done once. Keeping the trees would slow every collection."""
+    nodes = list(statements(ast.parse(path.read_text())))
+    imports = [node.module or "" for node in nodes if isinstance(node, ast.ImportFrom)]
+    imports += [each.name for node in nodes if isinstance(node, ast.Import) for each in node.names]
+    return Outline(list(functions(nodes)), imports)
 
 
 def statements(parent: ast.AST) -> Iterator[ast.AST]:
@@ -47,9 +55,9 @@ def statements(parent: ast.AST) -> Iterator[ast.AST]:
             yield from statements(node)
 
 
-def functions(path: Path) -> Iterator[tuple[str, int]]:
+def functions(nodes: list[ast.AST]) -> Iterator[tuple[str, int]]:
     """Every function of a file with its length in lines, its docstring left out."""
-    for node in outline(path):
+    for node in nodes:
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             length = (node.end_lineno or node.lineno) - node.lineno + 1
             first = node.body[0]
@@ -71,7 +79,7 @@ def test_every_function_fits_a_screen() -> None:
     long = {
         f"{path.relative_to(ROOT)}:{name}": length
         for path in sources()
-        for name, length in functions(path)
+        for name, length in outline(path).functions
         if length > FUNCTION_LINES_MAX
     }
     assert not long, f"these functions do more than one thing: {long}"
@@ -112,12 +120,7 @@ def test_the_product_never_imports_tests() -> None:
         str(path.relative_to(ROOT))
         for path in sources()
         if path.relative_to(ROOT).parts[0] in FLOORS
-        for node in outline(path)
-        if (isinstance(node, ast.ImportFrom) and (node.module or "").split(".")[0] == "tests")
-        or (
-            isinstance(node, ast.Import)
-            and any(n.name.split(".")[0] == "tests" for n in node.names)
-        )
+        if any(name.split(".")[0] == "tests" for name in outline(path).imports)
     ]
     assert not importing
 

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 BESIDE_A_THREAD = """
-import signal, sys, threading
+import ctypes, signal, threading
 from podling.cluster.user_ids.id_ranges import IdsUnavailable, Range
 from podling.cluster.user_ids.subordinate_ids import SubordinateIds
 
@@ -23,9 +23,11 @@ def compete():
 signal.signal(signal.SIGALRM, signal.default_int_handler)  # This also kills a child that hangs.
 signal.alarm(120)
 alone = outcome()
-sys.setswitchinterval(1e-6)
+libc = ctypes.CDLL(None)
+for _ in range(100_000):  # Each fork now takes so long that the thread has the interpreter by then.
+    libc.__register_atfork(libc.getppid, None, None, None)
 threading.Thread(target=compete, daemon=True).start()
-print(all(outcome() == alone for _ in range(10)))
+print(all(outcome() == alone for _ in range(5)))
 """
 
 
