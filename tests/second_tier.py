@@ -123,6 +123,7 @@ releases/test_packages.py::the_wheel_runs_a_pod
 e2e/test_in_memory.py::the_command_starts_a_cluster
 e2e/test_buggy_operator.py::each_planted_bug_is_found
 e2e/test_status_problems.py
+e2e/test_simultaneous_commands.py
 e2e/test_operating.py::up_restarts_old_code_and_keeps_the_pods
 releases/test_stored_clusters.py::a_backup_with_a_passphrase_is_restored
 ui/test_without_quorum.py

@@ -1,5 +1,6 @@
 """The command `podling backup`, and the restore step of `podling up --restore`."""
 
+import itertools
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -20,7 +21,7 @@ from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
-from podling.cluster.private_files import LOCK_SECONDS, locked
+from podling.cluster.private_files import LOCK_SECONDS, locked, try_lock
 from podling.cluster.state import cluster_file
 from podling.cluster.waiting import Deadline
 from podling.kube import kinds
@@ -80,8 +81,10 @@ def backup(
         elif every is None:
             if path == layout.backups:
                 durable_files.make_folder(path, 0o700)
-            name = schedule.file_name("podling", system_wall_clock(), encrypted=bool(secret))
-            _save(layout, path / name if path.is_dir() else path, secret)
+            if path.is_dir():
+                _save_under_new_name(layout, path, secret)
+            else:
+                _save(layout, path, secret)
         elif every:
             prefix = (
                 f"{cluster.machine.name if cluster.machine else 'podling'}-{cluster.cluster_id:x}"
@@ -104,6 +107,21 @@ def _follow(layout: Layout, planned: Schedule) -> None:
     _save(layout, planned.next_file(now), planned.passphrase_file, planned)
     planned.prune()
     schedule.save(layout, replace(planned, last=now))
+
+
+def _save_under_new_name(layout: Layout, folder: Path, secret: str) -> None:
+    """Name a backup after the first second that no other has taken, whichever cluster it is of."""
+    for time in itertools.count(system_wall_clock()):
+        path = folder / schedule.file_name("podling", time, encrypted=bool(secret))
+        claim = folder / f".{path.name}.busy"
+        if lock := try_lock(claim):
+            try:
+                if not path.exists():
+                    _save(layout, path, secret)
+                    return
+            finally:
+                claim.unlink()
+                lock.close()
 
 
 def _save(layout: Layout, path: Path, secret: str, planned: Schedule | None = None) -> None:
