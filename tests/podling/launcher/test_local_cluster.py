@@ -65,7 +65,7 @@ def test_a_fork_server_that_is_slow_to_start_is_known_to_the_next_up_and_to_down
     slow.chmod(0o700)
     monkeypatch.setattr(sys, "executable", str(slow))
     layout = Layout.at(tmp_path / "c")
-    shape = ClusterSpec(replicas=1, nodes=0)
+    shape = ClusterSpec(replicas=1, nodes=0, user_ids="single")  # Trying others needs a Python.
     first, second = [LocalCluster(layout, random.Random(1), lambda text: None) for _ in range(2)]
     for cluster in (first, second):
         with pytest.raises(WaitTimeout, match="waiting for the fork server"):
