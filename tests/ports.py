@@ -8,6 +8,7 @@ Each process of tests has a block of them, which is locked for as long as it liv
 
 import functools
 import itertools
+import os
 import socket
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -30,8 +31,9 @@ def free_ports(count: int) -> list[int]:
 @functools.cache
 def _block() -> Iterator[int]:
     """The ports of this process, again and again: those of earlier tests are free by then."""
-    if not EPHEMERAL.exists():  # On macOS, tests run in one process.
-        return itertools.cycle(range(FIRST, FIRST + BLOCK))
+    if not EPHEMERAL.exists():  # macOS has no abstract sockets to lock a block with.
+        start = FIRST + BLOCK * int(os.environ.get("PYTEST_XDIST_WORKER", "0").removeprefix("gw"))
+        return itertools.cycle(range(start, start + BLOCK))
     low, high = map(int, EPHEMERAL.read_text().split())
     for start in starts(low, high):
         lock = socket.socket(socket.AF_UNIX)

@@ -9,7 +9,7 @@ ROOT = Path(__file__).parent
 LEFT_OUT = """
     docs e2e faults house machines releases ui
     aiokit/test_components.py aiokit/test_file_trees.py aiokit/test_log_rotation.py
-    aiokit/test_pidfds.py
+    aiokit/test_output_files.py aiokit/test_pidfds.py controlplane/apiserver/audit/test_log_file.py
     controlplane/apiserver/admission/dynamic/test_beside_referee.py
     controlplane/apiserver/custom_resources controlplane/apiserver/frontends
     controlplane/apiserver/rest controlplane/apiserver/server_leases controlplane/apiserver/storage
@@ -18,7 +18,7 @@ LEFT_OUT = """
     controlplane/apiserver/watch_cache controlplane/controllers controlplane/raft/test_simulation.py
     controlplane/replica controlplane/store/etcd controlplane/wal
     kube/cel/test_program.py kube/client kube/test_real_api_server.py kube/test_stopped_server.py
-    node
+    kube/cel/test_admission.py node podling/cluster/identity/test_user_kubeconfig.py
     podling/cli/test_conformance.py podling/cli/test_help.py
     podling/cluster/identity/test_docker_logins.py podling/programs/node podling/programs/store
     podling/launcher podling/programs/adapters podling/programs/test_imports.py podling/simulate
