@@ -76,15 +76,28 @@ async def write(
 
     The history is then compacted, so that a client which resumes a watch is told to list again.
     """
-    records = [kv for kv in keys.records if any(start <= kv.key < end for start, end in RANGES)]
+    by_lease: dict[int, list[KeyValue]] = {0: []}
+    for kv in keys.records:
+        if any(start <= kv.key < end for start, end in RANGES):
+            by_lease.setdefault(kv.lease, []).append(kv)
     async with _connected(config, "the restore was interrupted, and can be repeated") as etcd:
         await _advance(etcd, keys.revision + MARGIN, reserved, say)
-        revision = _still_ours(await etcd.delete_ranges(RANGES, reserved))
-        leases = {each: await etcd.grant_lease(keys.leases[each]) for each in _leases(records)}
+        _still_ours(await etcd.delete_ranges(RANGES, reserved))
+        for saved, records in by_lease.items():
+            lease = await etcd.grant_lease(keys.leases[saved]) if saved else 0
+            await _put(etcd, records, lease, reserved)
+        await etcd.compact((await etcd.get(OWNER)).revision)
+
+
+async def _put(etcd: EtcdStorage, records: list[KeyValue], lease: int, reserved: Guard) -> None:
+    """Write the keys of one lease. If it expires meanwhile, so have the keys that are left."""
+    try:
         for batch in _batches(records):
-            puts = [Put(kv.key, kv.value, 0, leases.get(kv.lease, 0)) for kv in batch]
-            revision = _still_ours(await etcd.put_all(puts, reserved))
-        await etcd.compact(revision)
+            puts = [Put(kv.key, kv.value, 0, lease) for kv in batch]
+            _still_ours(await etcd.put_all(puts, reserved))
+    except StorageError:
+        if not lease or await etcd.time_to_live(lease) >= 0:
+            raise
 
 
 async def _advance(

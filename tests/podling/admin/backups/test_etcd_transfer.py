@@ -1,9 +1,11 @@
 """Keys go into a real etcd, and come out again."""
 
+import asyncio
 import json
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
+import grpc.aio
 import pytest
 
 from podling.admin.backups import etcd_transfer
@@ -11,11 +13,14 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.etcd_access import OWNER
 from podling.controlplane.apiserver.storage.etcd_endpoints import EtcdConfig
 from podling.controlplane.apiserver.storage.etcd_storage import EtcdStorage
+from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.offline import current_keys
 from podling.controlplane.store.offline.current_keys import CurrentKeys
 from podling.controlplane.wal.disk import OsDisk
+from tests.controlplane.store.etcd.clients import Client
 from tests.etcd_process import etcd_process
+from tests.waiting import until
 
 pytestmark = pytest.mark.slow
 
@@ -78,3 +83,23 @@ async def test_an_unfit_etcd_is_left_unchanged(config: EtcdConfig, etcd: EtcdSto
     with pytest.raises(LauncherError, match="does not hold this cluster"):
         await etcd_transfer.read(config, b"ours")
     assert await etcd.get(OWNER) == (None, 2)
+
+
+async def test_a_lease_that_ends_during_a_restore_takes_only_its_keys(
+    config: EtcdConfig, etcd: EtcdStorage
+) -> None:
+    records = [KeyValue(b"/registry/%d" % n, bytes(600_000), 2, 9, 1, 7) for n in range(40)]
+    keys = CurrentKeys(9, [*records, KeyValue(b"/registry/z", b"", 2, 9, 1, 8)], {7: 600, 8: 600})
+    reserved = await etcd_transfer.reserve(config, keys, 1)
+
+    async def first_key() -> object:
+        return (await etcd.get(b"/registry/0")).kv
+
+    async def expire() -> None:
+        async with grpc.aio.insecure_channel(config.endpoints[0]) as channel:
+            kv = await until(first_key, "the first key is written", seconds=120)
+            await Client(channel).lease.LeaseRevoke(rpc_pb2.LeaseRevokeRequest(ID=kv.lease))
+
+    await asyncio.gather(etcd_transfer.write(config, keys, reserved, print), expire())
+
+    assert [kv.key for kv in (await etcd.list(*etcd_transfer.OBJECTS)).kvs] == [b"/registry/z"]
