@@ -7,7 +7,7 @@ after everything before it.
 
 import asyncio
 import operator
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Sequence
 
 from podling.controlplane.store import errors
@@ -58,12 +58,15 @@ class WatchStream:
         self._loop = asyncio.get_running_loop()
         self._now = self._loop.time
         self._watches: dict[int, _Watch] = {}
-        self._notified: dict[_Watch, None] = {}
-        """Watches that get periodic progress notifications."""
+        # A plain dict finds its first key ever more slowly as keys are removed from its front.
+        self._notified: OrderedDict[_Watch, None] = OrderedDict()
+        """Watches that get periodic progress notifications, in the order in which they are due."""
+        self._early: OrderedDict[_Watch, None] = OrderedDict()
+        """Watches whose start revision was in the future when they were last looked at."""
         self._next_id = 0
         self._outbox: deque[WatchResponse] = deque()
         """Responses to be handed out before any more events."""
-        self._ready: dict[int, None] = {}
+        self._ready: OrderedDict[int, None] = OrderedDict()
         """The IDs of the watches that may have events, in the order in which they will be
         polled.
         """
@@ -73,6 +76,8 @@ class WatchStream:
         """Decides when new events wake the reader, which is at once unless the owner sets it."""
         self._room = asyncio.Event()
         self._progress_wanted = False
+        self._read_history = False
+        """Whether a watch has just read a slice of history, after which other work gets a turn."""
         self._end: errors.StoreError | None = None
 
     @property
@@ -125,14 +130,15 @@ class WatchStream:
             if self._outbox:
                 self._room.set()
                 return self._outbox.popleft()
-            if self._ready:
+            if self._read_history:
+                self._read_history = False
+                await asyncio.sleep(0)
+            elif self._ready:
                 if (response := self._take()) is not None:
                     return response
-                # A watch that is catching up found nothing in this slice of history.
-                await asyncio.sleep(0)
             elif self._progress_wanted:
                 self._progress_wanted = False
-                if self._watches and all(map(self._has_begun, self._watches.values())):
+                if self._watches and self._all_have_begun():
                     return WatchResponse(self.revision, ALL_WATCHES)
             elif (response := self._periodic_progress()) is not None:
                 return response
@@ -188,6 +194,8 @@ class WatchStream:
         self._watches[watch.id] = watch
         if request.progress_notify:
             self._notified[watch] = None
+        if not self._has_begun(watch):
+            self._early[watch] = None
         if not request.watch_id:
             self._next_id += 1
         return watch
@@ -196,6 +204,7 @@ class WatchStream:
         self._machine.watchers.remove(watch.watcher)
         del self._watches[watch.id]
         self._notified.pop(watch, None)
+        self._early.pop(watch, None)
 
     def _on_ready(self, watch_id: int) -> None:
         if not self._ready:
@@ -203,12 +212,12 @@ class WatchStream:
         self._ready[watch_id] = None
 
     def _take(self) -> WatchResponse | None:
-        watch_id = next(iter(self._ready))
-        del self._ready[watch_id]
+        watch_id, _ = self._ready.popitem(last=False)
         watch = self._watches.get(watch_id)
         if watch is None:
             return None
         watchers = self._machine.watchers
+        self._read_history = not watch.watcher.synced
         try:
             batch = watchers.take(watch.watcher)
         except errors.Compacted as error:
@@ -221,7 +230,7 @@ class WatchStream:
         if batch is None or not batch.events:
             return None
         if watch.request.progress_notify:
-            watch.quiet_since = self._now()
+            self._postpone_progress(watch)
         return self._respond(watch, batch)
 
     def _respond(self, watch: _Watch, batch: Batch) -> WatchResponse:
@@ -245,15 +254,23 @@ class WatchStream:
             self._outbox.append(WatchResponse(revision, watch.id, events=each, fragment=more))
 
     def _periodic_progress(self) -> WatchResponse | None:
-        if not self._notified:
-            return None
-        now = self._now()
-        for watch in self._notified:
-            if now >= self._progress_due(watch):
-                watch.quiet_since = now
-                if self._has_begun(watch):
-                    return WatchResponse(self.revision, watch.id)
+        for _ in range(len(self._notified)):
+            watch = next(iter(self._notified))
+            if self._now() < self._progress_due(watch):
+                break
+            self._postpone_progress(watch)
+            if self._has_begun(watch):
+                return WatchResponse(self.revision, watch.id)
         return None
+
+    def _postpone_progress(self, watch: _Watch) -> None:
+        watch.quiet_since = self._now()
+        self._notified.move_to_end(watch)
+
+    def _all_have_begun(self) -> bool:
+        while self._early and self._has_begun(next(iter(self._early))):
+            self._early.popitem(last=False)
+        return not self._early
 
     def _has_begun(self, watch: _Watch) -> bool:
         """Whether the watch's start revision is at most the store's next revision."""
@@ -272,7 +289,7 @@ class WatchStream:
         if not self._notified:
             await self._waiting
             return
-        due = min(self._progress_due(watch) for watch in self._notified)
+        due = self._progress_due(next(iter(self._notified)))
         timer = self._loop.call_at(due, self._wake)
         try:
             await self._waiting

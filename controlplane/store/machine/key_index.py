@@ -23,7 +23,7 @@ Most keys have exactly one record, so the newest record stands apart and the lis
 made only when there are any.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from operator import attrgetter
 
@@ -71,6 +71,13 @@ class KeyIndex:
             return older[-1]
         found = bisect_right(older, revision, key=_mod_revision)
         return older[found - 1] if found else None
+
+    def first_since(self, revision: int) -> KeyValue | None:
+        """The oldest record from `revision` on, which may be a tombstone."""
+        older = self.older or ()
+        if (found := bisect_left(older, revision, key=_mod_revision)) < len(older):
+            return older[found]
+        return self.newest if self.newest.mod_revision >= revision else None
 
     def compact(self, revision: int) -> list[KeyValue]:
         """Drop and return the records that no read at `revision` or later can see.

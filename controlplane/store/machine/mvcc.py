@@ -45,6 +45,9 @@ RECORD_OVERHEAD = 200
 #: The compact revision of a store that was never compacted: even revision 0 can be named.
 NEVER_COMPACTED = -1
 
+#: The keys of a range up to which their records are searched instead of the history.
+FEW_KEYS = 100
+
 
 class Found(NamedTuple):
     """The records that a range read found, with the total count and the store's revision."""
@@ -196,6 +199,19 @@ class Mvcc:
         operations.
         """
         return self._history.get(at, ())
+
+    def first_change(self, key: bytes, range_end: bytes, since: int) -> int:
+        """Return a revision from `since` on, before which the history has no event in the range.
+
+        It is `since` itself if the range has too many keys to look at each.
+        """
+        both = (self._keys_in(each, key, range_end) for each in (self._live, self._dead))
+        keys = list(itertools.islice(itertools.chain(*both), FEW_KEYS + 1))
+        # A key that was deleted at the compact revision has an event, but no records.
+        if len(keys) > FEW_KEYS or since <= self.compact_revision:
+            return since
+        records = (self._indexes[each].first_since(since) for each in keys if each in self._indexes)
+        return min((kv.mod_revision for kv in records if kv), default=self.revision + 1)
 
     def compact(self, revision: int) -> None:
         """Make older revisions unreadable; `sweep` gives back the memory.

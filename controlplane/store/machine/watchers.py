@@ -18,14 +18,13 @@ batch never holds only part of a revision.
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from podling.controlplane.store import errors
 from podling.controlplane.store.key_values import Event
 from podling.controlplane.store.machine.mvcc import Mvcc, in_range
+from podling.controlplane.store.machine.range_index import Range, RangeIndex
 from podling.controlplane.store.requests import NO_END, WatchFilter
-
-K = TypeVar("K")
 
 #: What an event costs beside its values while it is pending, in bytes; an estimate.
 EVENT_OVERHEAD = 256
@@ -76,10 +75,10 @@ class Watchers:
         self._store = store
         self._max_pending_bytes = max_pending_bytes
         # Groups are ordered, so that the same calls give the same order every time.
-        self._by_key: dict[bytes, dict[Watcher, None]] = {}
-        """The synced watchers of single keys, by key."""
-        self._by_range: dict[tuple[bytes, bytes], dict[Watcher, None]] = {}
-        """The synced watchers of key ranges, by range."""
+        self._groups: dict[Range, dict[Watcher, None]] = {}
+        """The synced watchers by key and range end, which is empty for a single key."""
+        self._ranges = RangeIndex()
+        """The ranges of the groups that watch more than a single key."""
         self._all: dict[Watcher, None] = {}
 
     def __len__(self) -> int:
@@ -122,14 +121,14 @@ class Watchers:
         """Offer the events of the transaction just committed to every synced watcher."""
         if not events or not self._all:
             return
-        if self._by_key:
-            for key in dict.fromkeys(event.kv.key for event in events):
-                if key in self._by_key:
-                    self._offer([each for each in events if each.kv.key == key], self._by_key[key])
-        # A copy: a watcher that falls behind leaves its group.
-        for (start, end), watchers in tuple(self._by_range.items()):
-            if inside := [each for each in events if in_range(each.kv.key, start, end)]:
-                self._offer(inside, watchers)
+        inside: dict[Range, list[Event]] = {}
+        for event in events:
+            key = event.kv.key
+            for watched in ((key, b""), *self._ranges.containing(key)):
+                if watched in self._groups:
+                    inside.setdefault(watched, []).append(event)
+        for watched, found in inside.items():
+            self._offer(found, self._groups[watched])
 
     def take(self, watcher: Watcher) -> Batch | None:
         """Return the watcher's next batch, or None if there is none now.
@@ -193,6 +192,8 @@ class Watchers:
         first = watcher.next_revision
         if first < store.compact_revision:
             raise errors.Compacted(store.compact_revision)
+        # After a failover, thousands of idle watches resume, and must not each walk the history.
+        first = store.first_change(watcher.key, watcher.range_end, first)
         events: list[Event] = []
         last = store.revision
         size = 0
@@ -210,19 +211,21 @@ class Watchers:
 
     def _sync(self, watcher: Watcher) -> None:
         watcher.synced = True
-        if watcher.range_end:
-            self._by_range.setdefault((watcher.key, watcher.range_end), {})[watcher] = None
-        else:
-            self._by_key.setdefault(watcher.key, {})[watcher] = None
+        watched = (watcher.key, watcher.range_end)
+        if watcher.range_end and watched not in self._groups:
+            self._ranges.add(watched)
+        self._groups.setdefault(watched, {})[watcher] = None
 
     def _unsync(self, watcher: Watcher) -> None:
         if not watcher.synced:
             return
         watcher.synced = False
-        if watcher.range_end:
-            _discard(self._by_range, (watcher.key, watcher.range_end), watcher)
-        else:
-            _discard(self._by_key, watcher.key, watcher)
+        watched = (watcher.key, watcher.range_end)
+        del self._groups[watched][watcher]
+        if not self._groups[watched]:
+            del self._groups[watched]
+            if watcher.range_end:
+                self._ranges.remove(watched)
 
 
 def _matches(watcher: Watcher, event: Event) -> bool:
@@ -248,10 +251,3 @@ def _size(events: Sequence[Event]) -> int:
         if previous is not None:
             size += len(previous.key) + len(previous.value)
     return size
-
-
-def _discard(groups: dict[K, dict[Watcher, None]], key: K, watcher: Watcher) -> None:
-    group = groups[key]
-    group.pop(watcher, None)
-    if not group:
-        del groups[key]
