@@ -57,7 +57,7 @@ class GetRequest(google.protobuf.message.Message):
     NAME_FIELD_NUMBER: builtins.int
     SUBRESOURCE_FIELD_NUMBER: builtins.int
     namespace: builtins.str
-    """Empty for cluster-scoped kinds."""
+    """Required for namespaced kinds, and empty for others."""
     name: builtins.str
     subresource: builtins.str
     """`status`, `scale`, or empty."""
@@ -182,6 +182,7 @@ class CreateRequest(google.protobuf.message.Message):
     SUBRESOURCE_FIELD_NUMBER: builtins.int
     NAME_FIELD_NUMBER: builtins.int
     namespace: builtins.str
+    """If it is empty, the namespace in the object applies."""
     object: builtins.bytes
     dry_run: builtins.bool
     subresource: builtins.str
@@ -217,6 +218,7 @@ class UpdateRequest(google.protobuf.message.Message):
     SUBRESOURCE_FIELD_NUMBER: builtins.int
     DRY_RUN_FIELD_NUMBER: builtins.int
     namespace: builtins.str
+    """If it is empty, the namespace in the object applies."""
     name: builtins.str
     object: builtins.bytes
     subresource: builtins.str
@@ -419,7 +421,9 @@ class WatchEvent(google.protobuf.message.Message):
     object: builtins.bytes
     """The object as JSON."""
     resource_version: builtins.str
-    """The revision of a bookmark."""
+    """The revision from which a new watch resumes after this event. It is empty for the initial
+    objects, since a watch cannot resume among them.
+    """
     def __init__(
         self,
         *,

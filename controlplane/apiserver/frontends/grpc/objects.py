@@ -11,6 +11,7 @@ from functools import lru_cache
 from typing import Any
 from urllib.parse import unquote
 
+import msgspec
 import orjson
 from cryptography import x509
 from cryptography.x509.oid import NameOID
@@ -40,6 +41,7 @@ _PATCH_TYPES = {
     cluster_pb2.PatchRequest.STRATEGIC_MERGE: PatchType.STRATEGIC_MERGE,
     cluster_pb2.PatchRequest.JSON: PatchType.JSON_PATCH,
 }
+_BOOKMARKS = (cluster_pb2.WatchEvent.BOOKMARK, cluster_pb2.WatchEvent.STATE_COMPLETE)
 PAGE_BYTES = 2 << 20
 """The size at which a list page ends. gRPC clients accept 4 MiB, and an object may have 1.5."""
 
@@ -59,7 +61,8 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         if request.subresource:
             path = await self._object_path(context, request, request.subresource)
         else:
-            path = (await self._resource(context, request)).kind.path(request.namespace)
+            resource = await self._resource(context, request)
+            path = resource.kind.path(await _namespace(context, resource, request))
         return await self._request(
             context, "POST", path, request.object, query=_dry_run(request.dry_run)
         )
@@ -134,7 +137,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             resource_version=request.resource_version,
             resource_version_match=NOT_OLDER_THAN if state else "",
             send_initial_events=True if state else None,
-            allow_watch_bookmarks=request.bookmarks,
+            allow_watch_bookmarks=request.bookmarks or state,
             timeout_seconds=request.timeout_seconds or None,
         )
         try:
@@ -157,7 +160,12 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
                     await status_codes.abort(
                         context, ApiError.from_status(orjson.loads(event.object))
                     )
-                yield event
+                if event.type == cluster_pb2.WatchEvent.STATE_COMPLETE:
+                    state = False
+                elif state:  # A watch that resumed here would miss the other initial objects.
+                    event.resource_version = ""
+                if request.bookmarks or event.type not in _BOOKMARKS:
+                    yield event
         if sink.broken:
             text = "the watch was cut off: its client read too slowly, or the server failed"
             await status_codes.abort(context, errors.TooManyRequests(text))
@@ -203,7 +211,9 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         resource = await self._resource(context, request)
         if not request.name:
             await status_codes.abort(context, errors.BadRequest("name is required"))
-        return resource.kind.path(request.namespace, request.name, subresource)
+        return resource.kind.path(
+            await _namespace(context, resource, request), request.name, subresource
+        )
 
     @asynccontextmanager
     async def _authorized(
@@ -234,6 +244,33 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             yield Caller(await self._core.handler.intercepted(request, route), route, resource)
 
 
+class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
+    namespace: str | None = None
+    resource_version: str | None = None
+
+
+class _Object(msgspec.Struct):
+    metadata: _Metadata = _Metadata()
+
+
+def _metadata(value: bytes) -> _Metadata:
+    """Return what an object in JSON says of itself, which is nothing if it is malformed."""
+    try:
+        return msgspec.json.decode(value, type=_Object).metadata
+    except (msgspec.DecodeError, ValueError, RecursionError):
+        return _Metadata()
+
+
+async def _namespace(context: Any, resource: Resource, request: Any) -> str:
+    """Return the namespace of a request, or else of its object. Aborts if one is missing."""
+    if request.namespace or not resource.kind.namespaced:
+        return str(request.namespace)
+    if not (namespace := _metadata(getattr(request, "object", b"")).namespace):
+        text = f"namespace is required, because the kind {request.kind.kind} is namespaced"
+        await status_codes.abort(context, errors.BadRequest(text))
+    return namespace
+
+
 class _Frames:
     """The `WatchFormat` that encodes each event as one WatchEvent message."""
 
@@ -244,7 +281,8 @@ class _Frames:
         return self
 
     def frame(self, change: str, value: bytes) -> bytes:
-        return _encode(cluster_pb2.WatchEvent.Type.Value(change), object=value)
+        what = cluster_pb2.WatchEvent.Type.Value(change)
+        return _encode(what, object=value, resource_version=_metadata(value).resource_version)
 
     def bookmark(self, revision: int, *, end_of_state: bool) -> bytes:
         events = cluster_pb2.WatchEvent

@@ -114,8 +114,9 @@ class GrpcServer:
                 ("grpc.compression_enabled_algorithms_bitset", 1),
                 ("grpc.so_reuseport", int(bool(self._config.shared_address))),
                 ("grpc.server_handshake_timeout_ms", int(self._config.handshake_seconds * 1000)),
-                # A client that watches may want to know whether this server still lives.
-                ("grpc.http2.min_ping_interval_without_data_ms", 5_000),
+                # A client may ping every second, and some pings arrive early.
+                ("grpc.http2.min_ping_interval_without_data_ms", 500),
+                ("grpc.keepalive_permit_without_calls", 1),
             ],
         )
         cluster_pb2_grpc.add_ObjectsServicer_to_server(

@@ -51,13 +51,15 @@ class Client:
         return orjson.loads((await self.objects.Create(request)).object)
 
 
-def connect(server: GrpcServer, certificates: Certificates, user: str) -> grpc.aio.Channel:
+def connect(
+    server: GrpcServer, certificates: Certificates, user: str, options: Any = ()
+) -> grpc.aio.Channel:
     read = {name: certificates.path(name).read_bytes() for name in
             ("ca.crt", f"{user}.key", f"{user}.crt")}  # fmt: skip
     credentials = grpc.ssl_channel_credentials(  # type: ignore[no-untyped-call]
         read["ca.crt"], read[f"{user}.key"], read[f"{user}.crt"]
     )
-    return grpc.aio.secure_channel(f"{HOST}:{server.port}", credentials)
+    return grpc.aio.secure_channel(f"{HOST}:{server.port}", credentials, options)
 
 
 async def refused(call: Any) -> tuple[grpc.StatusCode, Any]:

@@ -348,3 +348,36 @@ async def test_fault_rules_apply_to_calls(api: Api, admin: Client) -> None:
     await api.create("/podling/v1/faults", {"action": "expire"})
     assert (await refused(watch.read()))[1]["code"] == 410
     await controls.stop()
+
+
+async def test_the_namespace_may_stand_only_in_the_object(admin: Client) -> None:
+    body = orjson.dumps({"metadata": {"name": "a", "namespace": "default"}})
+    await admin.objects.Create(cluster_pb2.CreateRequest(kind=CONFIG_MAP, object=body))
+    await admin.objects.Update(cluster_pb2.UpdateRequest(kind=CONFIG_MAP, name="a", object=body))
+
+
+async def test_a_missing_namespace_is_named(admin: Client) -> None:
+    for method in ("Get", "Create", "Update", "Patch", "Delete"):
+        request = getattr(cluster_pb2, f"{method}Request")(kind=CONFIG_MAP, name="a")
+        code, status = await refused(getattr(admin.objects, method)(request))
+        assert code == grpc.StatusCode.INVALID_ARGUMENT
+        assert "namespace is required" in status["message"]
+
+
+async def test_changes_say_where_to_resume_and_initial_objects_do_not(admin: Client) -> None:
+    await admin.create(config_map("a", {}))
+    watch = admin.objects.Watch(cluster_pb2.WatchRequest(kind=CONFIG_MAP, namespace="default"))
+    assert (await watch.read()).resource_version == ""
+    created = await admin.create(config_map("b", {}))
+    assert (await watch.read()).resource_version == created["metadata"]["resourceVersion"]
+    watch.cancel()
+
+
+@pytest.mark.slow
+async def test_a_client_may_ping_every_second(
+    server: GrpcServer, certificates: Certificates
+) -> None:
+    options = [("grpc.keepalive_time_ms", 1000), ("grpc.http2.max_pings_without_data", 0)]
+    async with connect(server, certificates, "admin", options) as channel:
+        request = cluster_pb2.WatchRequest(kind=CONFIG_MAP, namespace="none", timeout_seconds=7)
+        assert [each async for each in Client(channel).objects.Watch(request)] == []
