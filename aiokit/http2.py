@@ -1,21 +1,35 @@
 """One end of an HTTP/2 connection, with flow control for each stream. It alone uses ngh2.
 
 A stream's window is opened only as fast as its data is taken, and the connection's window covers
-all streams, so one slow stream does not hold up the others. The proxy and `rpc` are built on it.
+all streams, so one slow stream does not hold up the others. Large responses take turns, and little
+is handed to the socket ahead of time, so that a small one can overtake them. The proxy and `rpc`
+are built on it.
 """
 
 import asyncio
+import contextlib
+import socket
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
 import ngh2
 
+from podling.aiokit import header_blocks
+
 Header = tuple[bytes, bytes]
 
 CANCEL, INTERNAL_ERROR = int(ngh2.ErrorCode.CANCEL), int(ngh2.ErrorCode.INTERNAL_ERROR)
 REFUSED_STREAM = int(ngh2.ErrorCode.REFUSED_STREAM)
 _LARGEST_WINDOW = 2**31 - 1
+_FIELD_OVERHEAD = 32
+"""What a field counts for beside its name and value (RFC 9113, section 6.5.2)."""
+_WRITE_BYTES = 256 << 10
+"""The size of one write, and what the kernel may hold that it has not sent yet."""
+_READ_BYTES = 32 << 10
+"""What is decoded at a time, since compressed headers can grow four thousand times."""
+_GOAWAY = bytes.fromhex("000008 07 00 00000000")
+_IN_TURNS = ngh2.Priority(incremental=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,13 +42,17 @@ class Http2Limits:
     headers: int = 256
     buffer_bytes: int = 64 << 10
     """The unsent bytes of a stream beyond which it is full."""
+    lenient: bool = False
+    """Whether to accept the invalid headers that gRPC's servers accept (see `header_blocks`)."""
 
 
 def _engine(limits: Http2Limits, *, server: bool) -> ngh2.Connection:
     configuration = ngh2.Configuration(
         auto_window_update=False,
-        max_inbound_header_list_size=limits.head_bytes,
-        max_inbound_header_count=limits.headers,
+        # These three end the connection, so the session checks the limits of a stream itself.
+        max_inbound_header_list_size=header_blocks.BLOCK_BYTES,
+        max_inbound_header_count=header_blocks.FIELDS,
+        max_continuations=header_blocks.BLOCK_BYTES // header_blocks.FRAME_BYTES,
         max_send_header_block_length=2 * limits.head_bytes,
         # A peer that may open more streams may also cancel more. With 100 streams, these are the
         # library's own bursts and rates per second.
@@ -45,23 +63,18 @@ def _engine(limits: Http2Limits, *, server: bool) -> ngh2.Connection:
         ngh2.Setting.MAX_CONCURRENT_STREAMS: limits.streams,
         ngh2.Setting.INITIAL_WINDOW_SIZE: limits.stream_window,
         ngh2.Setting.MAX_HEADER_LIST_SIZE: limits.head_bytes,
+        ngh2.Setting.NO_RFC7540_PRIORITIES: 1,
     }
     engine = ngh2.Connection(ngh2.Role.SERVER if server else ngh2.Role.CLIENT, configuration)
     engine.initiate_connection(settings if server else settings | {ngh2.Setting.ENABLE_PUSH: 0})
-    engine.set_local_window_size(min(limits.streams * limits.stream_window, _LARGEST_WINDOW))
+    engine.set_local_window_size(_LARGEST_WINDOW)
     return engine
 
 
-def is_valid_request(frame: bytes) -> bool:
-    """Whether a server accepts this HEADERS frame as the first request of a connection."""
-    client, server = ngh2.Connection(ngh2.Role.CLIENT), ngh2.Connection(ngh2.Role.SERVER)
-    client.initiate_connection()
-    server.initiate_connection()
-    try:
-        server.receive_data(client.data_to_send() + frame)
-    except ngh2.NGH2Error:
-        return False
-    return any(isinstance(event, ngh2.RequestReceived) for event in server.events())
+def _limit_unsent(connection: socket.socket | None) -> None:
+    if connection is not None and hasattr(socket, "TCP_NOTSENT_LOWAT"):
+        with contextlib.suppress(OSError):  # It is closed already, or not TCP.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _WRITE_BYTES)
 
 
 class Http2Stream:
@@ -70,6 +83,7 @@ class Http2Stream:
     number = 0
     unacknowledged = 0
     held = False
+    takes_turns = False
     ended = False
     """Whether nothing more can be sent."""
 
@@ -117,6 +131,9 @@ class Owner(Protocol):
 
     def on_request(self, number: int, headers: Sequence[Header], *, last: bool) -> None: ...
 
+    def on_oversized_request(self, stream: Http2Stream) -> None:
+        """Respond to a request whose headers exceed the limits."""
+
     def on_ended(self) -> None:
         """Close the transport, after what has been written to it."""
 
@@ -132,6 +149,13 @@ class Http2Session:
         self._owner = owner
         self._loop = asyncio.get_running_loop()
         self._full: dict[int, Http2Stream] = {}
+        self._dismissed: set[int] = set()
+        """The streams to reset once their response has been sent."""
+        self._server = server
+        self._filter = header_blocks.HeaderFilter(server=server, lenient=limits.lenient)
+        self._last_request = 0
+        self._within_frame = False
+        """Whether the last write was cut off, possibly in the middle of a frame."""
         self._writable = True
         self._flush_due = self._over = False
         self._limits = limits
@@ -140,16 +164,23 @@ class Http2Session:
         """Whether the peer's first frame has arrived."""
         self.capacity = limits.streams
         """The streams that may be open at once; 0 once no new one may be opened."""
+        _limit_unsent(transport.get_extra_info("socket"))
         self._flush_soon()
 
     def data_received(self, data: bytes) -> None:
         try:
-            self._engine.receive_data(data)
-        except ngh2.NGH2Error:
-            self._end()
+            data = self._filter.filter(data)
+        except ValueError:
+            self._fail()
             return
-        self._dispatch()
-        if self._engine.want_write:
+        for at in range(0, len(data), _READ_BYTES):
+            try:
+                self._engine.receive_data(data[at : at + _READ_BYTES])
+            except ngh2.NGH2Error:
+                self._fail()
+                return
+            self._dispatch()
+        if not self._flush_due and self._engine.want_write:
             self._flush_soon()
 
     def writable(self, writable: bool) -> None:
@@ -194,6 +225,8 @@ class Http2Session:
             engine.send_trailers(number, trailers)
         except ngh2.NGH2Error:
             return
+        if len(body) > header_blocks.FRAME_BYTES:
+            self._take_turns(stream)
         self._flush_soon()
 
     def send_interim(
@@ -210,6 +243,8 @@ class Http2Session:
         number = stream.number
         self._send(self._engine.send_data, number, data)
         queued = self._engine.queued_body_size(number)
+        if queued > header_blocks.FRAME_BYTES:
+            self._take_turns(stream)
         if queued > self._limits.buffer_bytes and number not in self._full:
             self._full[number] = stream
             stream.on_full(True)
@@ -225,6 +260,23 @@ class Http2Session:
         if stream.number in self.streams:
             self._send(self._engine.reset_stream, stream.number, error_code)
 
+    def dismiss(self, stream: Http2Stream) -> None:
+        """Tell the client to stop sending, after the whole response (RFC 9113, section 8.1)."""
+        if stream.number in self.streams:
+            self._dismissed.add(stream.number)
+
+    def is_sent(self, number: int) -> bool:
+        """Whether no data of an open stream waits, and its end need not wait for a window."""
+        engine = self._engine
+        try:
+            window = min(engine.remote_window_size, engine.stream_remote_window_size(number))
+        except ngh2.NGH2Error:
+            return True
+        return window > 0 and not engine.queued_body_size(number)
+
+    def widen(self, stream: Http2Stream, window: int) -> None:
+        self._send(self._engine.set_local_window_size, window, stream_id=stream.number)
+
     def acknowledge(self, stream: Http2Stream) -> None:
         amount, stream.unacknowledged = stream.unacknowledged, 0
         self._send(self._engine.acknowledge_received_data, amount, stream.number)
@@ -236,6 +288,13 @@ class Http2Session:
         """Accept no further streams, and end the connection after the open ones."""
         self.capacity = 0
         self._send(self._engine.send_goaway)
+
+    def _take_turns(self, stream: Http2Stream) -> None:
+        """Interleave a response with others, which nghttp2 would send after it (RFC 9218)."""
+        if self._server and not stream.takes_turns:
+            stream.takes_turns = True
+            prioritize = self._engine.set_stream_priority
+            self._send(prioritize, stream.number, _IN_TURNS, ignore_client_signal=True)
 
     def _send(self, operation: Callable[..., object], *arguments: Any, **options: Any) -> None:
         try:
@@ -256,11 +315,18 @@ class Http2Session:
         if self._over or not self._writable or self._transport.is_closing():
             return
         try:
-            if data := self._engine.data_to_send():
+            if data := self._engine.data_to_send(_WRITE_BYTES):
                 self._transport.write(data)
         except ngh2.NGH2Error:
             self._end()
             return
+        self._within_frame = len(data) == _WRITE_BYTES
+        if self._within_frame:
+            self._flush_soon()
+        elif self._dismissed:
+            for number in list(filter(self.is_sent, self._dismissed)):
+                self._dismissed.remove(number)
+                self._send(self._engine.reset_stream, number, ngh2.ErrorCode.NO_ERROR)
         self._dispatch()
         for number in list(self._full):
             if number in self._full and not self._engine.queued_body_size(number):
@@ -280,19 +346,42 @@ class Http2Session:
                 self._close(event.stream_id, event.error_code)
             elif type(event) is ngh2.RequestReceived:
                 if event.stream_id not in reset:
-                    self._owner.on_request(event.stream_id, event.headers, last=event.end_stream)
+                    self._begin(event)
             elif isinstance(event, ngh2.ResponseReceived):
-                if stream := self.streams.get(event.stream_id):
+                if stream := self._receiver(event.stream_id, event.headers):
                     stream.on_response(event.headers, last=event.end_stream)
             elif isinstance(event, ngh2.TrailersReceived):
-                if stream := self.streams.get(event.stream_id):
+                if stream := self._receiver(event.stream_id, event.headers):
                     stream.on_end(event.headers)
             else:
                 self._on_rare_event(event)
 
+    def _begin(self, event: ngh2.RequestReceived) -> None:
+        number = self._last_request = event.stream_id
+        if self._fits(event.headers):
+            self._owner.on_request(number, event.headers, last=event.end_stream)
+        else:
+            stream = self.streams[number] = Http2Stream(self)
+            stream.number = number
+            self._owner.on_oversized_request(stream)
+            self.dismiss(stream)
+
+    def _receiver(self, number: int, headers: Sequence[Header]) -> Http2Stream | None:
+        """Return the stream that gets these headers. If they exceed the limits, it fails."""
+        if number in self.streams and not self._fits(headers):
+            self.reset(self.streams[number], CANCEL)
+            self._close(number, CANCEL)
+        return self.streams.get(number)
+
+    def _fits(self, headers: Sequence[Header]) -> bool:
+        size = _FIELD_OVERHEAD * len(headers)
+        for name, value in headers:
+            size += len(name) + len(value)
+        return size <= self._limits.head_bytes and len(headers) <= self._limits.headers
+
     def _on_rare_event(self, event: ngh2.Event) -> None:
         if isinstance(event, ngh2.InformationalResponseReceived):
-            if stream := self.streams.get(event.stream_id):
+            if stream := self._receiver(event.stream_id, event.headers):
                 stream.on_interim_response(event.headers)
         elif isinstance(event, ngh2.SettingsReceived):
             self.greeted = True
@@ -321,9 +410,17 @@ class Http2Session:
         stream = self.streams.pop(number, None)
         if stream is not None:
             self._full.pop(number, None)
+            self._dismissed.discard(number)
             stream.ended = True
             stream.hold(False)
             stream.on_closed(error_code)
+
+    def _fail(self) -> None:
+        """End the connection with a GOAWAY frame, which an engine that has failed cannot send."""
+        if self.greeted and not (self._over or self._within_frame or self._transport.is_closing()):
+            code = ngh2.ErrorCode.PROTOCOL_ERROR
+            self._transport.write(_GOAWAY + self._last_request.to_bytes(4) + code.to_bytes(4))
+        self._end()
 
     def _end(self) -> None:
         self.lost()

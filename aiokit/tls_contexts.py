@@ -2,9 +2,46 @@
 
 import os
 import ssl
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Any
+
+
+def trust_intermediates(context: ssl.SSLContext) -> None:
+    """Trust every loaded CA, as Go does. By default, OpenSSL trusts only self-signed ones."""
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+
+
+def common_name(certificate: Mapping[str, Any] | None) -> str:
+    """Return the common name in a result of `getpeercert`. Of several, Go takes the last."""
+    subject = (certificate or {}).get("subject", ())
+    attributes: dict[str, str] = dict(pair for part in subject for pair in part)
+    return attributes.get("commonName", "")
+
+
+class RenewedContext:
+    """Loads a context again when its files change, so that a renewal needs no restart."""
+
+    def __init__(self, files: Iterable[Path], load: Callable[[], ssl.SSLContext]) -> None:
+        """Raises OSError."""
+        self._files = tuple(files)
+        self._load = load
+        self._seen = self._stamps()
+        self._context = load()
+
+    def newest(self) -> ssl.SSLContext:
+        """Return the context for a new connection."""
+        # While the files are missing, empty or partly written, the old certificate stays in use.
+        with suppress(OSError, ValueError):
+            if (stamps := self._stamps()) != self._seen:
+                self._context = self._load()
+                self._seen = stamps
+        return self._context
+
+    def _stamps(self) -> list[tuple[int, int, int]]:
+        found = [path.stat() for path in self._files]
+        return [(each.st_ctime_ns, each.st_ino, each.st_size) for each in found]
 
 
 def serving_context(
@@ -19,6 +56,7 @@ def serving_context(
     context.load_cert_chain(certificate, key)
     if client_ca is not None:
         context.load_verify_locations(client_ca)
+        trust_intermediates(context)
         context.verify_mode = verify_mode
     return context
 
@@ -26,6 +64,7 @@ def serving_context(
 def mutual_context(certificate: Path, key: Path, server_ca: Path) -> ssl.SSLContext:
     """Return a client's context that has a certificate and trusts one CA. Raises OSError."""
     context = ssl.create_default_context(cafile=server_ca)
+    trust_intermediates(context)
     context.load_cert_chain(certificate, key)
     return context
 

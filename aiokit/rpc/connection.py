@@ -10,7 +10,7 @@ from podling.aiokit.rpc import framing
 from podling.aiokit.rpc.framing import RpcError
 from podling.aiokit.tls import GRPC_HANDSHAKE_SECONDS
 
-WINDOW = 1 << 20
+METADATA_BYTES = 16 << 10
 ACKNOWLEDGED_BYTES = 8 << 10
 """What is taken from a stream before its window is opened again."""
 MESSAGES_PER_TURN = 64
@@ -31,6 +31,12 @@ class RpcLimits:
     """The interval between pings."""
     keepalive_timeout: float = 20.0
     """The time after a ping within which something must arrive, or the connection is dropped."""
+    window: int = 1 << 20
+    """The bytes that the peer may send on a call before they are asked for."""
+    unsent: int = 64 << 10
+    """The unsent bytes of a call beyond which it is full."""
+    calls_per_connection: int | None = None
+    """A lower limit than `calls` for one connection, whose client then waits."""
 
 
 class Connection(asyncio.Protocol):
@@ -47,16 +53,25 @@ class Connection(asyncio.Protocol):
         self.failure = ""
         """Why the connection has ended."""
         self._server = server
-        self._heard = False
+        self.received = 0
+        """The number of bytes that have arrived."""
+        self._received_at_ping = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
-        limits = Http2Limits(self.limits.calls, stream_window=WINDOW, head_bytes=16 << 10)
+        limits = Http2Limits(
+            self.limits.calls_per_connection or self.limits.calls,
+            stream_window=self.limits.window,
+            head_bytes=METADATA_BYTES,
+            headers=METADATA_BYTES,  # Only their size is limited.
+            buffer_bytes=self.limits.unsent,
+            lenient=self._server,
+        )
         self.session = Http2Session(self.transport, self, limits, server=self._server)
         self._timer = self.loop.call_later(self.limits.handshake, self._expect_life)
 
     def data_received(self, data: bytes) -> None:
-        self._heard = True
+        self.received += len(data)
         self.session.data_received(data)
 
     def pause_writing(self) -> None:
@@ -74,17 +89,20 @@ class Connection(asyncio.Protocol):
     def on_request(self, number: int, headers: Sequence[Header], *, last: bool) -> None:
         """Receive a new call, which only a server does."""
 
+    def on_oversized_request(self, stream: Http2Stream) -> None:
+        """Refuse a new call, which only a server does."""
+
     def on_ended(self) -> None:
         if not self.transport.is_closing():
             self.transport.close()
 
     def _ping(self) -> None:
-        self._heard = False
+        self._received_at_ping = self.received
         self.session.ping()
         self._timer = self.loop.call_later(self.limits.keepalive_timeout, self._expect_life)
 
     def _expect_life(self) -> None:
-        if self._heard and self.session.greeted:
+        if self.received > self._received_at_ping and self.session.greeted:
             self._timer = self.loop.call_later(self.limits.keepalive, self._ping)
         else:
             self.failure = "the peer does not respond"
@@ -106,6 +124,10 @@ class Call(Http2Stream):
     """Whether nothing more will arrive."""
     error: RpcError | None = None
     """What the receiver gets after the last message, unless the peer has ended in order."""
+    _single = False
+    """Whether only one message is expected."""
+    _postponed = False
+    """Whether the next message waits for memory, so that the window stays shut."""
     _received = 0
     _arrival: asyncio.Future[None] | None = None
     _room: asyncio.Future[None] | None = None
@@ -120,11 +142,10 @@ class Call(Http2Stream):
         self._received += 1
         if not self._received % MESSAGES_PER_TURN:
             await asyncio.sleep(0)
-        limit = self.connection.limits.message_bytes
-        while (message := framing.take_message(self._buffer, limit, self.encoding)) is None:
+        while (message := self._take()) is None:
             if self.error is not None:
                 raise self.error
-            if self.complete:
+            if self.complete and not self._postponed:
                 if self._buffer:
                     raise RpcError("INTERNAL", "the stream ends within a message")
                 return None
@@ -133,9 +154,13 @@ class Call(Http2Stream):
 
     async def receive_only(self) -> bytes:
         """Return the message of a peer that must send exactly one. Raises RpcError."""
+        self._single = True
         message = await self.receive()
-        drained = self.complete and not self._buffer and self.error is None
-        if message is None or not (drained or await self.receive() is None):
+        while not (self.complete or self._buffer or self.error):
+            await self._more()
+        if self.error is not None:
+            raise self.error
+        if message is None or self._buffer:
             raise RpcError("INTERNAL", "this method takes exactly one message")
         return message
 
@@ -171,9 +196,13 @@ class Call(Http2Stream):
         if not full and self._room is not None and not self._room.done():
             self._room.set_result(None)
 
+    def _take(self) -> bytes | None:
+        limit = self.connection.limits.message_bytes
+        return framing.take_message(self._buffer, limit, self.encoding)
+
     def _more(self) -> asyncio.Future[None]:
         """Let the peer send more, and return a future for the next thing that arrives."""
-        if self.unacknowledged >= ACKNOWLEDGED_BYTES:
+        if self.unacknowledged >= ACKNOWLEDGED_BYTES and not self._postponed:
             self.session.acknowledge(self)
         self._arrival = self.connection.loop.create_future()
         return self._arrival

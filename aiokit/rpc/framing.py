@@ -22,6 +22,7 @@ _NAMES = {b"%d" % number: name for number, name in enumerate(STATUSES)}
 _PREFIX = struct.Struct(">BI")
 _UNITS = {b"H": 3600.0, b"M": 60.0, b"S": 1.0, b"m": 1e-3, b"u": 1e-6, b"n": 1e-9}
 _WINDOW_BITS = {b"gzip": 16 + zlib.MAX_WBITS, b"deflate": zlib.MAX_WBITS}
+_BEST_COMPRESSION = 1032
 _PRINTABLE = bytes(range(0x20, 0x7F)).replace(b"%", b"")
 
 
@@ -75,6 +76,21 @@ def frame(message: bytes) -> bytes:
     return _PREFIX.pack(0, len(message)) + message
 
 
+def prefix(size: int) -> bytes:
+    """Return what precedes a message of that size."""
+    return _PREFIX.pack(0, size)
+
+
+def memory_needed(buffer: bytearray, limit: int) -> int:
+    """Return the most bytes that the first message will have; 0 if it is unknown or too large."""
+    if len(buffer) < _PREFIX.size:
+        return 0
+    compressed, size = _PREFIX.unpack_from(buffer)
+    if size > limit:
+        return 0
+    return int(min(size * _BEST_COMPRESSION, limit) if compressed else size)
+
+
 def take_message(buffer: bytearray, limit: int, encoding: bytes) -> bytes | None:
     """Remove the first message from `buffer` and return it; None if it is not complete yet.
 
@@ -98,8 +114,11 @@ def take_message(buffer: bytearray, limit: int, encoding: bytes) -> bytes | None
 
 
 def _decompress(message: bytes, limit: int, encoding: bytes) -> bytes:
+    if encoding in (b"", b"identity"):
+        raise RpcError("INTERNAL", "a message is compressed, but its call names no grpc-encoding")
     if encoding not in _WINDOW_BITS:
-        raise RpcError("UNIMPLEMENTED", "messages may only be compressed with gzip or deflate")
+        text = "messages may only be compressed with gzip or deflate"
+        raise RpcError("UNIMPLEMENTED", text, [("grpc-accept-encoding", "identity,deflate,gzip")])
     decompressor = zlib.decompressobj(_WINDOW_BITS[encoding])
     try:
         plain = decompressor.decompress(message, limit + 1)

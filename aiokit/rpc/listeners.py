@@ -16,6 +16,8 @@ ACCEPTS_PER_TURN = 16
 """The connections that are accepted before other work gets its turn."""
 PAUSE = 0.1
 """Seconds to wait before retrying when accept fails, usually for lack of file descriptors."""
+KEEPALIVE_SECONDS = 30
+"""The idle time before a TCP keepalive probe, and between probes, as in etcd."""
 
 #: Returns the context for the next connection, so that certificates can be renewed.
 TlsSource = Callable[[], ssl.SSLContext]
@@ -43,6 +45,14 @@ def bind(address: str) -> list[socket.socket]:
     if not bound:
         raise failures[0]
     return bound
+
+
+def _probe_when_idle(connection: socket.socket) -> None:
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    # TCP_KEEPALIVE is the name of TCP_KEEPIDLE on macOS.
+    for name in ("TCP_KEEPIDLE", "TCP_KEEPALIVE", "TCP_KEEPINTVL"):
+        if hasattr(socket, name):
+            connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), KEEPALIVE_SECONDS)
 
 
 class Listener:
@@ -98,6 +108,7 @@ class Listener:
         try:
             if connection.family != socket.AF_UNIX:
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                _probe_when_idle(connection)
             await self._loop.connect_accepted_socket(
                 self._serve,
                 connection,

@@ -3,15 +3,17 @@
 import asyncio
 import contextlib
 import socket
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+import sys
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 
-from podling.aiokit.http2 import Header
+from podling.aiokit import http2, tls_contexts
+from podling.aiokit.http2 import Header, Http2Stream
 from podling.aiokit.rpc import framing
-from podling.aiokit.rpc.authorities import AuthorityFilter
-from podling.aiokit.rpc.connection import Call, Connection, RpcLimits
+from podling.aiokit.rpc.connection import METADATA_BYTES, Call, Connection, RpcLimits
 from podling.aiokit.rpc.framing import Metadata, RpcError
 from podling.aiokit.rpc.listeners import Listener, TlsSource
+from podling.aiokit.rpc.request_budget import Claim, RequestBudget
 from podling.aiokit.tasks import TaskSet, contain
 
 #: Serves a call, or raises RpcError. It returns its only response, or sends any number of them.
@@ -22,14 +24,23 @@ _OK = ((b"grpc-status", b"0"),)
 
 
 class ServerCall(Call):
-    """The server's end of a call. Its head, messages and status are sent in that order."""
+    """The server's end of a call. Its head, messages and status are sent in that order.
+
+    A request that is larger than the window is postponed until the server's budget grants its
+    claim. The claim ends when the handler responds or asks for the next request.
+    """
 
     connection: "ServerConnection"
     headers: Mapping[bytes, bytes]
     task: asyncio.Task[None] | None = None
     """The task of the handler, until that has finished."""
     _begun = False
+    _within_message = False
     _deadline: asyncio.TimerHandle | None = None
+    _claim: Claim | None = None
+    _delivered = False
+    """Whether the handler has the request that `_claim` is for."""
+    _review: asyncio.TimerHandle | None = None
 
     def begin(self, metadata: Metadata = ()) -> None:
         """Send the head of the response now, instead of with the first message."""
@@ -42,6 +53,18 @@ class ServerCall(Call):
         if not self._begun:
             self.begin()
         self.write(framing.frame(message))
+
+    @contextlib.contextmanager
+    def sending(self, size: int) -> Iterator[None]:
+        """Send a message whose bytes the block gives to `write`."""
+        if self._single:
+            self._release()
+        if not self._begun:
+            self.begin()
+        self.write(framing.prefix(size))
+        self._within_message = True
+        yield
+        self._within_message = False
 
     async def run(self, handler: Handler) -> None:
         try:
@@ -59,8 +82,8 @@ class ServerCall(Call):
             self.finish(error.trailers())
         finally:
             self.task = None
-            if self._deadline is not None:
-                self._deadline.cancel()
+            if self._claim is not None:
+                self._release()
             if not self.ended:
                 self.finish(RpcError("UNKNOWN", "the call has failed in the server").trailers())
 
@@ -70,19 +93,93 @@ class ServerCall(Call):
             self.end(trailers)
         elif not self.ended:
             self.session.send_head(self, (*_HEAD, *trailers), last=True)
+        if not self.complete:
+            self.session.dismiss(self)
         self.complete = True
         self._buffer.clear()
         self.hold(False)
 
     def on_closed(self, error_code: int) -> None:
+        self.connection.server.calls -= 1
+        self._cancel()
+
+    def _cancel(self) -> None:
+        if self._deadline is not None:
+            self._deadline.cancel()
         if self.task is not None:
             self.task.cancel()
             self.task = None
 
     def _expire(self) -> None:
         self.error = RpcError("DEADLINE_EXCEEDED", "context deadline exceeded")
+        if self._within_message or not self.session.is_sent(self.number):
+            self.session.reset(self, http2.CANCEL)
         self.finish(self.error.trailers())
-        self.on_closed(0)
+        self._cancel()
+
+    def _take(self) -> bytes | None:
+        limits = self.connection.limits
+        if self._delivered:
+            self._release()
+        if self._claim is None:
+            # A request that has arrived whole and plain takes no further memory.
+            if not self.encoding:
+                message = framing.take_message(self._buffer, limits.message_bytes, b"")
+                if message is not None:
+                    return message
+            size = framing.memory_needed(self._buffer, limits.message_bytes)
+            if size > limits.window:
+                self._postponed = True
+                self._claim = Claim(self.connection, size, lambda: self._admit(size))
+                self.connection.server.budget.add(self._claim)
+        message = None if self._postponed else super()._take()
+        if message is not None and self._claim is not None:
+            self._delivered = True
+            if len(message) <= limits.window:  # It was compressed, and has turned out small.
+                self._release()
+        return message
+
+    def _admit(self, size: int) -> None:
+        self._postponed = False
+        # On a stream, a wider window would also let the following requests in.
+        if self._single and not self.complete:
+            self.session.widen(self, size + self.connection.limits.window)
+        self._review_later()
+        self._arrived()
+
+    def _review_later(self) -> None:
+        connection = self.connection
+        self._review = connection.loop.call_later(
+            connection.server.budget.patience,
+            self._review_claim,
+            connection.received,
+            self._is_served,
+        )
+
+    @property
+    def _is_served(self) -> bool:
+        return self._delivered and (self.complete or not self._single)
+
+    def _review_claim(self, received_before: int, served_before: bool) -> None:
+        """Keep a call that makes no progress from holding up others forever."""
+        connection = self.connection
+        stalled = connection.received - received_before < connection.limits.window
+        if served_before:  # The handler may be waiting for a lock, and so for other requests.
+            self._release()
+        elif stalled and not self._is_served and connection.server.budget.contended:
+            text = "the request arrives too slowly, and others are waiting for its memory"
+            self.error = RpcError("RESOURCE_EXHAUSTED", text)
+            self._arrived()
+        else:
+            self._review_later()
+
+    def _release(self) -> None:
+        if self._review is not None:
+            self._review.cancel()
+        if self._claim is not None:
+            self.connection.server.budget.remove(self._claim)
+        self._claim = None
+        self._delivered = False
 
 
 class ServerConnection(Connection):
@@ -90,14 +187,12 @@ class ServerConnection(Connection):
 
     def __init__(self, server: "RpcServer") -> None:
         super().__init__(server.limits, server=True)
-        self._owner = server
-        self._authorities = AuthorityFilter()
+        self.server = server
 
     @cached_property
     def common_name(self) -> str:
         """The common name of the client's verified certificate; empty if it has none."""
-        subject = (self.transport.get_extra_info("peercert") or {}).get("subject", ())
-        return next((value for part in subject for name, value in part if name == "commonName"), "")
+        return tls_contexts.common_name(self.transport.get_extra_info("peercert"))
 
     @property
     def peer(self) -> str:
@@ -107,23 +202,25 @@ class ServerConnection(Connection):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        self._owner.connections.add(self)
-
-    def data_received(self, data: bytes) -> None:
-        super().data_received(self._authorities.filter(data))
+        self.server.connections.add(self)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._owner.connections.discard(self)
+        self.server.connections.discard(self)
         super().connection_lost(exc)
+
+    def on_oversized_request(self, stream: Http2Stream) -> None:
+        error = RpcError("RESOURCE_EXHAUSTED", f"the metadata has more than {METADATA_BYTES} bytes")
+        self.session.send_head(stream, (*_HEAD, *error.trailers()), last=True)
 
     def on_request(self, number: int, headers: Sequence[Header], *, last: bool) -> None:
         call = self.session.streams[number] = ServerCall(self)
+        self.server.calls += 1
         call.number, call.complete = number, last
         call.headers = fields = dict(headers)
         call.encoding = fields.get(b"grpc-encoding", b"")
         is_grpc = fields.get(b"content-type", b"").startswith(framing.CONTENT_TYPE)
         if is_grpc and fields[b":method"] == b"POST":
-            self._owner.serve(call)
+            self.server.serve(call)
         else:
             self.session.send_head(call, [(b":status", b"405" if is_grpc else b"415")], last=True)
             call.finish(())
@@ -132,12 +229,21 @@ class ServerConnection(Connection):
 class RpcServer:
     """Serves handlers by their paths, `/package.Service/Method`."""
 
-    def __init__(self, handlers: Mapping[str, Handler], limits: RpcLimits) -> None:
+    def __init__(
+        self,
+        handlers: Mapping[str, Handler],
+        limits: RpcLimits,
+        budget: RequestBudget | None = None,
+    ) -> None:
+        """Several servers may share a `budget`. Without one, no request waits."""
         self.limits = limits
+        self.budget = budget or RequestBudget(sys.maxsize)
+        self.calls = 0
+        """The open calls, including those whose response has not been read."""
         self.connections: set[ServerConnection] = set()
         self._handlers = {path.encode(): handler for path, handler in handlers.items()}
         self._listeners: list[Listener] = []
-        self._calls = TaskSet("grpc", contain)
+        self._tasks = TaskSet("grpc", contain)
 
     def listen(self, sockets: Iterable[socket.socket], tls: TlsSource | None) -> None:
         """Take over listening sockets. Their clients wait until `start`."""
@@ -162,7 +268,7 @@ class RpcServer:
         for connection in tuple(self.connections):
             connection.transport.abort()
         await self._all_closed()
-        await self._calls.close()
+        await self._tasks.close()
 
     def serve(self, call: ServerCall) -> None:
         path = call.headers[b":path"]
@@ -170,10 +276,10 @@ class RpcServer:
             service, _, method = path.decode(errors="replace").removeprefix("/").rpartition("/")
             text = f"unknown method {method} for service {service}"
             call.finish(RpcError("UNIMPLEMENTED", text).trailers())
-        elif len(self._calls) >= self.limits.calls:
+        elif self.calls > self.limits.calls or len(self._tasks) >= self.limits.calls:
             call.finish(RpcError("RESOURCE_EXHAUSTED", "too many calls are in progress").trailers())
         else:
-            call.task = self._calls.spawn(call.run(handler), name="call")
+            call.task = self._tasks.spawn(call.run(handler), name="call")
 
     async def _all_closed(self) -> None:
         for connection in tuple(self.connections):

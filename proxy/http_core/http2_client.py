@@ -77,6 +77,9 @@ class Http2Client(asyncio.Protocol):
     def on_request(self, number: int, headers: Sequence[Header], *, last: bool) -> None:
         """Do nothing: a client receives no requests."""
 
+    def on_oversized_request(self, stream: Http2Stream) -> None:
+        """Do nothing, for the same reason."""
+
     def on_ended(self) -> None:
         self.close()
 

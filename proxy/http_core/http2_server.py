@@ -90,6 +90,9 @@ class Http2Server:
         stream.handler = connection.service.handle(request, connection.peer, stream)
         stream.handler.start()
 
+    def on_oversized_request(self, stream: Http2Stream) -> None:
+        self._session.send_head(stream, [(b":status", b"431")], last=True)
+
     def on_ended(self) -> None:
         self._connection.close()
 

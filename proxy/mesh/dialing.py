@@ -10,6 +10,7 @@ from pathlib import Path
 from podling.aiokit import addresses
 from podling.aiokit.relay.destinations import Address, Outbound
 from podling.aiokit.relay.tcp import connected, keep_alive
+from podling.aiokit.tls_contexts import common_name
 from podling.proxy.http_core import tls_contexts
 from podling.proxy.http_core.table import Certificate
 from podling.proxy.mesh import callers, tunnel
@@ -95,7 +96,7 @@ class TunnelClient:
         subject = {pair for part in presented.get("subject", ()) for pair in part}
         groups = {value for key, value in subject if key == "organizationName"}
         is_node = "system:nodes" in groups and groups.isdisjoint(machines.revoked_groups)
-        if not is_node or ("commonName", f"system:node:{node}") not in subject:
+        if not is_node or common_name(presented) != f"system:node:{node}":
             raise OSError("the certificate at its address is not that node's")
 
     async def _connect(self, address: str) -> socket.socket:

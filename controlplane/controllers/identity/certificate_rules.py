@@ -97,8 +97,9 @@ def kept_until(request: Object) -> float:
 
 
 def common_name(parsed: x509.CertificateSigningRequest) -> str:
+    """Return the last common name, which is the one that authentication will take."""
     found = parsed.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-    return str(found[0].value) if found else ""
+    return str(found[-1].value) if found else ""
 
 
 def alternative_names(parsed: x509.CertificateSigningRequest) -> list[x509.GeneralName]:

@@ -288,4 +288,4 @@ def _bind(server: RpcServer, way: PeerAddress) -> None:
         server.listen(listeners.bind(way.address), None)
     else:
         context = way.tls.server_context
-        server.listen(listeners.bind(way.address), lambda: context)
+        server.listen(listeners.bind(way.address), context.newest)

@@ -24,6 +24,7 @@ from urllib.parse import urlsplit
 from podling.aiokit import pem_files, tls_contexts
 from podling.aiokit.rpc import client
 from podling.aiokit.rpc.connection import RpcLimits
+from podling.aiokit.tls_contexts import RenewedContext
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers import wire
 
@@ -57,6 +58,8 @@ class PeerTls:
     """Whether peers are verified by the hosts in their URLs instead of by their names."""
     allowed_names: frozenset[str] = frozenset()
     """With `by_host`, the common names that callers may have; empty allows any."""
+    files: tuple[Path, ...] = ()
+    """The files of `ca`, `certificate` and `key`, if any. New connections use what they hold."""
 
     def __repr__(self) -> str:
         return "PeerTls(...)"
@@ -73,21 +76,28 @@ class PeerTls:
     ) -> "PeerTls":
         """Read the CA, certificate and key from files. Raises OSError."""
         texts = pem_files.read(ca), pem_files.read(certificate), pem_files.read(key)
-        return cls(*texts, by_host, frozenset(allowed_names))
+        tls = cls(*texts, by_host, frozenset(allowed_names), (ca, certificate, key))
+        # Load it now, because the first call to a peer may come in the middle of a renewal.
+        tls.client_context.newest()
+        return tls
 
     @cached_property
-    def server_context(self) -> ssl.SSLContext:
-        return self._configured(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    def server_context(self) -> RenewedContext:
+        return RenewedContext(self.files, lambda: self._load(server=True))
 
     @cached_property
-    def client_context(self) -> ssl.SSLContext:
-        return self._configured(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    def client_context(self) -> RenewedContext:
+        return RenewedContext(self.files, lambda: self._load(server=False))
 
-    def _configured(self, context: ssl.SSLContext) -> ssl.SSLContext:
+    def _load(self, *, server: bool) -> ssl.SSLContext:
+        current = [pem_files.read(path) for path in self.files]
+        ca, certificate, key = current or (self.ca, self.certificate, self.key)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
         context.verify_mode = ssl.CERT_REQUIRED
         # Comments in a PEM file may have any characters, but `cadata` must be ASCII.
-        context.load_verify_locations(cadata=self.ca.decode("ascii", errors="ignore"))
-        tls_contexts.load_identity(context, self.certificate, self.key)
+        context.load_verify_locations(cadata=ca.decode("ascii", errors="ignore"))
+        tls_contexts.trust_intermediates(context)
+        tls_contexts.load_identity(context, certificate, key)
         context.set_alpn_protocols(["h2"])
         return context
 
@@ -119,7 +129,7 @@ def open_channel(
     address, tls = peer_address(url, tls)
     if tls is None:
         return client.connect(address, LIMITS)
-    return client.connect(address, LIMITS, tls.client_context, "" if tls.by_host else name)
+    return client.connect(address, LIMITS, tls.client_context.newest(), "" if tls.by_host else name)
 
 
 class Caller(NamedTuple):

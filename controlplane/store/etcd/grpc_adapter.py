@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator
 from contextlib import aclosing
+from types import GeneratorType
 from typing import Any
 
 from podling.aiokit.rpc.framing import RpcError
@@ -9,6 +10,7 @@ from podling.aiokit.rpc.server import ServerCall
 from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
+from podling.controlplane.store.etcd.large_responses import LargeResponse, ResponseBudget
 from podling.controlplane.store.etcd.methods import Method
 
 
@@ -17,15 +19,19 @@ class BadFraming(StoreError):
 
     def __init__(self, cause: RpcError) -> None:
         self.status, self.text = cause.status, cause.details
+        self.cause = cause
         super().__init__()
 
 
 class GrpcAdapter:
     """Serves the calls of one method."""
 
-    def __init__(self, method: Method, calls: ClientCalls, *, certificates: bool) -> None:
+    def __init__(
+        self, method: Method, calls: ClientCalls, budget: ResponseBudget, *, certificates: bool
+    ) -> None:
         """`certificates` says that callers present a client certificate that identifies them."""
         self._method = method
+        self._budget = budget
         self._all = calls
         self._own = calls.of(
             method.path, streams_in=method.streams_in, streams_out=method.streams_out
@@ -44,12 +50,21 @@ class GrpcAdapter:
             if method.streams_out:
                 async with aclosing(outcome) as responses:
                     async for response in responses:
-                        call.send(self._encode(response))
-                        await call.drain()
+                        if type(response) is GeneratorType:
+                            await self._send_pieces(response, call)
+                        else:
+                            call.send(self._encode(response))
+                        if call.full:
+                            await call.drain()
+            elif type(response := await outcome) is GeneratorType:
+                del request  # It may be large too, and the client may take long to read.
+                await self._send_pieces(response, call)
             else:
-                only = self._encode(await outcome)
+                only = self._encode(response)
         except BaseException as error:
             self._own.failed(error)
+            if isinstance(error, BadFraming):
+                raise error.cause from None
             if isinstance(error, StoreError):
                 raise RpcError(error.status, str(error)) from None
             raise
@@ -62,6 +77,10 @@ class GrpcAdapter:
                 yield self._decode(data)
         except RpcError as error:
             raise BadFraming(error) from None
+
+    async def _send_pieces(self, pieces: Any, call: ServerCall) -> None:
+        size = await LargeResponse(self._budget).send(pieces, call)
+        self._all.sent_bytes += size
 
     def _decode(self, data: bytes) -> Any:
         self._all.received_bytes += len(data)
@@ -78,5 +97,7 @@ class GrpcAdapter:
         name = call.connection.common_name if self._certificates else ""
         requires_leader = headers.get(b"hasleader") == b"true"
         if token or name or requires_leader:
-            return Caller(token.decode(errors="replace"), name, requires_leader)
+            return Caller(
+                token.removeprefix(b"Bearer ").decode(errors="replace"), name, requires_leader
+            )
         return ANONYMOUS

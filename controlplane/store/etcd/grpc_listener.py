@@ -5,20 +5,22 @@ that connect before the member has caught up with the cluster wait until it has.
 """
 
 import logging
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import unquote
 
 from podling.aiokit.rpc import listeners
 from podling.aiokit.rpc.connection import RpcLimits
+from podling.aiokit.rpc.request_budget import RequestBudget
 from podling.aiokit.rpc.server import RpcServer
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.etcd import etcd_api, unix_socket
 from podling.controlplane.store.etcd.admission import MAX_CALLS
 from podling.controlplane.store.etcd.grpc_adapter import GrpcAdapter
+from podling.controlplane.store.etcd.large_responses import PIECE_BYTES, ResponseBudget
 from podling.controlplane.store.etcd.messages import ResponseWriter
-from podling.controlplane.store.etcd.server_certificate import CertificateFiles, ServerCertificate
+from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.etcd.standard_services import StandardServices
 from podling.controlplane.store.store import Store
 
@@ -27,6 +29,16 @@ log = logging.getLogger(__name__)
 
 MESSAGE_OVERHEAD = 512 * 1024
 """Bytes by which a gRPC message may be larger than the request in it, as in etcd."""
+WINDOW = 32 << 10
+"""The size of a request that needs no room in the budget."""
+
+
+@dataclass(frozen=True, slots=True)
+class MemoryBudget:
+    """The memory for large requests and responses, which all listeners of a member share."""
+
+    requests: RequestBudget = field(default_factory=lambda: RequestBudget(32 << 20))
+    responses: ResponseBudget = field(default_factory=lambda: ResponseBudget(64 << 20))
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,11 +68,16 @@ class GrpcListener:
     name = "etcd-listener"
 
     def __init__(
-        self, config: ListenerConfig, store: Store, calls: ClientCalls | None = None
+        self,
+        config: ListenerConfig,
+        store: Store,
+        calls: ClientCalls | None = None,
+        budget: MemoryBudget | None = None,
     ) -> None:
         """`calls`, if given, counts incoming calls."""
         self._config = config
         self.calls = calls or ClientCalls()
+        self.budget = budget = budget or MemoryBudget()
         self._store = store
         writer = ResponseWriter(config.cluster_id, config.member_id, lambda: store.members.term)
         methods = etcd_api.methods(store, writer, leader_timeout=config.leader_timeout)
@@ -69,11 +86,18 @@ class GrpcListener:
         named = tls is not None and tls.client_ca is not None and tls.names_users
         self._server = RpcServer(
             {
-                path: GrpcAdapter(method, self.calls, certificates=named).serve
+                path: GrpcAdapter(method, self.calls, budget.responses, certificates=named).serve
                 for path, method in {**methods, **self._standard.methods}.items()
             },
             # `Admission` refuses calls sooner, and with etcd's error.
-            RpcLimits(config.max_request_bytes + MESSAGE_OVERHEAD, calls=4 * MAX_CALLS),
+            RpcLimits(
+                config.max_request_bytes + MESSAGE_OVERHEAD,
+                calls=4 * MAX_CALLS,
+                calls_per_connection=2 * MAX_CALLS,
+                window=WINDOW,
+                unsent=PIECE_BYTES,
+            ),
+            budget.requests,
         )
         self._socket_file: Path | None = None
         self._tasks = TaskSet(self.name)
@@ -84,7 +108,7 @@ class GrpcListener:
         """Start listening. Raises OSError if the address cannot be bound."""
         address, tls = self._config.address, self._config.tls
         try:
-            contexts = CertificateFiles(tls, "h2").newest if tls else None
+            contexts = tls.renewed("h2").newest if tls else None
             if address.startswith(UNIX):
                 path = Path(unquote(address.removeprefix(UNIX)))
                 sockets = [unix_socket.listen(path)]

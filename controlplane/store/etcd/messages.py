@@ -1,15 +1,26 @@
 """Converts between etcd's protobuf messages and our own values."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import Any
 
-from podling.controlplane.etcdpb import kv_pb2, rpc_pb2
+from podling.controlplane.etcdpb import election_pb2, kv_pb2, rpc_pb2
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
+from podling.controlplane.store.etcd.large_responses import (
+    PIECE_BYTES,
+    Field,
+    Piece,
+    Response,
+    repeated,
+)
 from podling.controlplane.store.key_values import Event, KeyValue
 
 ENCODED_EVENTS_BYTES = 1 << 20
 """How much of the latest events is kept encoded for further watchers."""
+_RECORD_BYTES = 24
+"""About what a record takes on the wire beside its key and value."""
+_LEASES_PER_PIECE = 2000
 _ORDERS = {int(each): each for each in rq.SortOrder}
 _TARGETS = {int(each): each for each in rq.SortTarget}
 
@@ -119,7 +130,7 @@ def watch_create_request(message: rpc_pb2.WatchCreateRequest) -> rq.WatchCreateR
 
 class ResponseWriter:
     """Builds one member's protobuf responses with their headers. `term` returns its current Raft
-    term.
+    term. A response that is large comes in pieces (see `large_responses`).
     """
 
     def __init__(self, cluster_id: int, member_id: int, term: Callable[[], int]) -> None:
@@ -140,21 +151,73 @@ class ResponseWriter:
             raft_term=self._term(),
         )
 
-    def range(self, response: rq.RangeResponse) -> rpc_pb2.RangeResponse:
-        return _range(response, rpc_pb2.RangeResponse.FromString(self._start(response.revision)))
+    def range(self, response: rq.RangeResponse, *, keys_only: bool = False) -> Response:
+        """With `keys_only`, the values of the records are left out."""
+        start = self._start(response.revision)
+        if _size(response.kvs) > PIECE_BYTES:
+            return _pieces(start, response, keys_only=keys_only)
+        if keys_only:
+            response = response._replace(kvs=_without_values(response.kvs))
+        return _range(response, rpc_pb2.RangeResponse.FromString(start))
 
-    def put(self, response: rq.PutResponse) -> rpc_pb2.PutResponse:
-        return _put(response, rpc_pb2.PutResponse.FromString(self._start(response.revision)))
+    def put(self, response: rq.PutResponse) -> Response:
+        start = self._start(response.revision)
+        if response.prev_kv is not None and _record_size(response.prev_kv) > PIECE_BYTES:
+            return _pieces(start, response)
+        return _put(response, rpc_pb2.PutResponse.FromString(start))
 
-    def delete_range(self, response: rq.DeleteRangeResponse) -> rpc_pb2.DeleteRangeResponse:
-        message = rpc_pb2.DeleteRangeResponse.FromString(self._start(response.revision))
-        return _delete_range(response, message)
+    def delete_range(self, response: rq.DeleteRangeResponse) -> Response:
+        start = self._start(response.revision)
+        if _size(response.prev_kvs) > PIECE_BYTES:
+            return _pieces(start, response)
+        return _delete_range(response, rpc_pb2.DeleteRangeResponse.FromString(start))
 
-    def txn(self, response: rq.TxnResponse) -> rpc_pb2.TxnResponse:
-        return _txn(response, rpc_pb2.TxnResponse.FromString(self._start(response.revision)))
+    def txn(self, response: rq.TxnResponse) -> Response:
+        start = self._start(response.revision)
+        if _txn_size(response) > PIECE_BYTES:
+            return _pieces(start, response)
+        return _txn(response, rpc_pb2.TxnResponse.FromString(start))
 
-    def watch(self, response: rq.WatchResponse) -> rpc_pb2.WatchResponse:
-        parts = [self._start(response.revision), *map(self._events.__getitem__, response.events)]
+    def keep_alive(self, response: rq.LeaseKeepAliveResponse) -> rpc_pb2.LeaseKeepAliveResponse:
+        message = rpc_pb2.LeaseKeepAliveResponse.FromString(self._start(response.revision))
+        message.ID = response.id
+        message.TTL = response.ttl
+        return message
+
+    def time_to_live(self, response: rq.LeaseTimeToLiveResponse) -> Iterator[Piece]:
+        kind = rpc_pb2.LeaseTimeToLiveResponse
+        times = kind(ID=response.id, TTL=response.ttl, grantedTTL=response.granted_ttl)
+        yield self._start(response.revision) + times.SerializeToString()
+        yield from repeated(
+            response.keys,
+            len,
+            lambda keys: kind(keys=keys).SerializeToString(),
+            lambda key: Field(kind.KEYS_FIELD_NUMBER, [key]),
+        )
+
+    def leases(self, response: rq.LeaseLeasesResponse) -> Iterator[Piece]:
+        def encode(at: int) -> bytes:
+            ids = response.ids[at : at + _LEASES_PER_PIECE]
+            leases = [rpc_pb2.LeaseStatus(ID=each) for each in ids]
+            return rpc_pb2.LeaseLeasesResponse(leases=leases).SerializeToString()
+
+        yield self._start(response.revision)
+        for at in range(0, len(response.ids), _LEASES_PER_PIECE):
+            yield partial(encode, at)
+
+    def leader(self, kv: KeyValue, revision: int) -> Iterator[Piece]:
+        yield self._start(revision)
+        yield _record(election_pb2.LeaderResponse.KV_FIELD_NUMBER, kv)
+
+    def watch(self, response: rq.WatchResponse) -> Response:
+        parts = [self._start(response.revision)]
+        size = 0
+        for event in response.events:
+            encoded = self._events[event]
+            size += len(encoded)
+            if size > PIECE_BYTES or not encoded:
+                return self._watch_pieces(response)
+            parts.append(encoded)
         message = rpc_pb2.WatchResponse.FromString(b"".join(parts))
         message.watch_id = response.watch_id
         message.fragment = response.fragment
@@ -164,6 +227,14 @@ class ResponseWriter:
             message.cancel_reason = response.cancel_reason
         return message
 
+    def _watch_pieces(self, response: rq.WatchResponse) -> Iterator[Piece]:
+        def encode(events: Sequence[Event]) -> bytes:
+            return b"".join(map(self._events.__getitem__, events))
+
+        rest = rpc_pb2.WatchResponse(watch_id=response.watch_id, fragment=response.fragment)
+        yield self._start(response.revision) + rest.SerializeToString()
+        yield from repeated(response.events, _event_size, encode, _large_event)
+
     def _start(self, revision: int) -> bytes:
         """Encode a response that has only its header, which is field 1 in all of them."""
         self._header.revision = revision
@@ -172,11 +243,16 @@ class ResponseWriter:
 
 
 class _EncodedEvents(dict[Event, bytes]):
-    """The latest events as parts of a WatchResponse, so that each is encoded once for all."""
+    """The latest events as parts of a WatchResponse, so that each is encoded once for all.
+
+    An event that is larger than a piece is not encoded, and maps to no bytes.
+    """
 
     _bytes = 0
 
     def __missing__(self, event: Event) -> bytes:
+        if _event_size(event) > PIECE_BYTES:
+            return b""
         if self._bytes > ENCODED_EVENTS_BYTES:
             self.clear()
             self._bytes = 0
@@ -244,3 +320,94 @@ def _event(event: Event) -> kv_pb2.Event:
         kv=key_value(event.kv),
         prev_kv=key_value(event.previous) if event.previous is not None else None,
     )
+
+
+# Large responses in pieces.
+
+
+def _record_size(kv: KeyValue) -> int:
+    return len(kv.key) + len(kv.value) + _RECORD_BYTES
+
+
+def _event_size(event: Event) -> int:
+    return _record_size(event.kv) + (_record_size(event.previous) if event.previous else 0)
+
+
+def _size(kvs: Sequence[KeyValue]) -> int:
+    """Return the size of records, counting only until it exceeds a piece."""
+    size = 0
+    for kv in kvs:
+        size += _record_size(kv)
+        if size > PIECE_BYTES:
+            break
+    return size
+
+
+def _txn_size(response: rq.TxnResponse) -> int:
+    size = 0
+    for each in response.responses:
+        if isinstance(each, rq.PutResponse):
+            size += _record_size(each.prev_kv) if each.prev_kv else 0
+        elif isinstance(each, rq.TxnResponse):
+            size += _txn_size(each)
+        else:
+            size += _size(each.kvs if isinstance(each, rq.RangeResponse) else each.prev_kvs)
+    return size
+
+
+def _pieces(header: bytes, response: object, *, keys_only: bool = False) -> Iterator[Piece]:
+    """Yield the response to an operation on keys, after its encoded header."""
+    yield header
+    match response:
+        case rq.RangeResponse(kvs=kvs, more=more, total=total):
+            yield from _records(rpc_pb2.RangeResponse, "kvs", kvs, keys_only=keys_only)
+            yield rpc_pb2.RangeResponse(more=more, count=total).SerializeToString()
+        case rq.PutResponse(prev_kv=KeyValue() as kv):
+            yield _record(rpc_pb2.PutResponse.PREV_KV_FIELD_NUMBER, kv)
+        case rq.DeleteRangeResponse(deleted=deleted, prev_kvs=kvs):
+            yield rpc_pb2.DeleteRangeResponse(deleted=deleted).SerializeToString()
+            yield from _records(rpc_pb2.DeleteRangeResponse, "prev_kvs", kvs, keys_only=False)
+        case rq.TxnResponse(succeeded=succeeded, responses=responses):
+            yield rpc_pb2.TxnResponse(succeeded=succeeded).SerializeToString()
+            for each in responses:
+                name, _ = _OPERATIONS[type(each)]
+                number = rpc_pb2.ResponseOp.DESCRIPTOR.fields_by_name[name].number
+                bare = rpc_pb2.PutResponse(header=rpc_pb2.ResponseHeader(revision=each.revision))
+                inner = Field(number, _pieces(bare.SerializeToString(), each))
+                yield Field(rpc_pb2.TxnResponse.RESPONSES_FIELD_NUMBER, [inner])
+
+
+def _records(kind: Any, name: str, kvs: Sequence[KeyValue], *, keys_only: bool) -> Iterator[Piece]:
+    """Yield the repeated field `name` of a message of that `kind`."""
+
+    def encode(group: Sequence[KeyValue]) -> bytes:
+        message = kind()
+        add_key_values(getattr(message, name), _without_values(group) if keys_only else group)
+        data: bytes = message.SerializeToString()
+        return data
+
+    def take_apart(kv: KeyValue) -> Field:
+        number = kind.DESCRIPTOR.fields_by_name[name].number
+        return _record(number, kv._replace(value=b"") if keys_only else kv)
+
+    size_of = (lambda kv: len(kv.key) + _RECORD_BYTES) if keys_only else _record_size
+    return repeated(kvs, size_of, encode, take_apart)
+
+
+def _without_values(kvs: Sequence[KeyValue]) -> list[KeyValue]:
+    return [kv._replace(value=b"") for kv in kvs]
+
+
+def _record(number: int, kv: KeyValue) -> Field:
+    key = Field(kv_pb2.KeyValue.KEY_FIELD_NUMBER, [kv.key])
+    rest = key_value(kv._replace(key=b"", value=b"")).SerializeToString()
+    value = Field(kv_pb2.KeyValue.VALUE_FIELD_NUMBER, [kv.value])
+    return Field(number, [key, rest, value] if kv.value else [key, rest])
+
+
+def _large_event(event: Event) -> Field:
+    bare = kv_pb2.Event(type=kv_pb2.Event.DELETE if event.deleted else kv_pb2.Event.PUT)
+    content: list[Piece] = [bare.SerializeToString(), _record(bare.KV_FIELD_NUMBER, event.kv)]
+    if event.previous is not None:
+        content.append(_record(bare.PREV_KV_FIELD_NUMBER, event.previous))
+    return Field(rpc_pb2.WatchResponse.EVENTS_FIELD_NUMBER, content)

@@ -5,12 +5,11 @@ from contextlib import aclosing
 
 from podling.controlplane.etcdpb import election_pb2
 from podling.controlplane.store import errors
-from podling.controlplane.store.etcd import messages
 from podling.controlplane.store.etcd.caller import Caller
 from podling.controlplane.store.etcd.callers_store import CallersStore
+from podling.controlplane.store.etcd.large_responses import Response
 from podling.controlplane.store.etcd.lock_queue import LockQueue, Place, keep_alive
 from podling.controlplane.store.etcd.messages import ResponseWriter
-from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.store import Store
 
 
@@ -49,19 +48,17 @@ class ElectionService:
             raise errors.ElectionNotLeader
         return election_pb2.ProclaimResponse(header=self._writer.header(answer.revision))
 
-    async def leader(
-        self, request: election_pb2.LeaderRequest, caller: Caller
-    ) -> election_pb2.LeaderResponse:
+    async def leader(self, request: election_pb2.LeaderRequest, caller: Caller) -> Response:
         """Return the election's current leader. Raises ElectionNoLeader."""
         line = LockQueue(CallersStore(self._store, caller), request.name)
         kv, revision = await line.first()
         if kv is None:
             raise errors.ElectionNoLeader
-        return self._leader_response(kv, revision)
+        return self._writer.leader(kv, revision)
 
     async def observe(
         self, request: election_pb2.LeaderRequest, caller: Caller
-    ) -> AsyncIterator[election_pb2.LeaderResponse]:
+    ) -> AsyncIterator[Response]:
         """Stream each new leader and each value that it proclaims, indefinitely."""
         line = LockQueue(CallersStore(self._store, caller), request.name)
         while True:
@@ -69,12 +66,12 @@ class ElectionService:
             if kv is None:
                 await line.wait_for_change(revision)
                 continue
-            yield self._leader_response(kv, revision)
+            yield self._writer.leader(kv, revision)
             async with aclosing(line.changes(kv.key, revision + 1)) as changes:
                 async for event, at in changes:
                     if event.deleted:
                         break
-                    yield self._leader_response(event.kv, at)
+                    yield self._writer.leader(event.kv, at)
 
     async def resign(
         self, request: election_pb2.ResignRequest, caller: Caller
@@ -94,8 +91,3 @@ class ElectionService:
         leader = request.leader
         line = LockQueue(CallersStore(self._store, caller), leader.name)
         return line, Place(leader.key, leader.rev)
-
-    def _leader_response(self, kv: KeyValue, revision: int) -> election_pb2.LeaderResponse:
-        return election_pb2.LeaderResponse(
-            header=self._writer.header(revision), kv=messages.key_value(kv)
-        )

@@ -10,6 +10,7 @@ from podling.controlplane.store import errors
 from podling.controlplane.store.etcd import messages
 from podling.controlplane.store.etcd.caller import Caller
 from podling.controlplane.store.etcd.callers_store import create_watch
+from podling.controlplane.store.etcd.large_responses import Response
 from podling.controlplane.store.etcd.leader_guard import LeaderGuard
 from podling.controlplane.store.etcd.messages import ResponseWriter
 from podling.controlplane.store.etcd.turns import Turns
@@ -33,7 +34,7 @@ class WatchService:
 
     async def watch(
         self, requests: AsyncIterator[rpc_pb2.WatchRequest], caller: Caller
-    ) -> AsyncIterator[rpc_pb2.WatchResponse]:
+    ) -> AsyncIterator[Response]:
         stream = self._store.watch_stream()
         stream.schedule = self._turns.add
         guard = self._leader_guard.guarded(stream) if caller.requires_leader else nullcontext()

@@ -16,6 +16,7 @@ from typing import Generic, NamedTuple, TypeVar, cast
 
 from podling.aiokit import addresses
 from podling.aiokit.tasks import TaskSet, contain
+from podling.aiokit.tls_contexts import common_name
 from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.peers import frames
 from podling.node.network.peers.frames import Type
@@ -81,12 +82,11 @@ class TlsLink(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         self._transport.set_write_buffer_limits(WINDOW)
-        subject = {
-            pair for part in transport.get_extra_info("peercert")["subject"] for pair in part
-        }
-        name = ("commonName", f"system:node:{self._peer.name}")
+        presented = transport.get_extra_info("peercert")
+        subject = {pair for part in presented["subject"] for pair in part}
+        is_peer = common_name(presented) == f"system:node:{self._peer.name}"
         self._groups = {value for key, value in subject if key == "organizationName"}
-        self.authenticated = name in subject and self._is_node()
+        self.authenticated = is_peer and self._is_node()
         if not self.authenticated:
             self.close()
 

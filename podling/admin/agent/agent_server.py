@@ -11,6 +11,7 @@ from aiohttp.typedefs import Handler
 from podling.admin.agent.registrar import Registrar
 from podling.admin.agent.reporter import Reporter
 from podling.admin.encryption.key_file import KeyFile
+from podling.aiokit.tls_contexts import common_name
 from podling.aiokit.web_server import WebServer
 from podling.cluster.identity.credentials import ADMINISTRATOR, MACHINE_UID, MACHINES, MASTERS
 from podling.cluster.layout import Layout
@@ -129,7 +130,7 @@ class AgentServer:
     async def _encryption(self, request: web.Request) -> web.Response:
         self._authorize(request, MASTERS)
         # The API server's certificate for kubelets is in that group too, and `nodes/proxy` uses it.
-        if _subject(request, "commonName") != {ADMINISTRATOR.common_name}:
+        if common_name(request.get_extra_info("peercert")) != ADMINISTRATOR.common_name:
             raise PermissionError("this requires the administrator's certificate")
         file = KeyFile(self._layout)
         if request.method == "PUT":
@@ -149,12 +150,8 @@ class AgentServer:
 
 
 def _groups(request: web.Request) -> set[str]:
-    return _subject(request, "organizationName")
-
-
-def _subject(request: web.Request, attribute: str) -> set[str]:
     subject = (request.get_extra_info("peercert") or {}).get("subject", ())
-    return {value for part in subject for key, value in part if key == attribute}
+    return {value for part in subject for key, value in part if key == "organizationName"}
 
 
 @web.middleware

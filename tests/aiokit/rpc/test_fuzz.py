@@ -5,13 +5,15 @@ import itertools
 
 import h2.config
 import h2.connection
+import hpack
 import ngh2
 import pytest
+from hyperframe.frame import HeadersFrame
 from hypothesis import given
 from hypothesis import strategies as st
 
+from podling.aiokit.header_blocks import HeaderFilter
 from podling.aiokit.rpc import framing
-from podling.aiokit.rpc.authorities import AuthorityFilter
 from podling.aiokit.rpc.framing import RpcError
 
 SIZES = st.lists(st.integers(1, 300), min_size=1)
@@ -98,7 +100,7 @@ def test_only_the_authority_changes_while_the_header_table_overflows(requests, s
         client.send_headers(number, [*before, (":authority", authority), *after])
         client.send_data(number, b"\0\0\x03\x01\x04\0\0\0\x01\x41\x01x", end_stream=True)
         expected.append((*before, (b":authority", b"-"), *after))
-    server, authorities = ngh2.Connection(ngh2.Role.SERVER), AuthorityFilter()
+    server, authorities = ngh2.Connection(ngh2.Role.SERVER), HeaderFilter(server=True, lenient=True)
     server.initiate_connection()
     for piece in pieces(client.data_to_send(), sizes):
         server.receive_data(authorities.filter(piece))
@@ -119,7 +121,29 @@ BLOCKS = st.binary() | st.lists(st.sampled_from(b"\x00\x01\x02\x3f\x41\x7f\x83\x
 @given(st.lists(BLOCKS.map(headers_frame) | st.binary()), SIZES)
 def test_the_filter_treats_any_bytes_alike_however_they_are_cut(frames, sizes) -> None:
     data = bytes(24) + b"".join(frames)
-    whole = AuthorityFilter().filter(data)
 
-    assert b"".join(map(AuthorityFilter().filter, pieces(data, sizes))) == whole
-    assert len(whole) <= len(data)
+    def filtered(parts):
+        try:
+            return b"".join(map(HeaderFilter(server=True, lenient=True).filter, parts))
+        except ValueError:
+            return None
+
+    assert filtered(pieces(data, sizes)) == filtered([data])
+
+
+VALUES = st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=200)
+
+
+@given(
+    st.lists(VALUES | VALUES.map("{} ".format), min_size=1, max_size=5),
+    st.booleans(),
+    st.integers(0, 9),
+)
+def test_values_lose_only_the_spaces_around_them(values, huffman, padding) -> None:
+    block = hpack.Encoder().encode([("k", each) for each in values], huffman=huffman)
+    sent = HeadersFrame(1, block, flags=["END_HEADERS", "PADDED"], pad_length=padding)
+    data = memoryview(HeaderFilter(server=False, lenient=True).filter(sent.serialize()))
+    frame, _ = HeadersFrame.parse_frame_header(data[:9])
+    frame.parse_body(data[9:])
+
+    assert hpack.Decoder().decode(frame.data) == [("k", each.strip()) for each in values]

@@ -22,7 +22,7 @@ class Service:
     def __init__(self, limits=LIMITS):
         self.waiting = self.sent = 0
         self.proceed = asyncio.Event()
-        methods = (self.echo, self.wait, self.flood, self.refuse, self.crash)
+        methods = (self.echo, self.wait, self.flood, self.refuse, self.crash, self.large, self.hold)
         self.server = RpcServer({f"/t/{each.__name__}": each for each in methods}, limits)
         (listener,) = listeners.bind("127.0.0.1:0")
         self.port = listener.getsockname()[1]
@@ -56,6 +56,16 @@ class Service:
 
     async def refuse(self, call):
         raise RpcError("NOT_FOUND", (await call.receive_only()).decode(), [("why", "so")])
+
+    async def large(self, call):
+        await call.receive_only()
+        return bytes(4 << 20)
+
+    async def hold(self, call):
+        message = await call.receive_only()
+        self.waiting += 1
+        await self.proceed.wait()
+        return b"%d" % len(message)
 
     async def crash(self, call):
         raise KeyError("secret")

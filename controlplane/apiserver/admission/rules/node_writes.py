@@ -255,7 +255,7 @@ def _signing_request(node: str, write: Admission, objects: Objects) -> None:
     names = [
         str(name.value) for name in request.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     ]
-    if names != [f"{users.NODE_PREFIX}{node}"]:
+    if names[-1:] != [f"{users.NODE_PREFIX}{node}"]:
         raise Refused(f"can only create a node CSR with CN={users.NODE_PREFIX}{node}")
 
 

@@ -22,7 +22,7 @@ from podling.controlplane.replica.transport import TransportError
 from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.compactor import Compactor
 from podling.controlplane.store.config import StoreConfig
-from podling.controlplane.store.etcd.grpc_listener import GrpcListener, ListenerConfig
+from podling.controlplane.store.etcd.grpc_listener import GrpcListener, ListenerConfig, MemoryBudget
 from podling.controlplane.store.etcd.publication import Publication
 from podling.controlplane.store.initial_check import InconsistentData, InitialCheck
 from podling.controlplane.store.metrics import StoreMetrics
@@ -158,6 +158,7 @@ def _listeners(
     """Return the listeners for client traffic and for the metrics and health endpoints."""
     certificate = store_certificates.for_clients(settings, system_wall_clock)
     found: list[Component] = []
+    budget = MemoryBudget()
     for url in settings.listen_clients:
         listener = ListenerConfig(
             url.address,
@@ -168,7 +169,7 @@ def _listeners(
             leader_timeout=3 * settings.election_timeout,
             stop_grace=REQUEST_SECONDS,
         )
-        found.append(GrpcListener(listener, server.store, calls))
+        found.append(GrpcListener(listener, server.store, calls, budget))
     for url in settings.listen_metrics:
         # It doubles the import time, and most members do not need it.
         from podling.controlplane.store.etcd import http_endpoints as http

@@ -3,9 +3,12 @@
 from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
+from google.protobuf.wrappers_pb2 import BytesValue
+
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store.etcd import etcd_api
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
+from podling.controlplane.store.etcd.large_responses import Field, Piece
 from podling.controlplane.store.etcd.messages import ResponseWriter
 from podling.controlplane.store.etcd.methods import Method
 from podling.controlplane.store.store import Store
@@ -21,21 +24,36 @@ class DirectClient:
     async def call(self, path: str, request: Any, caller: Caller = ANONYMOUS) -> Any:
         method = self._method(path)
         decoded = method.request.FromString(request.SerializeToString())
-        return _sent(await method.handler(decoded, caller))
+        return sent(method, await method.handler(decoded, caller))
 
     async def stream(
         self, path: str, requests: AsyncIterator[Any], caller: Caller = ANONYMOUS
     ) -> AsyncIterator[Any]:
         method = self._method(path)
         async for response in method.handler(requests, caller):
-            yield _sent(response)
+            yield sent(method, response)
 
     def _method(self, path: str) -> Method:
         return self.methods[f"/{path}" if "." in path else f"/etcdserverpb.{path}"]
 
 
-def _sent(response: Any) -> Any:
-    return type(response).FromString(response.SerializeToString())
+def sent(method: Method, response: Any) -> Any:
+    """Return a handler's response as its client decodes it."""
+    is_whole = isinstance(response, method.response)
+    return method.response.FromString(
+        response.SerializeToString() if is_whole else _joined(response)
+    )
+
+
+def _joined(pieces: Iterable[Piece]) -> bytes:
+    data = b""
+    for piece in pieces:
+        if isinstance(piece, Field):
+            field = BytesValue(value=_joined(piece.content)).SerializeToString()
+            data += bytes([piece.number << 3 | 2]) + field[1:]
+        else:
+            data += piece if isinstance(piece, bytes) else piece()
+    return data
 
 
 async def messages(several: Iterable[Any]) -> AsyncIterator[Any]:

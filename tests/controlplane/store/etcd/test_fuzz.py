@@ -22,7 +22,7 @@ from podling.controlplane.store.etcd.messages import ResponseWriter
 from podling.controlplane.store.etcd.methods import Method
 from podling.controlplane.store.store_server import StoreServer
 from tests.controlplane.store.etcd.clients import Client, refusal
-from tests.controlplane.store.etcd.direct import messages
+from tests.controlplane.store.etcd.direct import messages, sent
 from tests.controlplane.store.etcd.wild_messages import messages_of
 from tests.controlplane.store.members import PATIENCE, Members, insist
 from tests.properties import examples
@@ -109,8 +109,7 @@ async def test_wild_messages_are_answered_or_refused(
             assert state_of(server) == before
     else:
         for answer in answers:
-            assert isinstance(answer, method.response)
-            assert method.response.FromString(answer.SerializeToString()) == answer
+            assert isinstance(sent(method, answer), method.response)
     await alive(server)
 
 

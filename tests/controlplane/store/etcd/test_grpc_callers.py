@@ -102,5 +102,6 @@ async def test_the_name_in_the_certificate_is_the_user_unless_there_is_a_token(
         token = (await auth_pb2_grpc.AuthStub(channel).Authenticate(login)).token
         for key in ("token", "authorization"):
             await kv.Put(rpc_pb2.PutRequest(key=b"b"), metadata=[(key, token)])
+            await kv.Put(rpc_pb2.PutRequest(key=b"b"), metadata=[(key, f"Bearer {token}")])
         guess = kv.Put(rpc_pb2.PutRequest(key=b"a"), metadata=[("token", "guess.1")])
         assert await refusal(guess) == ("UNAUTHENTICATED", "etcdserver: invalid auth token")

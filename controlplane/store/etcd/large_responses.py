@@ -1,0 +1,138 @@
+"""Sends a large response in pieces, so that a client that reads slowly costs little memory.
+
+Encodings of a protobuf message merge when they are concatenated, so any group of its fields can be
+encoded alone. A large key or value is a piece of its own, and is never copied. The other pieces are
+all encoded at the start, because a message begins with its size. They are kept while the budget has
+room, and otherwise encoded again when the client has read up to them. So no response ever waits for
+another.
+"""
+
+import asyncio
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import NamedTuple, TypeAlias, TypeVar
+
+from google.protobuf.message import Message
+
+from podling.aiokit.rpc.server import ServerCall
+
+T = TypeVar("T")
+
+PIECE_BYTES = 32 << 10
+"""The size of a piece, and of a response that is encoded as a whole."""
+PIECES_PER_TURN = 16
+"""The pieces that are encoded before other work gets its turn."""
+_LENGTH_DELIMITED = 2
+
+
+class Field(NamedTuple):
+    """A field that holds bytes or a nested message."""
+
+    number: int
+    content: Iterable["Piece"]
+
+
+#: A function returns the same encoded fields each time that it is called.
+Piece: TypeAlias = bytes | Callable[[], bytes] | Field
+Response: TypeAlias = Message | Iterator[Piece]
+
+
+def repeated(
+    items: Sequence[T],
+    size_of: Callable[[T], int],
+    encode: Callable[[Sequence[T]], bytes],
+    take_apart: Callable[[T], Field],
+) -> Iterator[Piece]:
+    """Yield a repeated field, with its small items in groups and its large ones taken apart."""
+
+    def group(start: int, end: int) -> bytes:
+        return encode(items[start:end])
+
+    start = total = 0
+    for at, size in enumerate(map(size_of, items)):
+        total += size
+        if total > PIECE_BYTES:
+            if start < at:
+                yield partial(group, start, at)
+            start = at
+            total = size
+            if size > PIECE_BYTES:
+                yield take_apart(items[at])
+                start += 1
+                total = 0
+    if start < len(items):
+        yield partial(group, start, len(items))
+
+
+@dataclass(slots=True)
+class ResponseBudget:
+    """The bytes that all responses may still keep encoded."""
+
+    free: int
+
+
+class LargeResponse:
+    """One response on its way to a client."""
+
+    def __init__(self, budget: ResponseBudget) -> None:
+        self._budget = budget
+        self._parts: list[bytes | Callable[[], bytes]] = []
+        self._kept = 0
+        self._encoded = 0
+
+    async def send(self, pieces: Iterable[Piece], call: ServerCall) -> int:
+        """Send the response as fast as the client reads it, and return its size."""
+        try:
+            size = await self._add(pieces)
+            with call.sending(size):
+                for part in self._parts:
+                    if isinstance(part, bytes):
+                        call.write(part)
+                    else:
+                        await call.drain()
+                        call.write(part())
+            await call.drain()
+        finally:
+            self._budget.free += self._kept
+            self._parts.clear()
+        return size
+
+    async def _add(self, pieces: Iterable[Piece]) -> int:
+        """Append the parts that these pieces consist of, and return their size."""
+        size = 0
+        for piece in pieces:
+            at = len(self._parts)
+            if isinstance(piece, bytes):
+                self._parts.append(piece)
+                size += len(piece)
+            elif isinstance(piece, Field):
+                length = await self._add(piece.content)
+                head = _varint(piece.number << 3 | _LENGTH_DELIMITED) + _varint(length)
+                self._parts.insert(at, head)
+                size += len(head) + length
+            else:
+                size += self._add_encoded(piece)
+            self._encoded += 1
+            if not self._encoded % PIECES_PER_TURN:
+                await asyncio.sleep(0)
+        return size
+
+    def _add_encoded(self, encode: Callable[[], bytes]) -> int:
+        data = encode()
+        if len(data) <= self._budget.free:
+            self._budget.free -= len(data)
+            self._kept += len(data)
+            self._parts.append(data)
+        else:
+            self._parts.append(encode)
+        return len(data)
+
+
+def _varint(number: int) -> bytes:
+    encoded = bytearray()
+    while number > 0x7F:
+        encoded.append(number & 0x7F | 0x80)
+        number >>= 7
+    encoded.append(number)
+    return bytes(encoded)

@@ -1,0 +1,51 @@
+"""Renewals on one stream share their commits."""
+
+import asyncio
+
+import pytest
+
+from podling.controlplane.etcdpb import rpc_pb2
+from podling.controlplane.store import errors
+from podling.controlplane.store import requests as rq
+from tests.controlplane.store.etcd.direct import messages
+
+
+def renewing(client, ids):
+    requests = messages(rpc_pb2.LeaseKeepAliveRequest(ID=each) for each in ids)
+    return client.stream("Lease/LeaseKeepAlive", requests)
+
+
+async def test_renewals_are_proposed_together_and_answered_in_order(client, member):
+    await member.lease_grant(rq.LeaseGrantRequest(3600, 7))
+    ids = iter(range(100))
+    responses = renewing(client, ids)
+
+    first = await anext(responses)
+    assert list(ids) == []
+    found = [(each.ID, each.TTL) for each in [first] + [each async for each in responses]]
+    assert found == [(each, 3600 if each == 7 else 0) for each in range(100)]
+
+
+async def test_an_error_of_the_stream_follows_the_earlier_responses(client):
+    async def requests():
+        yield rpc_pb2.LeaseKeepAliveRequest(ID=1)
+        raise errors.RequestTooLarge
+
+    responses = client.stream("Lease/LeaseKeepAlive", requests())
+    assert (await anext(responses)).ID == 1
+    with pytest.raises(errors.RequestTooLarge):
+        await anext(responses)
+
+
+@pytest.mark.slow
+async def test_many_streams_wait_for_room_and_unread_ones_take_none(client):
+    async def count(responses):
+        return len([each async for each in responses])
+
+    unread = [renewing(client, range(1500)) for _ in range(3)]
+    for responses in unread:
+        await anext(responses)
+
+    counts = await asyncio.gather(*(count(renewing(client, range(1000))) for _ in range(7)))
+    assert counts == [1000] * 7
+    assert [await count(each) for each in unread] == [1499] * 3
