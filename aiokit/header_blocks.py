@@ -10,6 +10,7 @@ stay valid (RFC 7541, section 4.4). The exception is an empty authority in a tab
 the byte, which can end its connection. Whatever is not understood here is passed on.
 """
 
+import functools
 import re
 import struct
 
@@ -35,6 +36,23 @@ _SPACE = 0b010100
 """A space in Huffman's code, which pads the end of a string with ones."""
 
 
+@functools.cache
+def _ordinary_blocks() -> re.Pattern[bytes]:
+    """Return a pattern that saves parsing most blocks. It matches none that needs a change."""
+    short_indexes = rb"[\x82-\xfe]*"
+    index = rb"\xff[\0-\x7f]"
+    name = rb"[\x06-\x0e\x42-\x7e]|[\x0f\x7f][\0-\x7f]|[\0\x40]\x0cgrpc-timeout"
+    plain = b"|".join(rb"\x%02x.{%d}" % (size, size) for size in range(1, 25))
+    coded = b"|".join(rb"\x%02x.{%d}" % (0x80 | size, size) for size in range(1, 25))
+    # The first and the last bytes that a space can cause, with each length of padding.
+    no_coded_start = rb"(?!.[\x50-\x53])"
+    no_coded_end = rb"(?<![\x14\x54\x94\xd4\x29\xa9\x53\xa7\x4f\x9f\x3f\x7f])"
+    value = rb"%b(?:%b)%b|(?!.\s)(?:%b)(?<!\s)" % (no_coded_start, coded, no_coded_end, plain)
+    path = rb"\x04(?:%b)" % coded
+    field = rb"%b|%b|(?:%b)(?:%b)" % (index, path, name, value)
+    return re.compile(rb"%b(?:(?:%b)%b)*" % (short_indexes, field, short_indexes), re.DOTALL)
+
+
 class HeaderFilter:
     """Filters the bytes that the peer sends on one connection."""
 
@@ -47,8 +65,7 @@ class HeaderFilter:
         self._block = bytearray()
         self._opening: tuple[int, int] | None = None
         """The flags and stream of the HEADERS frame of `_block`, until that is complete."""
-        self._unchanged = b""
-        """The latest block that needed no change. The next is often the same."""
+        self._is_ordinary = _ordinary_blocks().fullmatch if lenient else None
 
     def filter(self, data: bytes) -> bytes:
         """Raises ValueError if a header block is interrupted, badly padded or too large."""
@@ -67,10 +84,12 @@ class HeaderFilter:
                     raise ValueError("a frame is too large")
                 if end > size:
                     break
-                frames = self._replacement(word & 0xFF, flags, stream, data[payload:end])
-                if frames is not None:
-                    parts += data[copied:at], frames
-                    copied = end
+                whole = flags == _END_HEADERS and not self._opening
+                if not (whole and self._is_ordinary and self._is_ordinary(data, payload, end)):
+                    frames = self._replacement(word & 0xFF, flags, stream, data[payload:end])
+                    if frames is not None:
+                        parts += data[copied:at], frames
+                        copied = end
             at = end
         self._held = data[at:]
         self._passing = at - size if at > size else 0
@@ -82,10 +101,8 @@ class HeaderFilter:
             if flags & (_PADDED | _PRIORITY):
                 payload = _fragment(payload, flags)
             if flags & _END_HEADERS:
-                if payload == self._unchanged or (block := self._rewritten(payload)) == payload:
-                    self._unchanged = payload
-                    return None
-                return _frames(block, flags, stream)
+                block = self._rewritten(payload)
+                return None if block == payload else _frames(block, flags, stream)
             self._opening = (flags, stream)
         elif kind != _CONTINUATION or stream != self._opening[1]:
             raise ValueError("a header block is interrupted")
@@ -177,7 +194,8 @@ def _stripped(string: bytes) -> bytes:
         ((_, value),) = hpack.Decoder().decode(b"\x01" + string, raw=True)
     except hpack.HPACKError:
         return string
-    return _plain(bytes(value).strip(b" \t"))
+    stripped = bytes(value).strip(b" \t")
+    return string if stripped == value else _plain(stripped)
 
 
 def _plain(text: bytes) -> bytes:

@@ -92,7 +92,12 @@ class Http2Stream:
 
     def write(self, data: bytes) -> None:
         if not self.ended:
-            self.session.send_data(self, data)
+            self.session.send_data(self, (data,))
+
+    def write_all(self, parts: Sequence[bytes]) -> None:
+        """Write several parts, which are not copied until they are sent."""
+        if not self.ended:
+            self.session.send_data(self, parts)
 
     def end(self, trailers: Sequence[Header] = ()) -> None:
         if not self.ended:
@@ -239,9 +244,14 @@ class Http2Session:
         """Return the bytes that wait for a stream's window; None if the connection is full."""
         return self._engine.queued_body_size(stream.number) if self._writable else None
 
-    def send_data(self, stream: Http2Stream, data: bytes) -> None:
+    def send_data(self, stream: Http2Stream, parts: Sequence[bytes]) -> None:
         number = stream.number
-        self._send(self._engine.send_data, number, data)
+        try:
+            for part in parts:
+                self._engine.send_data(number, part)
+        except ngh2.NGH2Error:
+            return
+        self._flush_soon()
         queued = self._engine.queued_body_size(number)
         if queued > header_blocks.FRAME_BYTES:
             self._take_turns(stream)
@@ -279,7 +289,12 @@ class Http2Session:
 
     def acknowledge(self, stream: Http2Stream) -> None:
         amount, stream.unacknowledged = stream.unacknowledged, 0
-        self._send(self._engine.acknowledge_received_data, amount, stream.number)
+        try:  # Every request comes here, so it avoids the cost of `_send`.
+            self._engine.acknowledge_received_data(amount, stream.number)
+        except ngh2.NGH2Error:
+            return
+        if not self._flush_due and self._engine.want_write:
+            self._flush_soon()
 
     def ping(self) -> None:
         self._send(self._engine.ping)

@@ -155,7 +155,8 @@ class Call(Http2Stream):
     async def receive_only(self) -> bytes:
         """Return the message of a peer that must send exactly one. Raises RpcError."""
         self._single = True
-        message = await self.receive()
+        if (message := self._take()) is None:
+            message = await self.receive()
         while not (self.complete or self._buffer or self.error):
             await self._more()
         if self.error is not None:

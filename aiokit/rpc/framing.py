@@ -103,11 +103,11 @@ def take_message(buffer: bytearray, limit: int, encoding: bytes) -> bytes | None
         raise RpcError(
             "RESOURCE_EXHAUSTED", f"grpc: received message larger than max ({size} vs. {limit})"
         )
-    end = _PREFIX.size + size
-    if len(buffer) < end:
+    if len(buffer) < _PREFIX.size + size:
         return None
-    message = bytes(buffer[_PREFIX.size : end])
-    del buffer[:end]
+    del buffer[: _PREFIX.size]
+    message = bytes(buffer if len(buffer) == size else buffer[:size])
+    del buffer[:size]
     if compressed > 1:
         raise RpcError("INTERNAL", f"a message has the unknown flags {compressed}")
     return _decompress(message, limit, encoding) if compressed else message

@@ -24,7 +24,7 @@ class RequestBudget:
     The last claim may exceed both, so one of any size gets its turn. Connections take turns.
     """
 
-    def __init__(self, total: int, patience: float = 5.0) -> None:
+    def __init__(self, total: int, patience: float = 10.0) -> None:
         self.used = 0
         self.patience = patience
         """The seconds after which a request that makes no progress must give way to others."""

@@ -21,6 +21,8 @@ Handler = Callable[["ServerCall"], Awaitable[bytes | None]]
 
 _HEAD = ((b":status", b"200"), (b"content-type", framing.CONTENT_TYPE))
 _OK = ((b"grpc-status", b"0"),)
+_LOOKS = 10
+"""The steps in which patience runs out, so that a stall of the server itself costs only one."""
 
 
 class ServerCall(Call):
@@ -144,34 +146,29 @@ class ServerCall(Call):
         # On a stream, a wider window would also let the following requests in.
         if self._single and not self.complete:
             self.session.widen(self, size + self.connection.limits.window)
-        self._review_later()
+        self._review_later(_LOOKS, self.connection.received, served=False)
         self._arrived()
 
-    def _review_later(self) -> None:
-        connection = self.connection
-        self._review = connection.loop.call_later(
-            connection.server.budget.patience,
-            self._review_claim,
-            connection.received,
-            self._is_served,
-        )
+    def _review_later(self, looks: int, received: int, served: bool) -> None:
+        """`looks` are left for the call to get beyond the state in `received` and `served`."""
+        delay = self.connection.server.budget.patience / _LOOKS
+        later = self.connection.loop.call_later
+        self._review = later(delay, self._review_claim, looks - 1, received, served)
 
-    @property
-    def _is_served(self) -> bool:
-        return self._delivered and (self.complete or not self._single)
-
-    def _review_claim(self, received_before: int, served_before: bool) -> None:
+    def _review_claim(self, looks: int, received: int, served: bool) -> None:
         """Keep a call that makes no progress from holding up others forever."""
         connection = self.connection
-        stalled = connection.received - received_before < connection.limits.window
-        if served_before:  # The handler may be waiting for a lock, and so for other requests.
+        arrived = self._delivered and (self.complete or not self._single)
+        if not served and (arrived or connection.received - received >= connection.limits.window):
+            self._review_later(_LOOKS, connection.received, arrived)
+        elif looks > 0 or not (served or connection.server.budget.contended):
+            self._review_later(looks, received, served)
+        elif served:  # The handler may be waiting for a lock, and so for other requests.
             self._release()
-        elif stalled and not self._is_served and connection.server.budget.contended:
+        else:
             text = "the request arrives too slowly, and others are waiting for its memory"
             self.error = RpcError("RESOURCE_EXHAUSTED", text)
             self._arrived()
-        else:
-            self._review_later()
 
     def _release(self) -> None:
         if self._review is not None:

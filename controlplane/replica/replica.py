@@ -74,6 +74,11 @@ class Replica:
         return self._require_running().driver.applied_index
 
     @property
+    def snapshot_overdue(self) -> bool:
+        """Whether the log grows faster than snapshots free it. Raises ReplicaStopped."""
+        return self._require_running().driver.growth.overdue
+
+    @property
     def unapplied(self) -> int:
         """The number of committed entries not yet applied here. Raises ReplicaStopped unless
         running.

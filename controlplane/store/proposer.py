@@ -15,6 +15,9 @@ from podling.controlplane.store.machine.state_machine import StoreStateMachine
 
 CAPABLE_TIMEOUT = 1.0
 """Seconds that a command waits for all members to understand it."""
+LARGE_BYTES = 32 << 10
+SNAPSHOT_WAIT = 2.0
+"""Seconds that a large command waits for an overdue snapshot, which frees the log's memory."""
 
 
 _ERRORS: dict[type[replica_errors.ReplicaError], type[errors.StoreError]] = {
@@ -57,6 +60,8 @@ class Proposer:
         if commands.version_of(command) > self._machine.cluster_version:
             await self._capable(commands.version_of(command))
         try:
+            if len(command) > LARGE_BYTES:
+                await self._let_snapshot_finish()
             if self._replica.unapplied > self._config.max_unapplied:
                 raise errors.TooManyRequests
             result = await self._replica.propose(
@@ -69,6 +74,14 @@ class Proposer:
         if isinstance(result, errors.StoreError):
             raise result
         return result
+
+    async def _let_snapshot_finish(self) -> None:
+        now = asyncio.get_running_loop().time
+        deadline = now() + SNAPSHOT_WAIT
+        while self._replica.snapshot_overdue:
+            if now() >= deadline:
+                return
+            await asyncio.sleep(SNAPSHOT_WAIT / 40)
 
     async def _capable(self, version: int) -> None:
         """Wait briefly for the cluster to upgrade to command `version`, as a new cluster soon does.

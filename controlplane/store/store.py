@@ -71,7 +71,7 @@ class Snapshot(NamedTuple):
     size: int
     """The total size in bytes."""
     chunks: Iterator[bytes]
-    """The snapshot's bytes. Each chunk is a few milliseconds' work, unless values are large."""
+    """The snapshot's bytes. Each chunk is a few milliseconds' work."""
 
 
 class Store:

@@ -57,6 +57,11 @@ class LogGrowth:
             return True
         return self.entries >= count and self.size >= self.state_size
 
+    @property
+    def overdue(self) -> bool:
+        """Whether entries pile up in memory, because they come faster than snapshots are saved."""
+        return self.size >= 2 * self.config.snapshot_bytes
+
     def mark(self) -> Mark:
         """Return the current counts. Call this when starting a snapshot, and pass the result to
         `saved`.

@@ -87,7 +87,7 @@ class GrpcAdapter:
         return self._method.decode(data)
 
     def _encode(self, response: Any) -> bytes:
-        data: bytes = response.SerializeToString()
+        data: bytes = response if type(response) is bytes else response.SerializeToString()
         self._all.sent_bytes += len(data)
         return data
 

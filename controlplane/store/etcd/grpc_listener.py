@@ -37,7 +37,7 @@ WINDOW = 32 << 10
 class MemoryBudget:
     """The memory for large requests and responses, which all listeners of a member share."""
 
-    requests: RequestBudget = field(default_factory=lambda: RequestBudget(32 << 20))
+    requests: RequestBudget = field(default_factory=lambda: RequestBudget(16 << 20))
     responses: ResponseBudget = field(default_factory=lambda: ResponseBudget(64 << 20))
 
 

@@ -35,7 +35,7 @@ class Field(NamedTuple):
 
 #: A function returns the same encoded fields each time that it is called.
 Piece: TypeAlias = bytes | Callable[[], bytes] | Field
-Response: TypeAlias = Message | Iterator[Piece]
+Response: TypeAlias = Message | bytes | Iterator[Piece]
 
 
 def repeated(
@@ -86,13 +86,17 @@ class LargeResponse:
         try:
             size = await self._add(pieces)
             with call.sending(size):
+                ready: list[bytes] = []
                 for part in self._parts:
                     if isinstance(part, bytes):
-                        call.write(part)
+                        ready.append(part)
                     else:
+                        call.write_all(ready)
                         await call.drain()
-                        call.write(part())
-            await call.drain()
+                        ready = [part()]
+                call.write_all(ready)
+            if self._kept > PIECE_BYTES:
+                await call.drain()
         finally:
             self._budget.free += self._kept
             self._parts.clear()

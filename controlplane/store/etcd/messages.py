@@ -130,7 +130,7 @@ def watch_create_request(message: rpc_pb2.WatchCreateRequest) -> rq.WatchCreateR
 
 class ResponseWriter:
     """Builds one member's protobuf responses with their headers. `term` returns its current Raft
-    term. A response that is large comes in pieces (see `large_responses`).
+    term. A response may be encoded already, or come in pieces (see `large_responses`).
     """
 
     def __init__(self, cluster_id: int, member_id: int, term: Callable[[], int]) -> None:
@@ -141,6 +141,9 @@ class ResponseWriter:
             header=rpc_pb2.ResponseHeader(cluster_id=cluster_id, member_id=member_id)
         )
         self._header = self._bare.header
+        self._latest: tuple[int, int] | None = None
+        """The revision and term of the header in `_encoded`."""
+        self._encoded = b""
         self._events = _EncodedEvents()
 
     def header(self, revision: int = 0) -> rpc_pb2.ResponseHeader:
@@ -162,7 +165,9 @@ class ResponseWriter:
 
     def put(self, response: rq.PutResponse) -> Response:
         start = self._start(response.revision)
-        if response.prev_kv is not None and _record_size(response.prev_kv) > PIECE_BYTES:
+        if response.prev_kv is None:
+            return start
+        if _record_size(response.prev_kv) > PIECE_BYTES:
             return _pieces(start, response)
         return _put(response, rpc_pb2.PutResponse.FromString(start))
 
@@ -218,14 +223,13 @@ class ResponseWriter:
             if size > PIECE_BYTES or not encoded:
                 return self._watch_pieces(response)
             parts.append(encoded)
-        message = rpc_pb2.WatchResponse.FromString(b"".join(parts))
-        message.watch_id = response.watch_id
-        message.fragment = response.fragment
+        message = rpc_pb2.WatchResponse(watch_id=response.watch_id, fragment=response.fragment)
         if response.created or response.canceled:
             message.created, message.canceled = response.created, response.canceled
             message.compact_revision = max(response.compact_revision, 0)
             message.cancel_reason = response.cancel_reason
-        return message
+        parts.insert(1, message.SerializeToString())
+        return b"".join(parts)
 
     def _watch_pieces(self, response: rq.WatchResponse) -> Iterator[Piece]:
         def encode(events: Sequence[Event]) -> bytes:
@@ -237,9 +241,11 @@ class ResponseWriter:
 
     def _start(self, revision: int) -> bytes:
         """Encode a response that has only its header, which is field 1 in all of them."""
-        self._header.revision = revision
-        self._header.raft_term = self._term()
-        return self._bare.SerializeToString()
+        if (state := (revision, self._term())) != self._latest:
+            self._header.revision, self._header.raft_term = state
+            self._latest = state
+            self._encoded = self._bare.SerializeToString()
+        return self._encoded
 
 
 class _EncodedEvents(dict[Event, bytes]):

@@ -3,7 +3,7 @@
 A service is a plain object with a Python method for each one in the `.proto`: `HashKV` is
 `hash_kv`. It receives a decoded message (or an async iterator of them) and the caller. It returns a
 message to be encoded (or an async iterator of them), or raises StoreError. So a test can call it
-without any connection. A large message is returned in pieces (see `large_responses`).
+without any connection. A message may also be encoded, or in pieces (see `large_responses`).
 """
 
 import re

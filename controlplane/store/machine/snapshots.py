@@ -45,6 +45,8 @@ LEASES, BASE, HISTORY, END, UPGRADE, ALARMS, AUTH, USERS, ROLES, RENEWALS = rang
 
 SLICE = 256
 """Most items in one section, so that producing one takes only a few milliseconds."""
+SECTION_BYTES = 1 << 20
+"""The size at which a section ends sooner, since it is copied several times in memory."""
 
 T = TypeVar("T")
 
@@ -133,8 +135,16 @@ def _write(store: Mvcc, small: Sequence[bytes]) -> Iterator[bytes]:
 
 
 def _sections(tag: int, items: Iterable[bytes]) -> Iterator[bytes]:
-    items = iter(items)
-    while several := list(itertools.islice(items, SLICE)):
+    several: list[bytes] = []
+    size = 0
+    for item in items:
+        several.append(item)
+        size += len(item)
+        if len(several) == SLICE or size >= SECTION_BYTES:
+            yield _SECTION.pack(tag, len(several)) + b"".join(several)
+            several.clear()
+            size = 0
+    if several:
         yield _SECTION.pack(tag, len(several)) + b"".join(several)
 
 

@@ -34,7 +34,7 @@ class FrameClient:
 
     async def read(self):
         self.writer.write(self.h2.data_to_send())
-        data = await self.reader.read(1 << 16)
+        data = await asyncio.wait_for(self.reader.read(1 << 16), 120)
         assert data, "the connection was closed"
         self.events += self.h2.receive_data(data)
 

@@ -137,13 +137,24 @@ VALUES = st.text(st.characters(min_codepoint=32, max_codepoint=126), max_size=20
 @given(
     st.lists(VALUES | VALUES.map("{} ".format), min_size=1, max_size=5),
     st.booleans(),
-    st.integers(0, 9),
+    st.sampled_from([0, 9]),
 )
 def test_values_lose_only_the_spaces_around_them(values, huffman, padding) -> None:
-    block = hpack.Encoder().encode([("k", each) for each in values], huffman=huffman)
-    sent = HeadersFrame(1, block, flags=["END_HEADERS", "PADDED"], pad_length=padding)
+    block = hpack.Encoder().encode([("age", each) for each in values], huffman=huffman)
+    sent = HeadersFrame(
+        1, block, flags=["END_HEADERS"] + ["PADDED"] * bool(padding), pad_length=padding
+    )
     data = memoryview(HeaderFilter(server=False, lenient=True).filter(sent.serialize()))
     frame, _ = HeadersFrame.parse_frame_header(data[:9])
     frame.parse_body(data[9:])
 
-    assert hpack.Decoder().decode(frame.data) == [("k", each.strip()) for each in values]
+    assert hpack.Decoder().decode(frame.data) == [("age", each.strip()) for each in values]
+
+
+def test_a_coded_space_is_found_beside_any_character_and_before_any_padding() -> None:
+    for count, character in itertools.product(range(8), "012ajz!"):
+        text = character + "a" * count + character
+        for value in (f"{text} ", f" {text}"):
+            sent = headers_frame(hpack.Encoder().encode([("age", value)]))
+            data = HeaderFilter(server=False, lenient=True).filter(sent)
+            assert hpack.Decoder().decode(data[9:]) == [("age", text)]

@@ -48,3 +48,19 @@ async def test_a_request_over_the_size_limit_is_refused_whatever_it_is(members: 
             await refused
     assert store.revision == 1
     await store.put(rq.PutRequest(b"a", b"x" * 900))
+
+
+async def test_large_writes_wait_for_an_overdue_snapshot_and_small_ones_do_not(
+    members: Members,
+) -> None:
+    (server,) = await members.start(1)
+    running = server.replica._require_running()
+    running.snapshots.saving = True
+    running.driver.growth.size = 1 << 30
+
+    async def small() -> None:
+        await server.store.put(rq.PutRequest(b"small", b""))
+        running.driver.growth.size = 0
+
+    large, _ = await asyncio.gather(server.store.put(rq.PutRequest(b"a", bytes(50_000))), small())
+    assert large.revision == 3

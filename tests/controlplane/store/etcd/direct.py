@@ -39,10 +39,9 @@ class DirectClient:
 
 def sent(method: Method, response: Any) -> Any:
     """Return a handler's response as its client decodes it."""
-    is_whole = isinstance(response, method.response)
-    return method.response.FromString(
-        response.SerializeToString() if is_whole else _joined(response)
-    )
+    if isinstance(response, method.response):
+        response = response.SerializeToString()
+    return method.response.FromString(response if type(response) is bytes else _joined(response))
 
 
 def _joined(pieces: Iterable[Piece]) -> bytes:

@@ -55,6 +55,9 @@ async def test_calls_and_bytes_are_counted(client: Client, members: Members) -> 
 @pytest.mark.slow
 async def test_a_burst_of_calls_is_served(client: Client) -> None:
     request = rpc_pb2.RangeRequest(key=b"a", serializable=True)
+    # Starting the calls blocks the loop that the server shares, while grpcio's own thread would
+    # time the handshake. So connect first.
+    await client.kv.Range(request, wait_for_ready=True)
     answers = await asyncio.gather(
         *(client.kv.Range(request) for _ in range(1500)), return_exceptions=True
     )

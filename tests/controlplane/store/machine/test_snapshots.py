@@ -168,3 +168,13 @@ def test_a_newer_format_is_refused_with_advice() -> None:
     whole[9] = snapshots.VERSION + 1
     with pytest.raises(snapshots.SnapshotError, match="upgrade this member"):
         snapshots.read([bytes(whole)])
+
+
+def test_large_values_are_written_a_few_at_a_time() -> None:
+    store = Mvcc()
+    for _ in range(9):
+        store.put(b"key", bytes(600_000), 0)
+        store.commit()
+    chunks = list(snapshots.write(store, Leases()))
+    assert max(map(len, chunks)) < 2 << 20
+    assert digest(snapshots.read(chunks).store) == digest(store)
