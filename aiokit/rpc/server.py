@@ -117,7 +117,9 @@ class ServerCall(Call):
         if self._within_message or not self.session.is_sent(self.number):
             self.session.reset(self, http2.CANCEL)
         self.finish(self.error.trailers())
-        self._cancel()
+        # Unsent data lasts until the reset is sent, and the handler accounts for its memory.
+        if not self.full:
+            self._cancel()
 
     def _take(self) -> bytes | None:
         limits = self.connection.limits

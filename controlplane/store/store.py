@@ -35,6 +35,7 @@ from podling.controlplane.store.lease_times import GONE, LeaseTimes
 from podling.controlplane.store.machine import ranges, transactions
 from podling.controlplane.store.machine.auth import authorization
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
+from podling.controlplane.store.pacing import Pacer
 from podling.controlplane.store.passwords import BcryptPasswords, Passwords
 from podling.controlplane.store.proposer import Proposer, refusal_of
 from podling.controlplane.store.token_providers import (
@@ -47,6 +48,8 @@ from podling.controlplane.store.watch_streams import WatchStream
 
 RANGE_SLICE = 5000
 """Number of keys to read before yielding to the event loop."""
+FEW_KEYS = 100
+"""Number of keys that are read without waiting for a turn. Each costs 1 (see `Pacer`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +106,7 @@ class Store:
         self._tasks = TaskSet(f"{replica.name}/store", fatal)
         # The open watch streams in creation order, which is the order in which `stop` ends them.
         self._streams: dict[WatchStream, None] = {}
+        self.pacer = Pacer()
         self._proposer = proposer = Proposer(config, replica, machine)
         self._passwords = passwords or BcryptPasswords(config.bcrypt_cost)
         tokens: TokenProvider = SimpleTokens(machine, proposer, new_id)
@@ -156,6 +160,8 @@ class Store:
         request_checks.check_range(request)
         if not request.serializable:
             await self.linearize()
+        if request.range_end:
+            await self._turn_for(request)
         self._machine.auth.check_read(user, request.key, request.range_end)
         if request.range_end and ranges.is_plain(request) and not 0 < request.limit <= RANGE_SLICE:
             response = await self._range_in_slices(request)
@@ -179,6 +185,7 @@ class Store:
         if rq.is_read_only(request):
             if not rq.is_serializable(request):
                 await self.linearize()
+            await self._turn_for(request)
             machine = self._machine
             authorization.check(machine.auth, machine.leases, user, request)
             return transactions.execute(machine.store, machine.leases, request)
@@ -201,6 +208,18 @@ class Store:
             await self._housekeeping.sweep()
         return response
 
+    async def _turn_for(self, read: rq.Operation) -> None:
+        if (keys := self._keys_read(read)) > FEW_KEYS:
+            await self.pacer.turn(keys)
+
+    def _keys_read(self, read: rq.Operation) -> int:
+        if isinstance(read, rq.TxnRequest):
+            return sum(map(self._keys_read, (*read.success, *read.failure)))
+        if not isinstance(read, rq.RangeRequest) or not read.range_end or read.count_only:
+            return 1
+        keys = self._machine.store.count(read.key, read.range_end)
+        return min(keys, read.limit) if read.limit > 0 and ranges.is_plain(read) else keys
+
     async def _range_in_slices(self, request: rq.RangeRequest) -> rq.RangeResponse:
         """Read a long range at one revision, yielding to the event loop between slices."""
         first = ranges.execute(self._machine.store, request._replace(limit=RANGE_SLICE))
@@ -209,7 +228,7 @@ class Store:
         kvs, more = list(first.kvs), True
         at = request.revision if request.revision > 0 else first.revision
         while more and len(kvs) != request.limit:
-            await asyncio.sleep(0)
+            await self.pacer.turn(RANGE_SLICE)
             left = request.limit - len(kvs) if request.limit > 0 else RANGE_SLICE
             part = request._replace(
                 key=kvs[-1].key + b"\0", revision=at, limit=min(left, RANGE_SLICE)
@@ -299,6 +318,7 @@ class Store:
             progress_interval=self._config.progress_interval,
             max_response_bytes=self._config.max_request_bytes,
             on_close=self._streams.pop,
+            pacer=self.pacer,
         )
         self._streams[stream] = None
         return stream

@@ -14,7 +14,8 @@ from podling.controlplane.store import errors
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.key_values import Event, KeyValue
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
-from podling.controlplane.store.machine.watchers import Batch, Watcher
+from podling.controlplane.store.machine.watchers import SLICE, Batch, Watcher
+from podling.controlplane.store.pacing import Pacer
 from podling.controlplane.store.requests import WatchCreateRequest, WatchResponse
 
 #: The watch id of a response that is about every watch of the stream, or about none.
@@ -25,6 +26,9 @@ MAX_WATCHES = 10_000
 
 MAX_BACKLOG = 1000
 """Number of unread responses on one stream beyond which no more of its requests are read."""
+
+REVISION_COST = 3
+"""What reading one revision of the history costs (see `Pacer`)."""
 
 RECORD_OVERHEAD = 48
 """Most bytes that the numeric fields of one record take on the wire."""
@@ -50,7 +54,9 @@ class WatchStream:
         progress_interval: float,
         max_response_bytes: int,
         on_close: Callable[["WatchStream"], None],
+        pacer: Pacer | None = None,
     ) -> None:
+        self._pacer = pacer or Pacer()
         self._machine = machine
         self._progress_interval = progress_interval
         self._max_response_bytes = max_response_bytes
@@ -76,8 +82,6 @@ class WatchStream:
         """Decides when new events wake the reader, which is at once unless the owner sets it."""
         self._room = asyncio.Event()
         self._progress_wanted = False
-        self._read_history = False
-        """Whether a watch has just read a slice of history, after which other work gets a turn."""
         self._end: errors.StoreError | None = None
 
     @property
@@ -124,16 +128,19 @@ class WatchStream:
 
     async def next(self) -> WatchResponse:
         """Wait for the next response. Raises the error that the stream was closed with."""
+        has_turn = False
         while True:
             if self._end is not None:
                 raise self._end
             if self._outbox:
                 self._room.set()
                 return self._outbox.popleft()
-            if self._read_history:
-                self._read_history = False
-                await asyncio.sleep(0)
-            elif self._ready:
+            if self._ready:
+                if not has_turn and (cost := self._cost_of_history()):
+                    await self._pacer.turn(cost)
+                    has_turn = True
+                    continue
+                has_turn = False
                 if (response := self._take()) is not None:
                     return response
             elif self._progress_wanted:
@@ -211,13 +218,19 @@ class WatchStream:
             self.schedule(self._wake)
         self._ready[watch_id] = None
 
+    def _cost_of_history(self) -> int:
+        """Return what the next watch's slice of the history costs, or 0 if it needs none."""
+        watch = self._watches.get(next(iter(self._ready)))
+        if watch is None or watch.watcher.synced:
+            return 0
+        return REVISION_COST * min(max(self.revision - watch.watcher.next_revision, 10), SLICE)
+
     def _take(self) -> WatchResponse | None:
         watch_id, _ = self._ready.popitem(last=False)
         watch = self._watches.get(watch_id)
         if watch is None:
             return None
         watchers = self._machine.watchers
-        self._read_history = not watch.watcher.synced
         try:
             batch = watchers.take(watch.watcher)
         except errors.Compacted as error:

@@ -1,6 +1,6 @@
 """Binds the etcd handlers to the gRPC server: callers, statuses, serialization and counters."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing
 from types import GeneratorType
 from typing import Any
@@ -10,7 +10,7 @@ from podling.aiokit.rpc.server import ServerCall
 from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.errors import StoreError
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
-from podling.controlplane.store.etcd.large_responses import LargeResponse, ResponseBudget
+from podling.controlplane.store.etcd.large_responses import LargeResponse
 from podling.controlplane.store.etcd.methods import Method
 
 
@@ -27,11 +27,16 @@ class GrpcAdapter:
     """Serves the calls of one method."""
 
     def __init__(
-        self, method: Method, calls: ClientCalls, budget: ResponseBudget, *, certificates: bool
+        self,
+        method: Method,
+        calls: ClientCalls,
+        large: Callable[[], LargeResponse],
+        *,
+        certificates: bool,
     ) -> None:
         """`certificates` says that callers present a client certificate that identifies them."""
         self._method = method
-        self._budget = budget
+        self._large = large
         self._all = calls
         self._own = calls.of(
             method.path, streams_in=method.streams_in, streams_out=method.streams_out
@@ -79,7 +84,7 @@ class GrpcAdapter:
             raise BadFraming(error) from None
 
     async def _send_pieces(self, pieces: Any, call: ServerCall) -> None:
-        size = await LargeResponse(self._budget).send(pieces, call)
+        size = await self._large().send(pieces, call)
         self._all.sent_bytes += size
 
     def _decode(self, data: bytes) -> Any:

@@ -6,6 +6,7 @@ that connect before the member has caught up with the cluster wait until it has.
 
 import logging
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -18,7 +19,11 @@ from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.etcd import etcd_api, unix_socket
 from podling.controlplane.store.etcd.admission import MAX_CALLS
 from podling.controlplane.store.etcd.grpc_adapter import GrpcAdapter
-from podling.controlplane.store.etcd.large_responses import PIECE_BYTES, ResponseBudget
+from podling.controlplane.store.etcd.large_responses import (
+    PIECE_BYTES,
+    LargeResponse,
+    ResponseBudget,
+)
 from podling.controlplane.store.etcd.messages import ResponseWriter
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.etcd.standard_services import StandardServices
@@ -84,9 +89,10 @@ class GrpcListener:
         self._standard = StandardServices(methods)
         tls = config.tls
         named = tls is not None and tls.client_ca is not None and tls.names_users
+        large = partial(LargeResponse, budget.responses, store.pacer)
         self._server = RpcServer(
             {
-                path: GrpcAdapter(method, self.calls, budget.responses, certificates=named).serve
+                path: GrpcAdapter(method, self.calls, large, certificates=named).serve
                 for path, method in {**methods, **self._standard.methods}.items()
             },
             # `Admission` refuses calls sooner, and with etcd's error.

@@ -4,10 +4,9 @@ Encodings of a protobuf message merge when they are concatenated, so any group o
 encoded alone. A large key or value is a piece of its own, and is never copied. The other pieces are
 all encoded at the start, because a message begins with its size. They are kept while the budget has
 room, and otherwise encoded again when the client has read up to them. So no response ever waits for
-another.
+another client to read.
 """
 
-import asyncio
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -16,13 +15,17 @@ from typing import NamedTuple, TypeAlias, TypeVar
 from google.protobuf.message import Message
 
 from podling.aiokit.rpc.server import ServerCall
+from podling.controlplane.store.pacing import Pacer
 
 T = TypeVar("T")
 
 PIECE_BYTES = 32 << 10
 """The size of a piece, and of a response that is encoded as a whole."""
-PIECES_PER_TURN = 16
-"""The pieces that are encoded before other work gets its turn."""
+_PIECE_COST = 150
+_FIELD_COST = 5
+"""What it costs to encode a piece, and the head of a field (see `Pacer`)."""
+_FEW_PARTS = 16
+"""The number of parts up to which those that need no encoding wait for no turn."""
 _LENGTH_DELIMITED = 2
 
 
@@ -75,11 +78,11 @@ class ResponseBudget:
 class LargeResponse:
     """One response on its way to a client."""
 
-    def __init__(self, budget: ResponseBudget) -> None:
+    def __init__(self, budget: ResponseBudget, pacer: Pacer) -> None:
+        self._pacer = pacer
         self._budget = budget
         self._parts: list[bytes | Callable[[], bytes]] = []
         self._kept = 0
-        self._encoded = 0
 
     async def send(self, pieces: Iterable[Piece], call: ServerCall) -> int:
         """Send the response as fast as the client reads it, and return its size."""
@@ -93,6 +96,7 @@ class LargeResponse:
                     else:
                         call.write_all(ready)
                         await call.drain()
+                        await self._pacer.turn(_PIECE_COST)
                         ready = [part()]
                 call.write_all(ready)
             if self._kept > PIECE_BYTES:
@@ -111,15 +115,15 @@ class LargeResponse:
                 self._parts.append(piece)
                 size += len(piece)
             elif isinstance(piece, Field):
+                if at > _FEW_PARTS:
+                    await self._pacer.turn(_FIELD_COST)
                 length = await self._add(piece.content)
                 head = _varint(piece.number << 3 | _LENGTH_DELIMITED) + _varint(length)
                 self._parts.insert(at, head)
                 size += len(head) + length
             else:
+                await self._pacer.turn(_PIECE_COST)
                 size += self._add_encoded(piece)
-            self._encoded += 1
-            if not self._encoded % PIECES_PER_TURN:
-                await asyncio.sleep(0)
         return size
 
     def _add_encoded(self, encode: Callable[[], bytes]) -> int:
