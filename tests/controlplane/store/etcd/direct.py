@@ -24,24 +24,24 @@ class DirectClient:
     async def call(self, path: str, request: Any, caller: Caller = ANONYMOUS) -> Any:
         method = self._method(path)
         decoded = method.request.FromString(request.SerializeToString())
-        return sent(method, await method.handler(decoded, caller))
+        return sent(method.response, await method.handler(decoded, caller))
 
     async def stream(
         self, path: str, requests: AsyncIterator[Any], caller: Caller = ANONYMOUS
     ) -> AsyncIterator[Any]:
         method = self._method(path)
         async for response in method.handler(requests, caller):
-            yield sent(method, response)
+            yield sent(method.response, response)
 
     def _method(self, path: str) -> Method:
         return self.methods[f"/{path}" if "." in path else f"/etcdserverpb.{path}"]
 
 
-def sent(method: Method, response: Any) -> Any:
+def sent(kind: Any, response: Any) -> Any:
     """Return a handler's response as its client decodes it."""
-    if isinstance(response, method.response):
+    if isinstance(response, kind):
         response = response.SerializeToString()
-    return method.response.FromString(response if type(response) is bytes else _joined(response))
+    return kind.FromString(response if type(response) is bytes else _joined(response))
 
 
 def _joined(pieces: Iterable[Piece]) -> bytes:

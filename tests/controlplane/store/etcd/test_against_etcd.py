@@ -22,6 +22,7 @@ from podling.controlplane.store.etcd import messages
 from podling.controlplane.store.machine import commands, ranges, transactions
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 from tests.controlplane.store.etcd.clients import anonymous, real_etcd
+from tests.controlplane.store.etcd.direct import sent
 from tests.controlplane.store.members import PATIENCE
 from tests.etcd_process import needs_etcd
 
@@ -59,7 +60,7 @@ class Ours:
         if isinstance(message, rpc_pb2.PutRequest):
             put = messages.put_request(message)
             request_checks.check_put(put)
-            return self.writer.put(self._apply(put))
+            return sent(rpc_pb2.PutResponse, self.writer.put(self._apply(put)))
         if isinstance(message, rpc_pb2.DeleteRangeRequest):
             delete = messages.delete_range_request(message)
             request_checks.check_delete_range(delete)

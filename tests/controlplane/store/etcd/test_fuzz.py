@@ -109,7 +109,7 @@ async def test_wild_messages_are_answered_or_refused(
             assert state_of(server) == before
     else:
         for answer in answers:
-            assert isinstance(sent(method, answer), method.response)
+            assert isinstance(sent(method.response, answer), method.response)
     await alive(server)
 
 
