@@ -17,7 +17,7 @@ from podling.controlplane.apiserver import users
 from podling.controlplane.controllers.identity import certificate_rules
 from podling.controlplane.replica.peers.peer_security import PeerTls, open_channel
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
-from tests.aiokit.rpc.test_server import LIMITS
+from tests.aiokit.rpc.service import LIMITS
 
 
 class Issued:

@@ -1,7 +1,7 @@
 """Converts between etcd's protobuf messages and our own values."""
 
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
 from podling.controlplane.etcdpb import election_pb2, kv_pb2, rpc_pb2
@@ -215,7 +215,10 @@ class ResponseWriter:
         yield _record(election_pb2.LeaderResponse.KV_FIELD_NUMBER, kv)
 
     def watch(self, response: rq.WatchResponse) -> Response:
-        parts = [self._start(response.revision)]
+        parts = [
+            self._start(response.revision),
+            _watch_fields(response.watch_id, response.fragment),
+        ]
         size = 0
         for event in response.events:
             encoded = self._events[event]
@@ -223,20 +226,21 @@ class ResponseWriter:
             if size > PIECE_BYTES or not encoded:
                 return self._watch_pieces(response)
             parts.append(encoded)
-        message = rpc_pb2.WatchResponse(watch_id=response.watch_id, fragment=response.fragment)
         if response.created or response.canceled:
-            message.created, message.canceled = response.created, response.canceled
-            message.compact_revision = max(response.compact_revision, 0)
-            message.cancel_reason = response.cancel_reason
-        parts.insert(1, message.SerializeToString())
+            message = rpc_pb2.WatchResponse(
+                created=response.created,
+                canceled=response.canceled,
+                compact_revision=max(response.compact_revision, 0),
+                cancel_reason=response.cancel_reason,
+            )
+            parts.append(message.SerializeToString())
         return b"".join(parts)
 
     def _watch_pieces(self, response: rq.WatchResponse) -> Iterator[Piece]:
         def encode(events: Sequence[Event]) -> bytes:
             return b"".join(map(self._events.__getitem__, events))
 
-        rest = rpc_pb2.WatchResponse(watch_id=response.watch_id, fragment=response.fragment)
-        yield self._start(response.revision) + rest.SerializeToString()
+        yield self._start(response.revision) + _watch_fields(response.watch_id, response.fragment)
         yield from repeated(response.events, _event_size, encode, _large_event)
 
     def _start(self, revision: int) -> bytes:
@@ -246,6 +250,11 @@ class ResponseWriter:
             self._latest = state
             self._encoded = self._bare.SerializeToString()
         return self._encoded
+
+
+@lru_cache(maxsize=1024)
+def _watch_fields(watch_id: int, fragment: bool) -> bytes:
+    return rpc_pb2.WatchResponse(watch_id=watch_id, fragment=fragment).SerializeToString()
 
 
 class _EncodedEvents(dict[Event, bytes]):

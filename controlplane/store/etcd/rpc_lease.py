@@ -13,10 +13,11 @@ from podling.controlplane.store.etcd.large_responses import Response
 from podling.controlplane.store.etcd.messages import ResponseWriter
 from podling.controlplane.store.store import Store
 
-RENEWALS_PER_STREAM = 1000
-"""The renewals that are read from a stream ahead of its responses."""
-RENEWALS = 2000
-"""The renewals that all streams propose at once, which leaves room for other writes."""
+RENEWALS = 4000
+"""The renewals that all streams propose at once, and that one reads ahead of its responses.
+
+It is enough for 10,000 leases of 10 s if a commit takes a second, and leaves room for other writes.
+"""
 
 #: The renewals of a stream in their order, and then its end: an error, or None.
 _Renewals = asyncio.Queue[asyncio.Task[rq.LeaseKeepAliveResponse | StoreError] | StoreError | None]
@@ -54,7 +55,7 @@ class LeaseService:
 
         A client has all its leases on one stream, so a commit for each would let them expire.
         """
-        renewals = _Renewals(RENEWALS_PER_STREAM)
+        renewals = _Renewals(RENEWALS)
         async with TaskSet("store/keep-alive") as tasks:
             tasks.spawn(self._read(requests, caller, tasks, renewals), name="requests")
             while (renewal := await renewals.get()) is not None:

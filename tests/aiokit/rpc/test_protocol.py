@@ -10,9 +10,6 @@ from h2.events import ConnectionTerminated, DataReceived, StreamEnded, StreamRes
 
 from podling.aiokit.rpc import framing
 from tests.aiokit.rpc.frames import connected
-from tests.aiokit.rpc.test_server import grpcio, service
-
-__all__ = ["grpcio", "service"]
 
 
 @pytest.fixture

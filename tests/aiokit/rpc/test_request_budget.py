@@ -9,10 +9,8 @@ from podling.aiokit.rpc import client, framing
 from podling.aiokit.rpc.connection import RpcLimits
 from podling.aiokit.rpc.framing import RpcError
 from podling.aiokit.rpc.request_budget import Claim, RequestBudget
-from tests.aiokit.rpc.test_server import LIMITS, Service, grpcio, ours, round_trips
+from tests.aiokit.rpc.service import LIMITS, Service, round_trips
 from tests.waiting import until
-
-__all__ = ["grpcio", "ours"]
 
 SIZE = 200_000
 

@@ -9,89 +9,11 @@ import grpc.aio
 import h2.connection
 import pytest
 
-from podling.aiokit.rpc import client, framing, listeners
+from podling.aiokit.rpc import client, framing
 from podling.aiokit.rpc.connection import RpcLimits
 from podling.aiokit.rpc.framing import RpcError
-from podling.aiokit.rpc.server import RpcServer
+from tests.aiokit.rpc.service import LIMITS, Service, round_trips
 from tests.waiting import until
-
-LIMITS = RpcLimits(3 << 20, calls=1000)
-
-
-class Service:
-    def __init__(self, limits=LIMITS):
-        self.waiting = self.sent = 0
-        self.proceed = asyncio.Event()
-        methods = (self.echo, self.wait, self.flood, self.refuse, self.crash, self.large, self.hold)
-        self.server = RpcServer({f"/t/{each.__name__}": each for each in methods}, limits)
-        (listener,) = listeners.bind("127.0.0.1:0")
-        self.port = listener.getsockname()[1]
-        self.address = f"127.0.0.1:{self.port}"
-        self.server.listen([listener], None)
-
-    async def __aenter__(self):
-        self.server.start()
-        return self
-
-    async def __aexit__(self, *_):
-        await self.server.stop(0)
-
-    async def echo(self, call):
-        async for message in call:
-            call.send(message)
-            await call.drain()
-
-    async def wait(self, call):
-        self.waiting += 1
-        try:
-            await self.proceed.wait()
-        finally:
-            self.waiting -= 1
-        call.send(b"%d" % len([each async for each in call]))
-
-    async def flood(self, call):
-        for self.sent in range(100):
-            call.send(bytes(100_000))
-            await call.drain()
-
-    async def refuse(self, call):
-        raise RpcError("NOT_FOUND", (await call.receive_only()).decode(), [("why", "so")])
-
-    async def large(self, call):
-        await call.receive_only()
-        return bytes(4 << 20)
-
-    async def hold(self, call):
-        message = await call.receive_only()
-        self.waiting += 1
-        await self.proceed.wait()
-        return b"%d" % len(message)
-
-    async def crash(self, call):
-        raise KeyError("secret")
-
-
-@pytest.fixture
-async def service():
-    async with Service() as service:
-        yield service
-
-
-@pytest.fixture
-async def grpcio(service):
-    async with grpc.aio.insecure_channel(service.address) as channel:
-        yield channel
-
-
-@pytest.fixture
-async def ours(service):
-    async with client.connect(service.address, LIMITS) as channel:
-        yield channel
-
-
-async def round_trips(channel):
-    for _ in range(30):
-        assert await channel.ask("/t/echo", b"a").receive_only() == b"a"
 
 
 @pytest.mark.parametrize("compression", list(grpc.Compression))

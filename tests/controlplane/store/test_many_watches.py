@@ -6,7 +6,7 @@ import pytest
 
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.machine import commands
-from tests.controlplane.store.test_watch_streams import World
+from tests.controlplane.store.watch_world import World
 
 
 async def create(world, count, **options):

@@ -8,7 +8,6 @@ from podling.proxy.http_core.table import Match, Protocol
 from tests.aiokit.rpc.frames import FrameClient
 from tests.proxy.http_core.raw_clients import Client
 from tests.proxy.http_core.rig import HOST, rule, to
-from tests.proxy.http_core.test_http2 import channel
 from tests.waiting import until
 
 
@@ -36,7 +35,9 @@ async def test_oversized_metadata_fails_only_its_call(rig, sender):
     await server.start()
     rig.push_async_callback(server.stop, None)
     rig.serve()
-    async with channel(rig) as opened:
+    async with grpc.aio.insecure_channel(
+        f"{HOST}:{rig.number}", [("grpc.enable_http_proxy", 0)]
+    ) as opened:
         beside = opened.stream_stream("/test/Repeat")()
         await beside.write(b"1")
         assert await beside.read() == b"1"

@@ -42,10 +42,10 @@ async def test_many_streams_wait_for_room_and_unread_ones_take_none(client):
     async def count(responses):
         return len([each async for each in responses])
 
-    unread = [renewing(client, range(1500)) for _ in range(3)]
+    unread = [renewing(client, range(4500)) for _ in range(2)]
     for responses in unread:
         await anext(responses)
 
     counts = await asyncio.gather(*(count(renewing(client, range(1000))) for _ in range(7)))
     assert counts == [1000] * 7
-    assert [await count(each) for each in unread] == [1499] * 3
+    assert [await count(each) for each in unread] == [4499] * 2
