@@ -7,14 +7,15 @@ after everything before it.
 
 import asyncio
 import operator
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Sequence
 
 from podling.controlplane.store import errors
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.key_values import Event, KeyValue
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
-from podling.controlplane.store.machine.watchers import Batch, Watcher
+from podling.controlplane.store.machine.watchers import SLICE, Batch, Watcher
+from podling.controlplane.store.pacing import Pacer
 from podling.controlplane.store.requests import WatchCreateRequest, WatchResponse
 
 #: The watch id of a response that is about every watch of the stream, or about none.
@@ -25,6 +26,9 @@ MAX_WATCHES = 10_000
 
 MAX_BACKLOG = 1000
 """Number of unread responses on one stream beyond which no more of its requests are read."""
+
+REVISION_COST = 3
+"""What reading one revision of the history costs (see `Pacer`)."""
 
 RECORD_OVERHEAD = 48
 """Most bytes that the numeric fields of one record take on the wire."""
@@ -50,7 +54,9 @@ class WatchStream:
         progress_interval: float,
         max_response_bytes: int,
         on_close: Callable[["WatchStream"], None],
+        pacer: Pacer | None = None,
     ) -> None:
+        self._pacer = pacer or Pacer()
         self._machine = machine
         self._progress_interval = progress_interval
         self._max_response_bytes = max_response_bytes
@@ -58,12 +64,15 @@ class WatchStream:
         self._loop = asyncio.get_running_loop()
         self._now = self._loop.time
         self._watches: dict[int, _Watch] = {}
-        self._notified: dict[_Watch, None] = {}
-        """Watches that get periodic progress notifications."""
+        # A plain dict finds its first key ever more slowly as keys are removed from its front.
+        self._notified: OrderedDict[_Watch, None] = OrderedDict()
+        """Watches that get periodic progress notifications, in the order in which they are due."""
+        self._early: OrderedDict[_Watch, None] = OrderedDict()
+        """Watches whose start revision was in the future when they were last looked at."""
         self._next_id = 0
         self._outbox: deque[WatchResponse] = deque()
         """Responses to be handed out before any more events."""
-        self._ready: dict[int, None] = {}
+        self._ready: OrderedDict[int, None] = OrderedDict()
         """The IDs of the watches that may have events, in the order in which they will be
         polled.
         """
@@ -119,6 +128,7 @@ class WatchStream:
 
     async def next(self) -> WatchResponse:
         """Wait for the next response. Raises the error that the stream was closed with."""
+        has_turn = False
         while True:
             if self._end is not None:
                 raise self._end
@@ -126,13 +136,16 @@ class WatchStream:
                 self._room.set()
                 return self._outbox.popleft()
             if self._ready:
+                if not has_turn and (cost := self._cost_of_history()):
+                    await self._pacer.turn(cost)
+                    has_turn = True
+                    continue
+                has_turn = False
                 if (response := self._take()) is not None:
                     return response
-                # A watch that is catching up found nothing in this slice of history.
-                await asyncio.sleep(0)
             elif self._progress_wanted:
                 self._progress_wanted = False
-                if self._watches and all(map(self._has_begun, self._watches.values())):
+                if self._watches and self._all_have_begun():
                     return WatchResponse(self.revision, ALL_WATCHES)
             elif (response := self._periodic_progress()) is not None:
                 return response
@@ -188,6 +201,8 @@ class WatchStream:
         self._watches[watch.id] = watch
         if request.progress_notify:
             self._notified[watch] = None
+        if not self._has_begun(watch):
+            self._early[watch] = None
         if not request.watch_id:
             self._next_id += 1
         return watch
@@ -196,15 +211,22 @@ class WatchStream:
         self._machine.watchers.remove(watch.watcher)
         del self._watches[watch.id]
         self._notified.pop(watch, None)
+        self._early.pop(watch, None)
 
     def _on_ready(self, watch_id: int) -> None:
         if not self._ready:
             self.schedule(self._wake)
         self._ready[watch_id] = None
 
+    def _cost_of_history(self) -> int:
+        """Return what the next watch's slice of the history costs, or 0 if it needs none."""
+        watch = self._watches.get(next(iter(self._ready)))
+        if watch is None or watch.watcher.synced:
+            return 0
+        return REVISION_COST * min(max(self.revision - watch.watcher.next_revision, 10), SLICE)
+
     def _take(self) -> WatchResponse | None:
-        watch_id = next(iter(self._ready))
-        del self._ready[watch_id]
+        watch_id, _ = self._ready.popitem(last=False)
         watch = self._watches.get(watch_id)
         if watch is None:
             return None
@@ -221,7 +243,7 @@ class WatchStream:
         if batch is None or not batch.events:
             return None
         if watch.request.progress_notify:
-            watch.quiet_since = self._now()
+            self._postpone_progress(watch)
         return self._respond(watch, batch)
 
     def _respond(self, watch: _Watch, batch: Batch) -> WatchResponse:
@@ -245,15 +267,23 @@ class WatchStream:
             self._outbox.append(WatchResponse(revision, watch.id, events=each, fragment=more))
 
     def _periodic_progress(self) -> WatchResponse | None:
-        if not self._notified:
-            return None
-        now = self._now()
-        for watch in self._notified:
-            if now >= self._progress_due(watch):
-                watch.quiet_since = now
-                if self._has_begun(watch):
-                    return WatchResponse(self.revision, watch.id)
+        for _ in range(len(self._notified)):
+            watch = next(iter(self._notified))
+            if self._now() < self._progress_due(watch):
+                break
+            self._postpone_progress(watch)
+            if self._has_begun(watch):
+                return WatchResponse(self.revision, watch.id)
         return None
+
+    def _postpone_progress(self, watch: _Watch) -> None:
+        watch.quiet_since = self._now()
+        self._notified.move_to_end(watch)
+
+    def _all_have_begun(self) -> bool:
+        while self._early and self._has_begun(next(iter(self._early))):
+            self._early.popitem(last=False)
+        return not self._early
 
     def _has_begun(self, watch: _Watch) -> bool:
         """Whether the watch's start revision is at most the store's next revision."""
@@ -272,7 +302,7 @@ class WatchStream:
         if not self._notified:
             await self._waiting
             return
-        due = min(self._progress_due(watch) for watch in self._notified)
+        due = self._progress_due(next(iter(self._notified)))
         timer = self._loop.call_at(due, self._wake)
         try:
             await self._waiting
