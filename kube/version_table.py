@@ -8,7 +8,7 @@ and 30 also stands for the earlier ones.
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass
 
-from podling.kube.cel.withheld import TWO_VARIABLES
+from podling.kube.cel import withheld
 
 NEVER = 99
 
@@ -175,9 +175,13 @@ FEATURES = (
         fields="storage.v1.CSIDriverSpec.preventPodSchedulingIfMissing=false"),
     Feature("WatchList", 30, 32, off_in=33),
     # CEL libraries. A new expression may use one a release after it was added.
-    Feature("CEL library for IP addresses and CIDRs", 31, 31, functions="ip ip. isIP cidr isCIDR"),
+    Feature("CEL library for IP addresses and CIDRs", 31, 31,
+        functions="ip ip. isIP cidr isCIDR net."),
     Feature("CEL library for formats", 32, 32, functions="format."),
-    Feature("CEL comprehensions with two variables", 33, 33, functions=TWO_VARIABLES),
+    Feature("CEL fields named by reserved words", 32, 32, functions=withheld.RESERVED_FIELDS),
+    Feature("CEL cost of comparing library types", 32, 32, functions=withheld.CHEAP_EQUALITY),
+    Feature("CEL cost of an int-or-string", 34, 34, functions=withheld.INT_OR_STRING_LENGTH),
+    Feature("CEL comprehensions with two variables", 33, 33, functions=withheld.TWO_VARIABLES),
     Feature("CEL functions for optional lists", 33, 33,
         functions="first last optional.unwrap unwrapOpt"),
     Feature("CEL library for semantic versions", 34, 34, functions="semver isSemver"),

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from podling.kube.cel import withheld
 from podling.kube.cel.estimates import LIMIT, NOTHING, ONE, Estimate, exactly
 
 TRAVERSAL: Final = 0.1
@@ -179,7 +180,10 @@ def _compares(call: Call) -> CallCost:
     """Return the cost of a comparison, which reads both values until the shorter one ends."""
     one, other = call.arguments
     if one.type == other.type and one.type.startswith(("kubernetes.", "net.")):
-        return ONE, None
+        if withheld.includes(withheld.CHEAP_EQUALITY):
+            return Estimate(1, LIMIT).scaled(TRAVERSAL), None
+        if call.function == "_==_":  # Kubernetes has no such estimate for `!=`.
+            return ONE, None
     most = min(one.size.most, other.size.most)
     return Estimate(min(most, 1), most).scaled(TRAVERSAL), None
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from podling.kube.cel import identifiers
+from podling.kube.cel import identifiers, withheld
 
 Schema = Mapping[str, Any]
 
@@ -58,7 +58,8 @@ def declare(schema: Schema, resource: bool = False) -> Declared | None:
     can be read even if the schema omits them.
     """
     if schema.get("x-kubernetes-int-or-string"):
-        return Declared("dyn", 1, _text_size(schema))
+        is_unbounded = withheld.includes(withheld.INT_OR_STRING_LENGTH)
+        return Declared("dyn", 1, _TEXT_MAX if is_unbounded else _text_size(schema))
     if resource or schema.get("x-kubernetes-embedded-resource"):
         schema = with_object_meta(schema)
     match schema.get("type"):

@@ -7,7 +7,7 @@ an object is validated, not when its expressions are compiled for use.
 import re
 from collections.abc import Iterator
 
-from podling.kube.cel import literals, syntax, withheld
+from podling.kube.cel import identifiers, literals, syntax, withheld
 from podling.kube.cel.astpb.checked_pb2 import CheckedExpr, Expr
 from podling.kube.cel.errors import CelCompileError
 from podling.kube.cel.functions import conversions, string_format
@@ -44,12 +44,33 @@ def check(source: str, checked: CheckedExpr, *, mixed: bool = False) -> None:
             raise CelCompileError(f"program instantiation failed: {failure}")
 
 
+def check_fields(source: str, checked: CheckedExpr) -> None:
+    """Raise CelCompileError if a CRD's rule names a field by a word that its version reserves."""
+    if withheld.includes(withheld.RESERVED_FIELDS) and (found := [*_reserved_fields(checked)]):
+        raise CelCompileError(literals.show_all(source, checked, found))
+
+
+def _reserved_fields(checked: CheckedExpr) -> Iterator[Problem]:
+    for expression in syntax.walk(checked.expr):
+        operand, field = expression.select_expr.operand, expression.select_expr.field
+        if expression.call_expr.function == "_?._":
+            operand, name = expression.call_expr.args
+            field = name.const_expr.string_value
+        if field not in identifiers.RESERVED or (type_ := checked.type_map.get(operand.id)) is None:
+            continue
+        # The keys of a map may be any word. The abstract type is that of an optional.
+        if any(each.message_type for each in (type_, *type_.abstract_type.parameter_types)):
+            yield expression.id, f"undefined field '{field}'"
+
+
 def _call_problems(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
     call = expression.call_expr
     function = withheld.TWO_VARIABLES if expression.comprehension_expr.iter_var2 else call.function
     if withheld.includes(function):
         text = f"undeclared reference to '{function}' (in container '')"
         yield expression.id, _NO_MACRO if function == withheld.TWO_VARIABLES else text
+    elif _is_undeclared_type(name := expression.ident_expr.name):
+        yield expression.id, f"undeclared reference to '{name.partition('.')[0]}' (in container '')"
     elif call.function.startswith("math."):
         yield expression.id, "undeclared reference to 'math' (in container '')"
     elif call.function == "reverse" and _type(checked, call.target) == "string":
@@ -60,6 +81,11 @@ def _call_problems(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
         yield call.args[-1].id, "invalid matches argument"
     elif problem := format_problem(checked, expression):
         yield problem
+
+
+def _is_undeclared_type(name: str) -> bool:
+    """Of the types of Kubernetes' libraries, only those of addresses can be named."""
+    return name.startswith("kubernetes.") or (name.startswith("net.") and withheld.includes(name))
 
 
 def has_bad_constant(expression: Expr) -> bool:

@@ -121,6 +121,7 @@ def _compile(
     try:
         program = engine.program.compile_rule(expression, variables)
         if is_new:
+            engine.new_expressions.check_fields(expression, program.checked)
             engine.new_expressions.check(expression, program.checked)
     except CelCompileError as error:
         failed = "compilation failed: " if str(error).startswith("ERROR") else ""

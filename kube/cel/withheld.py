@@ -6,6 +6,12 @@ from contextvars import ContextVar
 
 TWO_VARIABLES = "@two-variables"
 """Stands for the comprehensions with two variables, which are macros."""
+RESERVED_FIELDS = "@reserved-fields"
+"""Stands for selecting a field by a reserved word, as in `self.namespace`."""
+CHEAP_EQUALITY = "@cheap-equality"
+"""Stands for the fixed cost of comparing quantities, URLs and addresses."""
+INT_OR_STRING_LENGTH = "@int-or-string-length"
+"""Stands for the effect of `maxLength` on the cost of an int-or-string."""
 
 _NAMES: ContextVar[tuple[str, ...]] = ContextVar("withheld_functions", default=())
 

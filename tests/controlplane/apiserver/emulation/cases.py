@@ -89,6 +89,19 @@ def definition(rule="true", **version):
     return new("apiextensions.k8s.io/v1", "CustomResourceDefinition", "as.example.com", spec=spec)
 
 
+def rule_on_fields(rule):
+    word = {"type": "string", "maxLength": 20}
+    made = definition(rule)
+    made["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] = {
+        "namespace": word,
+        "inner": {"type": "object", "properties": {"continue": word}},
+        "labels": {"type": "object", "additionalProperties": word},
+        "words": {"type": "array", "maxItems": 100, "items": word},
+        "port": {"x-kubernetes-int-or-string": True, "maxLength": 5},
+    }
+    return made
+
+
 def policy(expression):
     rule = {"apiGroups": ["a"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*"]}
     spec = {"matchConstraints": {"resourceRules": [rule]}}
@@ -145,8 +158,20 @@ EXPRESSIONS = {
         "[2, 1].sort() == [1, 2]", "[1].sortBy(x, x) == [1]", "lists.range(1) == [0]"),
     "CEL function includes": ("[1].includes(1)",),
 }  # fmt: skip
+RULES = {
+    "CEL fields named by reserved words": (
+        "has(self.namespace)", "has(self.__namespace__)", "self.?namespace.hasValue()",
+        "self.?inner.continue.hasValue()", "has(self.labels.namespace)"),
+    "CEL cost of comparing library types": (
+        "quantity(self.words[0]) == quantity('1')", "quantity(self.words[0]) != quantity('1')",
+        "url(self.words[0]) != url('/')"),
+    "CEL cost of an int-or-string": ("self.words.all(each, self.port.matches(each))",),
+    "CEL names of types": ("type(1) == net.IP", "type(1) == kubernetes.URL"),
+}  # fmt: skip
 
 CASES = [
+    *(Case(row, rule_on_fields(each)) for row, rules in RULES.items() for each in rules),
+    Case("CEL fields named by reserved words", policy("request.namespace == 'a'")),
     *(
         Case(row, make(each))
         for row, expressions in EXPRESSIONS.items()
