@@ -157,7 +157,7 @@ def _load_layout(store: ImageStore, folder: Path, given: str, repository: str) -
         if len(entries) == 1:
             found = descriptors.descriptor(entries[0])
         else:
-            found = descriptors.for_this_machine({"manifests": entries[::-1]})
+            found = _choose(folder, entries[::-1])
         content = _read_manifest(folder, found)
         manifest = descriptors.manifest(content)
         for blob in (manifest.config, *manifest.layers):
@@ -170,8 +170,25 @@ def _read_manifest(folder: Path, found: Descriptor) -> bytes:
     for _ in range(descriptors.NESTING_LIMIT):
         if found.media_type in descriptors.INDEXES:
             index = descriptors.read_json((folder / _path(found.digest)).read_bytes())
-            found = descriptors.for_this_machine(index)
+            found = _choose(folder, descriptors.entries(index))
     return (folder / _path(found.digest)).read_bytes()
+
+
+def _choose(folder: Path, entries: list[dict[str, Any]]) -> Descriptor:
+    """Return the best platform among those that were saved.
+
+    Docker saves a whole index, but the content only of the platforms that it has pulled.
+    """
+    saved = [entry for entry in entries if _is_saved(folder, descriptors.descriptor(entry))]
+    return descriptors.for_this_machine({"manifests": saved or entries})
+
+
+def _is_saved(folder: Path, entry: Descriptor) -> bool:
+    file = folder / _path(entry.digest)
+    if not file.exists() or entry.media_type not in descriptors.MANIFESTS:
+        return file.exists()
+    listed = descriptors.manifest(file.read_bytes()).layers
+    return all((folder / _path(layer.digest)).exists() for layer in listed)
 
 
 def _load_docker(store: ImageStore, folder: Path, given: str) -> Iterator[_Named]:

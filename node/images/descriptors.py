@@ -72,6 +72,8 @@ class ImageConfig:
     volumes: tuple[str, ...]
     diff_ids: tuple[str, ...]
     """Digests of the layers' uncompressed archives, the lowest first."""
+    platform: str = ""
+    """Such as `linux/amd64`; empty if the image names no architecture."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +126,11 @@ def manifest(content: bytes) -> Manifest:
     return Manifest(descriptor(document.get("config")), layers)
 
 
+def own_platform() -> str:
+    """Return the platform of the images that this machine runs, such as `linux/amd64`."""
+    return f"linux/{ARCHITECTURES.get(platform.machine(), platform.machine())}"
+
+
 def for_this_machine(index: Mapping[str, Any], machine: str = "") -> Descriptor:
     """Return the index entry that best fits Linux on this CPU. Raises InvalidImage if none does.
 
@@ -167,6 +174,7 @@ def image_config(content: bytes) -> ImageConfig:
     """Parse an image configuration. Raises InvalidImage."""
     document = read_json(content)
     settings = document.get("config") or {}
+    processor = document.get("architecture")
     try:
         variables = (entry.partition("=") for entry in settings.get("Env") or [])
         return ImageConfig(
@@ -178,6 +186,7 @@ def image_config(content: bytes) -> ImageConfig:
             stop_signal=str(settings.get("StopSignal") or ""),
             volumes=tuple(settings.get("Volumes") or ()),
             diff_ids=_diff_ids(document["rootfs"]["diff_ids"]),
+            platform=f"{document.get('os') or 'linux'}/{processor}" if processor else "",
         )
     except (AttributeError, KeyError, TypeError) as error:
         raise InvalidImage(f"invalid image config: {error!r}") from None

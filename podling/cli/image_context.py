@@ -9,7 +9,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
 from podling.launcher import machine_limits
-from podling.node.images.descriptors import InvalidImage
+from podling.node.images.descriptors import InvalidImage, own_platform
 from podling.node.images.image_policy import ImageRefused
 from podling.node.images.references import InvalidReference
 from podling.node.images.registry import RegistryError
@@ -27,6 +27,12 @@ def say_where(layout: Layout) -> None:
 
 def warn_about_use(layout: Layout, images: Sequence[Image]) -> None:
     """Say what may keep pods from running the images that were just pulled or loaded."""
+    for image in images:
+        if image.config.platform not in ("", own_platform()):
+            _warn(
+                f"{', '.join(image.names)} is for {image.config.platform}, and runs here only "
+                f"under an emulator; build or pull it for {own_platform()}"
+            )
     running = None
     with contextlib.suppress(LauncherError):  # There may be no cluster yet.
         running = machine_limits.of_nodes(layout, cluster_file.load(layout.cluster_file))

@@ -4,6 +4,7 @@ The calling process stays outside the cluster's user namespace. In there it woul
 and Podman would look for root's images.
 """
 
+import re
 import shutil
 import subprocess
 import tempfile
@@ -21,6 +22,8 @@ from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.references import InvalidReference
 
 ENGINES: Final = ("docker", "podman")
+_ID = re.compile(r"sha256:[0-9a-f]{1,64}|[0-9a-f]{12,64}|(?=.*[0-9])[0-9a-f]{5,}")
+"""An image ID, whole or shortened. A short word such as `facade` or `e2e` is a name."""
 
 
 class NotInEngine(LauncherError):
@@ -54,8 +57,11 @@ def from_engine(layout: Layout, image: str, name: str = "") -> list[Image]:
 
     Raises NotInEngine and InvalidReference, and what `from_stream` does.
     """
+    is_id = _ID.fullmatch(image)
     # With its tag, since Docker would otherwise save all tags of the repository.
-    wanted = references.familiar(references.parse(image))
+    wanted = image if is_id else references.familiar(references.parse(image))
+    # Podman's archive has the prefix `localhost/`, which a pod's image would lack.
+    name = name or ("" if is_id else image)
     if rootless.is_active():
         raise NotInEngine("Docker and Podman cannot be used inside `podling unshare`")
     refusals = []
@@ -69,8 +75,7 @@ def from_engine(layout: Layout, image: str, name: str = "") -> list[Image]:
                 check=False,
             )
             if not done.returncode:
-                # Podman's archive has the prefix `localhost/`, which a pod's image would lack.
-                return from_stream(layout, archive, f"the output of {engine} save", name or image)
+                return from_stream(layout, archive, f"the output of {engine} save", name)
         said = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
         refusals.append(f"{engine}: {said or f'exit code {done.returncode}'}")
     raise NotInEngine("; ".join(refusals) or "neither Docker nor Podman is installed")

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from podling.node.images import archives, layers, references
-from podling.node.images.descriptors import InvalidImage
+from podling.node.images.descriptors import InvalidImage, own_platform
 from podling.node.images.image_store import ImageStore
 from podling.node.images.pulling import Puller
-from tests.node.images.made_images import image, layer, link, write_layout
+from tests.node.images.made_images import image, index, layer, link, write_layout
 from tests.node.images.registry import TestRegistry
 
 SHOP = image([layer({"shop": b"1"}), layer({"cart": b"2"})], Cmd=["/shop"])
@@ -131,3 +131,15 @@ def test_links_in_an_archive_are_followed_and_nothing_is_written_outside(store, 
     (loaded,) = archives.load(store, tmp_path / "a.tar")
     assert len(loaded.layers) == 2
     assert not (tmp_path / "out").exists()
+
+
+def test_only_the_platforms_that_were_saved_count(store: ImageStore, tmp_path: Path) -> None:
+    own, absent = own_platform().removeprefix("linux/"), image([layer({"a": b"absent"})])
+    write_layout(tmp_path / "saved", {"shop:1": SHOP})
+    listed = index({"s390x": SHOP, own: absent})
+    (tmp_path / "saved/index.json").write_bytes(listed)
+    with pytest.raises(InvalidImage, match=r"no match for platform .* it has linux/s390x$"):
+        archives.load(store, tmp_path / "saved", "shop:1")
+    variant = f'"{own}", "variant": "{"v2" if own == "amd64" else "v8"}"'
+    (tmp_path / "saved/index.json").write_bytes(listed.replace(b'"s390x"', variant.encode()))
+    assert archives.load(store, tmp_path / "saved", "shop:1")[0].manifest.digest == SHOP.digest

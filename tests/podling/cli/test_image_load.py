@@ -68,3 +68,18 @@ def test_an_image_comes_from_the_engine_that_has_it(load, tmp_path: Path) -> Non
     install(tmp_path / "podman", '[ "$*" = "save shop:latest" ] && /bin/cat saved')
     assert "docker: no such image; podman: exit code 1" in load("cart")[0]
     assert load("shop") == ("", ["docker.io/library/shop:latest"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("image_id", ["0123456789ab", "3f2a9c", "ab" * 32, "sha256:" + "ab" * 32])
+def test_an_id_reaches_the_engine_as_it_is(load, tmp_path: Path, image_id: str) -> None:
+    install(tmp_path / "docker", 'echo "<$*>" >&2; exit 1')
+    assert f"<save {image_id}>" in load(image_id)[0]
+
+
+def test_an_image_for_another_processor_gets_a_warning(tmp_path: Path) -> None:
+    foreign = made_images.image([made_images.layer({"a": b"x"})], "s390x")
+    command = [sys.executable, "-m", "podling", "--dir", tmp_path / "c", "image", "load", "-"]
+    saved = archive(tmp_path, {"shop:1": foreign})
+    done = subprocess.run(command, input=saved, capture_output=True, check=True)
+    assert b"shop:1 is for linux/s390x" in done.stderr
