@@ -12,7 +12,7 @@ TUN = "/dev/net/tun"
 # Both helpers get addresses of 192.0.0.0/24, which is reserved and so hides no real host. Neither
 # may forward ports, or lead to the machine's loopback, which pods could then reach.
 _PASTA_OPTIONS = (
-    "--foreground", "--quiet", "--stderr", "--ipv4-only", "--config-net", "--ns-ifname=tap0",
+    "--foreground", "--quiet", "--ipv4-only", "--config-net", "--ns-ifname=tap0",
     "--address=192.0.0.100", "--netmask=24", "--gateway=192.0.0.2", "--no-map-gw",
     "--tcp-ports=none", "--udp-ports=none", "--tcp-ns=none", "--udp-ns=none", "--no-netns-quit",
     # Otherwise pasta looks for a default route, and does not start on a machine that is offline.
