@@ -21,19 +21,9 @@ SCRIPT = """\
 case $1 in -h | --help) echo "A stand-in for {name}; see: podling envtest --help"; exit; esac
 {setting}exec {command} "$PPID" "$@"
 """
+SETUP = "podling.cli.envtest_setup"
 MAKEFILE = "makefile"
 """Stands for the version that a Makefile passes to setup-envtest."""
-CHOOSING_SETUP = """\
-#!/bin/sh
-version=
-for word; do
-    case $word in
-    -* | */*) ;;
-    *[0-9].[0-9]*) version=${{word%!}}; version=${{version%.[x*]}} ;;
-    esac
-done
-exec {command} envtest --path --kubernetes-version="$version"
-"""
 
 
 @click.command()
@@ -92,7 +82,7 @@ def envtest(
         flags.version({flags.VERSION: "" if follows_makefile else kubernetes_version})
     except SettingsError as error:
         raise click.BadParameter(str(error), param_hint="--kubernetes-version") from None
-    folder = _install(kubernetes_version)
+    folder = install(kubernetes_version)
     if only_path:
         click.echo(folder)
         return
@@ -114,7 +104,7 @@ def envtest(
         click.echo(f"export {name}={shlex.quote(str(value))}" if value else f"unset {name}")
 
 
-def _install(kubernetes_version: str) -> Path:
+def install(kubernetes_version: str) -> Path:
     """Write the programs for this installation into the user's cache, and return where."""
     # Suites of several versions may run at the same time.
     folder = cached_programs.folder("envtest", kubernetes_version)
@@ -130,11 +120,8 @@ def _install(kubernetes_version: str) -> Path:
         script = SCRIPT.format(name=name, setting=setting, command=command)
         cached_programs.place(folder / name, script)
     setup = folder / f"setup-envtest-{VERSION}"
-    if kubernetes_version == MAKEFILE:
-        command = shlex.join([sys.executable, "-E", "-P", "-m", "podling"])
-        cached_programs.place(setup, CHOOSING_SETUP.format(command=command))
-    else:
-        cached_programs.place(setup, f"#!/bin/sh\nprintf '%s\\n' {shlex.quote(str(folder))}\n")
+    command = shlex.join([sys.executable, "-E", "-P", "-m", SETUP, str(folder), kubernetes_version])
+    cached_programs.place(setup, f'#!/bin/sh\nexec {command} "$@"\n')
     cached_programs.place(folder / "setup-envtest", setup)
     # Found through a link that an earlier call made, kubectl would become a link to itself.
     if (kubectl := kubectl_program.find()) and Path(kubectl).parent != folder:

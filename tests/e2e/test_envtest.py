@@ -103,6 +103,19 @@ def test_the_programs_answer_what_envtest_and_the_makefile_ask_first(variables):
     assert found.strip() == variables["KUBEBUILDER_ASSETS"]
 
 
+@pytest.mark.slow
+def test_setup_envtest_prints_each_of_its_forms(variables):
+    def run(script):
+        return subprocess.check_output(["sh", "-ec", script, variables["ENVTEST"]], text=True)
+
+    assets = variables["KUBEBUILDER_ASSETS"]
+    for arguments in "use -p env 1.33.x", "--bin-dir a --print=env use", "use -i -p=env":
+        assert run(f'eval "$("$0" {arguments})"; printenv KUBEBUILDER_ASSETS') == f"{assets}\n"
+    assert run('"$0" use --use-env --arch amd64 -p path') == assets
+    assert run('"$0" use -p overview').endswith(f"\nPath: {assets}\n")
+    assert run('"$0" cleanup; "$0" list').startswith("(installed)  v1.")
+
+
 def test_by_default_nothing_acts_on_objects_and_unknown_flags_are_reported(plane, capfd):
     with plane.running("--feature-gates=A=true", "--v", "2", "--enable-bootstrap-token-auth=true"):
         plane.apply(NAMESPACE, workload("Deployment"), config_map(name="a") | {"kind": "Node"})
