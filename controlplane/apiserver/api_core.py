@@ -310,7 +310,7 @@ class ApiCore:
         config, dependencies, storage = self._config, self._dependencies, self.storage
         self._range = ServiceRange(ipaddress.ip_network(config.service_range))
         self._claims = AddressClaims(storage, dependencies.clock, dependencies.ids)
-        self._node_ports = NodePorts(storage, dependencies.rng)
+        self._node_ports = NodePorts(storage, dependencies.rng, self._config.node_ports)
         plugins = admission.PluginDependencies(
             self.cache,
             storage,

@@ -13,6 +13,7 @@ from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.admission.configuration import OFF_BY_DEFAULT
 from podling.controlplane.apiserver.admission.pod_security import policy as pod_security_policy
 from podling.controlplane.apiserver.aggregation.front_proxy import FrontProxy
+from podling.controlplane.apiserver.allocators.node_ports import RANGE
 from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.controlplane.apiserver.authentication.config import (
     AuthenticationConfig,
@@ -40,6 +41,8 @@ class ApiCoreConfig:
     """The CIDR of cluster IPs, such as `127.5.0.0/18`."""
     routed_service_blocks: Routed = field(default=(), kw_only=True)
     """The addresses to which ServiceCIDRs may extend that range; empty: any."""
+    node_ports: range = field(default=RANGE, kw_only=True)
+    """The ports that Services may have on nodes (--service-node-port-range)."""
     kubernetes: Version = field(default_factory=Version, kw_only=True)
     """The version that the API behaves as."""
     aggregation: bool = field(default=True, kw_only=True)

@@ -120,6 +120,8 @@ class ControllerConfig:
     """The addresses within which a ServiceCIDR can be Ready. If empty, every one can."""
     node_monitor_grace_period: float = 50.0
     """Time that a node may go without a heartbeat before it counts as unreachable."""
+    local_path: bool = field(default=False, kw_only=True)
+    """Whether the claims of kind's provisioner, rancher.io/local-path, get volumes."""
     partitions: bool = False
     """Whether a node can be cut off but keep running, as it can on another machine."""
     root_ca: str = ""
@@ -343,7 +345,8 @@ class ControllerManager:
         )
         if self._config.volume_directory is not None:
             folders = self._folders or VolumeFolders(self._config.volume_directory)
-            yield binder, partial(VolumeProvisioner, context, workers, folders)
+            provisioner = partial(VolumeProvisioner, local_path=self._config.local_path)
+            yield binder, partial(provisioner, context, workers, folders)
             yield binder, partial(VolumeDeleter, context, workers, folders)
 
     def _housekeeping(self, context: ControllerContext, workers: int) -> Named:

@@ -14,6 +14,8 @@ from podling.kube.objects.meta import Object
 LOCAL: Final = "local.podling.io"
 SHARED: Final = "shared.podling.io"
 DRIVERS: Final = (LOCAL, SHARED)
+LOCAL_PATH: Final = "rancher.io/local-path"
+"""The provisioner that kind installs, for which LOCAL can stand in."""
 
 
 def source(driver: str, name: str, node_name: str) -> Object:

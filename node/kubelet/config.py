@@ -1,6 +1,6 @@
 """The settings of a kubelet."""
 
-from collections.abc import Mapping, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -8,6 +8,8 @@ import grpc.aio
 
 from podling.aiokit import clock_jumps
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.kube.objects.quantity import Quantity
+from podling.node.host_paths import Mount
 from podling.node.kubelet.csi.context import CsiTimings
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
@@ -110,3 +112,7 @@ class KubeletConfig:
     image_gc: ImagePolicy = field(default_factory=ImagePolicy)
     shutdown: ShutdownPolicy = field(default_factory=ShutdownPolicy)
     csi: CsiTimings = field(default_factory=CsiTimings)
+    extra_mounts: Sequence[Mount] = ()
+    """The files of the machine that hostPath and local volumes find at other paths."""
+    reserved: Mapping[str, Quantity] = field(default_factory=dict)
+    """The part of the capacity that is not allocatable."""

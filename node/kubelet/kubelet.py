@@ -105,8 +105,9 @@ class Kubelet:
         self._tasks = TaskSet("kubelet", on_death)
         self._machine = machine.read(config.root_directory)
         self._readiness = node_object.STARTING
-        capacity = node_object.capacity(self._machine, config.max_pods, config.capacity)
-        self._facts = parts.facts(host_ips=config.addresses, allocatable=capacity)
+        self._capacity = node_object.capacity(self._machine, config.max_pods, config.capacity)
+        allocatable = node_object.allocatable(self._capacity, config.reserved)
+        self._facts = parts.facts(host_ips=config.addresses, allocatable=allocatable)
         self._runtime_version = ""
         self._services = informers.informer(kinds.SERVICE)
         self._services.add_index(BY_NAMESPACE, _by_namespace)
@@ -334,7 +335,7 @@ class Kubelet:
         return NodeReport(
             name=self._config.node_name,
             machine=self._machine,
-            capacity=self._facts.allocatable,
+            capacity=self._capacity,
             allocatable=self._facts.allocatable,
             addresses=self._facts.host_ips,
             port=self._api.port,
@@ -390,6 +391,7 @@ class Kubelet:
                     self._config.log_directory,
                     self._config.hidden_directory,
                     self._config.secrets_in_memory,
+                    self._config.extra_mounts,
                 ),
             ),
             messages=self._parts.messages(self._config.root_directory),

@@ -16,12 +16,12 @@ VXLAN_PROBE_REPLY = b"pong"
 
 
 def guard(
-    network: IPv4Network,
+    ranges: Sequence[IPv4Network],
     uplink: int,
     routed: Sequence[tuple[int, IPv4Network]] = (),
     tunnelled: Sequence[IPv4Address] | None = None,
 ) -> Chain:
-    """Return the chain that keeps other machines out of `network`, even if they route it here.
+    """Return the chain that keeps other machines out of `ranges`, even if they route them here.
 
     `routed` has the pod CIDRs of the peers that are allowed, each with the link on which it
     arrives. `tunnelled` has the machines that may send VXLAN, or is None if there is no tunnel.
@@ -34,28 +34,30 @@ def guard(
         rules.append(vxlan + nft.drop())
     rules.append(nft.iif(uplink) + nft.accept())
     rules += [nft.iif(link) + nft.saddr(pods) + nft.accept() for link, pods in routed]
-    rules.append(nft.daddr(network) + nft.drop())
+    rules += [nft.daddr(each) + nft.drop() for each in ranges]
     return Chain("guard", nft.PREROUTING, nft.RAW, rules)
 
 
-def untracked(network: IPv4Network) -> list[Chain]:
+def untracked(ranges: Sequence[IPv4Network]) -> list[Chain]:
     """Return the chains that keep cluster-internal traffic out of the machine's conntrack table."""
-    rules = [nft.saddr(network) + nft.daddr(network) + nft.notrack()]
+    rules = [
+        nft.saddr(one) + nft.daddr(other) + nft.notrack() for one in ranges for other in ranges
+    ]
     hooks = {"untracked-in": nft.PREROUTING, "untracked-out": nft.OUTPUT}
     return [Chain(name, hook, nft.RAW, rules) for name, hook in hooks.items()]
 
 
-def egress(network: IPv4Network, exempt: Sequence[IPv4Network] = ()) -> Chain:
-    """Return the chain that masquerades traffic which leaves `network`, except to `exempt`."""
+def egress(ranges: Sequence[IPv4Network], exempt: Sequence[IPv4Network] = ()) -> Chain:
+    """Return the chain that masquerades traffic which leaves `ranges`, except to `exempt`."""
     rules = [
-        *(nft.daddr(addresses) + nft.accept() for addresses in (network, *exempt)),
+        *(nft.daddr(addresses) + nft.accept() for addresses in (*ranges, *exempt)),
         nft.fib_daddr_local() + nft.accept(),
-        nft.saddr(network) + nft.masquerade(),
+        *(nft.saddr(each) + nft.masquerade() for each in ranges),
     ]
     return Chain("egress", nft.POSTROUTING, nft.SRCNAT, rules, type="nat")
 
 
-def ingress(network: IPv4Network, uplink: int, router: IPv4Address) -> Chain:
+def ingress(ranges: Sequence[IPv4Network], uplink: int, router: IPv4Address) -> Chain:
     """Return the chain that copies allowed packets to the router: replies, and peers' traffic.
 
     Linux forwards a packet only if forwarding is enabled on the link where it arrives. That would
@@ -65,8 +67,8 @@ def ingress(network: IPv4Network, uplink: int, router: IPv4Address) -> Chain:
     rules = [
         nft.iif(LOOPBACK) + nft.accept(),
         nft.iif(uplink) + nft.accept(),
-        nft.daddr(network) + nft.fib_daddr_local() + nft.accept(),
-        nft.daddr(network) + nft.dup_to(router, uplink) + nft.drop(),
+        *(nft.daddr(each) + nft.fib_daddr_local() + nft.accept() for each in ranges),
+        *(nft.daddr(each) + nft.dup_to(router, uplink) + nft.drop() for each in ranges),
     ]
     return Chain("ingress", nft.PREROUTING, nft.FILTER, rules)
 

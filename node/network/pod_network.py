@@ -176,9 +176,8 @@ class BridgeNetwork(LoopbackNetwork):
 
     def __init__(self, router: Router, cidrs: Sequence[str] = (), node_address: str = "") -> None:
         self.router = router
-        self._within = router.network
-        _services, pods, *_ = router.network.subnets(prefixlen_diff=2)
-        self._all_pods = AddressSet.of_networks(pods)
+        self._within = router.network if router.pods.subnet_of(router.network) else router.pods
+        self._all_pods = AddressSet.of_networks(router.pods)
         super().__init__(cidrs, node_address)
 
     def repair(self) -> bool:

@@ -78,6 +78,7 @@ class Router:
     def __init__(self, network: IPv4Network, namespace: Namespace, table: socket.socket) -> None:
         """`network` is a /16; `table` the netlink socket that owns the machine's rules."""
         self.network = network
+        self.services, self.pods, *_ = network.subnets(prefixlen_diff=2)
         self.namespace = namespace
         self.table = table
         self.host_address, self.address = network[0xFD01], network[0xFD02]
@@ -103,6 +104,28 @@ class Router:
     def link(self) -> Link:
         """The machine's end of the uplink."""
         return self.host.link(link_name(self.network))
+
+    @property
+    def ranges(self) -> list[IPv4Network]:
+        """The network, followed by the subnets that are outside it."""
+        outside = (each for each in (self.services, self.pods) if not each.subnet_of(self.network))
+        return [self.network, *outside]
+
+    def use_subnets(self, services: IPv4Network, pods: IPv4Network) -> None:
+        """Route other ranges than the network's first two quarters. Idempotent.
+
+        Raises FileExistsError if the machine has another route into one of them.
+        """
+        link = self.link.index
+        for route in self.host.routes():
+            if route.link != link and any(map(route.destination.subnet_of, (services, pods))):
+                raise FileExistsError(
+                    errno.EEXIST, f"the machine has a route to {route.destination}"
+                )
+        self.services = services
+        self.pods = pods
+        self._put_host_rules(link)
+        self.repair()
 
     def close(self) -> None:
         for held in (self.table, self.inside, self.host, self.namespace):
@@ -229,28 +252,32 @@ class Router:
         self.inside.add_mark_rule(_DIVERTED, _DIVERTED)
 
     def _set_up_host(self, owner: str) -> None:
-        name, network = link_name(self.network), self.network
+        name = link_name(self.network)
         set_sysctls({f"ipv4/conf/{name}/forwarding": 1, f"ipv6/conf/{name}/disable_ipv6": 1})
         link = self.host.set_up(name, alias=owner)
         try:
-            self.put_rules(
-                firewall.guard(network, link),
-                firewall.ingress(network, link, self.address),
-                firewall.egress(network),
-                *firewall.untracked(network),
-            )
+            self._put_host_rules(link)
         except PermissionError:  # The steps before have shown that we have the privilege.
             text = f"another process still owns the nftables table {name}"
             raise BlockingIOError(errno.EAGAIN, text) from None
         self.repair()
 
+    def _put_host_rules(self, link: int) -> None:
+        self.put_rules(
+            firewall.guard(self.ranges, link),
+            firewall.ingress(self.ranges, link, self.address),
+            firewall.egress(self.ranges),
+            *firewall.untracked(self.ranges),
+        )
+
     def _cluster_routes(self) -> list[Route]:
         link = self.link.index
-        services, _pods, *others = self.network.subnets(prefixlen_diff=2)
+        _services, _pods, *others = self.network.subnets(prefixlen_diff=2)
         return [
-            Route(self.network, link),  # What is unassigned must not leave the machine.
+            # What is unassigned must not leave the machine.
+            *(Route(each, link) for each in self.ranges),
             Route(IPv4Network(self.address), link, table=LOCAL_TABLE),
-            *map(self.local_route, (services, *others)),
+            *map(self.local_route, (self.services, *others)),
         ]
 
     def _node_routes(self, pods: IPv4Network) -> list[Route]:

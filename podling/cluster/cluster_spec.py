@@ -5,12 +5,22 @@ import random
 import socket
 import ssl
 from dataclasses import make_dataclass, replace
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
 from podling.aiokit import ids
 from podling.cluster import real_nodes
-from podling.cluster.config import etcd_urls, host_names, in_memory, security_files, settings
+from podling.cluster.config import (
+    etcd_urls,
+    extra_mounts,
+    host_names,
+    in_memory,
+    reservations,
+    security_files,
+    settings,
+    subnets,
+)
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import ETCD_FILES, Layout
@@ -21,6 +31,7 @@ from podling.cluster.network.cluster_network import (
     LOOPBACK,
     ClusterNetwork,
     check_pool,
+    check_subnets,
     is_rootless,
 )
 from podling.cluster.private_files import write_private
@@ -76,6 +87,9 @@ def design(
     spec = in_memory.shape(spec) if spec.in_memory else spec
     if former is not None:
         spec = replace(spec, network=former.network if former.has_private_network else LOOPBACK)
+        # The stored objects have these addresses and ports.
+        kept = "pod_subnet", "service_subnet", "service_node_port_range"
+        spec = replace(spec, **{name: getattr(former, name) for name in kept})
     check_network(spec)
     chosen = network.choose(spec.network)
     names = host_names.nodes(spec.node_names)
@@ -87,6 +101,9 @@ def design(
         cluster = replace(cluster, nodes=tuple(replace(node, name=name) for node, name in named))
     fixed = {row.name: getattr(spec, row.name) for row in settings.STORED if not row.restarts}
     cluster = replace(cluster, **fixed, hollow_nodes=simulated)
+    if spec.cluster_domain != settings.ALL["cluster_domain"].default:
+        cluster = replace(cluster, tls_san=f"{cluster.api_service_name},{spec.tls_san}".rstrip(","))
+    cluster = replace(cluster, dns_address=str(IPv4Network(cluster.service_network)[10]))
     with contextlib.ExitStack() as undo:
         undo.enter_context(listener)
         if spec.advertise:
@@ -101,6 +118,8 @@ def design(
 def check_network(spec: ClusterSpec) -> None:
     """Raise LauncherError if this user cannot have the nodes or the network of a new cluster."""
     real_nodes.check(spec)
+    if spec.pod_subnet or spec.service_subnet:
+        _check_subnets(spec)
     if spec.in_memory or not is_rootless(spec.network):
         return
     excluded = {
@@ -115,6 +134,26 @@ def check_network(spec: ClusterSpec) -> None:
                 f"or make the cluster with --network {LOOPBACK}"
             )
     rootless_network.check()
+
+
+def _check_subnets(spec: ClusterSpec) -> None:
+    if spec.advertise or spec.network in (settings.AUTO_NETWORK, LOOPBACK):
+        raise LauncherError(
+            "--pod-subnet and --service-subnet exclude --advertise, and need a private --network "
+            "for the nodes, such as 10.44.0.0/16"
+        )
+    try:
+        check_subnets(spec.network, subnets.given(spec.pod_subnet, spec.service_subnet))
+    except ValueError as error:
+        raise LauncherError(str(error)) from None
+    nodes = max(len(_node_names(spec)), spec.max_nodes)
+    prefix = subnets.node_prefix(spec.max_pods)
+    if (pods := subnets.of_pods(spec.pod_subnet)) and pods.num_addresses < nodes << 32 - prefix:
+        raise LauncherError(f"{pods} is too small: each of {nodes} nodes needs a /{prefix}")
+
+
+def _node_names(spec: ClusterSpec) -> list[str]:
+    return host_names.nodes(spec.node_names) or [f"node-{n + 1}" for n in range(spec.nodes)]
 
 
 def create(layout: Layout, cluster: Cluster, spec: ClusterSpec) -> None:
@@ -151,6 +190,9 @@ def _validate(spec: ClusterSpec) -> None:
         )
     if spec.node_names and (spec.advertise or spec.max_nodes):
         raise LauncherError("--node-names excludes --advertise and --max-nodes")
+    named = {*extra_mounts.parse(spec.extra_mount), *reservations.parse(spec.system_reserved)}
+    if unknown := named - {*_node_names(spec), spec.name}:
+        raise LauncherError(f"--extra-mount or --system-reserved: there is no node {min(unknown)}")
     if spec.name and not spec.advertise:
         raise LauncherError(
             "--name is only for a cluster of several machines: add --advertise. For a second "

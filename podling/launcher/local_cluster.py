@@ -108,6 +108,7 @@ class LocalCluster:
                 rootless_network.check_helper()
             else:
                 self._network.hold(cluster.network)
+                self._network.route_subnets(cluster)
             membership.link_shared_volumes(self.layout, cluster)
             if cluster.machine is not None:
                 membership.check_not_removed(self.layout, cluster.machine)

@@ -39,7 +39,9 @@ class Topology:
     @cached_property
     def nodes(self) -> AddressSet:
         """The addresses from which the cluster's machines call pods, which is always allowed."""
-        return AddressSet.of_networks(self.network, _LOOPBACK) - self.pod_addresses
+        return (
+            AddressSet.of_networks(self.network, self.pod_network, _LOOPBACK) - self.pod_addresses
+        )
 
     @cached_property
     def built_in_pods(self) -> dict[int, Pod]:

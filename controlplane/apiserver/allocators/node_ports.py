@@ -35,7 +35,8 @@ class PortTaken(Exception):
 class NodePorts:
     """The allocator of node ports."""
 
-    def __init__(self, storage: Storage, rng: Random) -> None:
+    def __init__(self, storage: Storage, rng: Random, ports: range = RANGE) -> None:
+        self.range = ports
         self._storage = storage
         self._rng = rng
 
@@ -48,36 +49,36 @@ class NodePorts:
 
         def change(used: int) -> int:
             for port in wanted:
-                if used & _bit(port):
+                if used & self._bit(port):
                     raise PortTaken(port)
             for port in wanted:
-                used |= _bit(port)
+                used |= self._bit(port)
             drawn[:] = self._pick_free_ports(used, count)
-            return _with_ports(used, drawn)
+            return self._with_ports(used, drawn)
 
         await self._change(change)
         return drawn
 
     async def release(self, ports: Iterable[int]) -> None:
-        gone = _with_ports(0, ports)
+        gone = self._with_ports(0, ports)
         if gone:
             await self._change(lambda used: used & ~gone)
 
     async def used(self) -> set[int]:
         used = _used((await self._storage.get(KEY)).kv)
-        return {port for port in RANGE if used & _bit(port)}
+        return {port for port in self.range if used & self._bit(port)}
 
     async def add(self, ports: Iterable[int]) -> None:
         """Mark ports as used, even if they are already."""
-        await self._change(lambda used: _with_ports(used, ports))
+        await self._change(lambda used: self._with_ports(used, ports))
 
     def _pick_free_ports(self, used: int, count: int) -> Sequence[int]:
         if not count:
             return []
-        free = [port for port in RANGE if not used & _bit(port)]
+        free = [port for port in self.range if not used & self._bit(port)]
         if len(free) < count:
             raise errors.InternalError(
-                f"failed to allocate a nodePort: the range {RANGE[0]}-{RANGE[-1]} is full"
+                f"failed to allocate a nodePort: the range {self.range[0]}-{self.range[-1]} is full"
             )
         return self._rng.sample(free, count)
 
@@ -89,22 +90,22 @@ class NodePorts:
             if changed == used:
                 return
             expected = current.mod_revision if current else 0
-            result = await self._storage.put(KEY, _encode(changed), expected_revision=expected)
+            result = await self._storage.put(
+                KEY, _encode(changed, self.range), expected_revision=expected
+            )
             if result.succeeded:
                 return
             current = result.current
         raise errors.TooManyRequests("conflict with a concurrent node port allocation, try again")
 
+    def _bit(self, port: int) -> int:
+        return 1 << (port - self.range.start)
 
-def _bit(port: int) -> int:
-    return 1 << (port - RANGE.start)
-
-
-def _with_ports(used: int, ports: Iterable[int]) -> int:
-    for port in ports:
-        if port in RANGE:
-            used |= _bit(port)
-    return used
+    def _with_ports(self, used: int, ports: Iterable[int]) -> int:
+        for port in ports:
+            if port in self.range:
+                used |= self._bit(port)
+        return used
 
 
 def _used(kv: KeyValue | None) -> int:
@@ -117,14 +118,14 @@ def _used(kv: KeyValue | None) -> int:
         return 0
 
 
-def _encode(used: int) -> bytes:
+def _encode(used: int, ports: range) -> bytes:
     data = used.to_bytes((used.bit_length() + 7) // 8, "big")
     return orjson.dumps(
         {
             "kind": "RangeAllocation",
             "apiVersion": "v1",
             "metadata": {},
-            "range": f"{RANGE[0]}-{RANGE[-1]}",
+            "range": f"{ports[0]}-{ports[-1]}",
             "data": base64.b64encode(data).decode(),
         }
     )

@@ -1,6 +1,6 @@
 """Gives the ports of NodePort and LoadBalancer Services a node port each."""
 
-from podling.controlplane.apiserver.allocators.node_ports import RANGE, NodePorts, PortTaken
+from podling.controlplane.apiserver.allocators.node_ports import NodePorts, PortTaken
 from podling.controlplane.apiserver.registry.write_hooks import Nothing, Reservation
 from podling.controlplane.apiserver.strategies.networking.service_validation import (
     HEALTH_CHECK_PORT,
@@ -50,13 +50,14 @@ class ServiceNodePorts:
     async def reserve(self, new: Object, old: Object | None, *, dry_run: bool) -> Reservation:
         had, requested = ports_of(old), ports_of(new)
         wanted = requested - had
+        valid = self._ports.range
         for port in sorted(wanted):
-            if port not in RANGE:
+            if port not in valid:
                 raise _invalid(
                     new,
                     port,
                     "provided port is not in the valid range. "
-                    f"The range of valid ports is {RANGE[0]}-{RANGE[-1]}",
+                    f"The range of valid ports is {valid[0]}-{valid[-1]}",
                 )
         if dry_run:
             if wanted and (taken := wanted & await self._ports.used()):

@@ -19,6 +19,8 @@ from podling.kube.objects.meta import Object
 
 NAMESPACE = "kube-system"
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+ADD_ONS = {"coredns": "kube-dns", "kindnet": "kindnet", "kube-proxy": "kube-proxy"}
+"""The pods that tools wait for in kind, each with its label `k8s-app`. Nodes do their work."""
 TIER = {"tier": "control-plane"}
 SOURCE = "kubernetes.io/config."
 ADDRESS = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"
@@ -40,16 +42,19 @@ class ReplicaComponents:
     """The Unix time at which the replica started."""
     members: Set[str] | None = None
     """Names of the replicas that the cluster has, if they are known; the set may change."""
+    shows_add_ons: bool = False
 
 
 def concerns(name: str, labels: Mapping[str, str]) -> bool:
     del name
-    return labels.items() >= TIER.items() and labels.get("component") in COMPONENTS
+    return labels.items() >= TIER.items() and labels.get("component") in (*COMPONENTS, *ADD_ONS)
 
 
 def planner(own: ReplicaComponents) -> Plan:
     """Return the function that plans the pod writes of the server on this replica."""
     wanted = {meta.name(pod): pod for pod in (_pod(own, name) for name in COMPONENTS)}
+    if own.shows_add_ons:
+        wanted |= {meta.name(pod): pod for pod in (_add_on(own, name) for name in ADD_ONS)}
 
     def plan(living: Collection[Endpoint], found: Iterable[Object]) -> list[Write]:
         """Plan the writes, given the current pods that `concerns` selects in `found`."""
@@ -127,6 +132,14 @@ def _pod(own: ReplicaComponents, component: str) -> Object:
         },
         "status": _status(own, component),
     }
+
+
+def _add_on(own: ReplicaComponents, component: str) -> Object:
+    pod = _pod(own, component)
+    pod["metadata"]["labels"]["k8s-app"] = ADD_ONS[component]
+    # With an address, it would become an endpoint of the Service kube-dns.
+    del pod["status"]["podIP"], pod["status"]["podIPs"]
+    return pod
 
 
 def _status(own: ReplicaComponents, component: str) -> Object:

@@ -93,10 +93,21 @@ class VolumeProvisioner(Controller):
     driver.
     """
 
-    def __init__(self, context: ControllerContext, workers: int, folders: VolumeFolders) -> None:
+    def __init__(
+        self,
+        context: ControllerContext,
+        workers: int,
+        folders: VolumeFolders,
+        *,
+        local_path: bool = False,
+    ) -> None:
+        """With `local_path`, the claims of kind's provisioner get local volumes too."""
         claims = kinds.PERSISTENT_VOLUME_CLAIM
         super().__init__(context, claims, workers=workers, name="volume-provisioner")
         self._folders = folders
+        self._drivers: dict[str, str] = {name: name for name in own_volumes.DRIVERS}
+        if local_path:
+            self._drivers[own_volumes.LOCAL_PATH] = own_volumes.LOCAL
         self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
         self._classes = context.informers.informer(kinds.STORAGE_CLASS)
         self._nodes = context.informers.informer(kinds.NODE)
@@ -107,13 +118,14 @@ class VolumeProvisioner(Controller):
             return DONE
         annotations = meta.annotations(claim)
         storage_class = self._classes.get(volumes.class_of(claim)) or {}
-        driver = storage_class.get("provisioner")
+        provisioner = storage_class.get("provisioner", "")
         if (
-            driver not in own_volumes.DRIVERS
-            or driver != annotations.get(volumes.STORAGE_PROVISIONER)
+            (driver := self._drivers.get(provisioner)) is None
+            or provisioner != annotations.get(volumes.STORAGE_PROVISIONER)
             or self._volumes.get(volume_name(claim)) is not None
         ):
             return DONE
+        storage_class = storage_class | {"provisioner": driver}
         selected = annotations.get(volumes.SELECTED_NODE)
         if volumes.waits_for_consumer(storage_class) and selected is None:
             return DONE

@@ -6,7 +6,7 @@ The conditions of other writers are left unchanged, and so are the taints.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from podling.kube.objects import conditions, timestamps
+from podling.kube.objects import conditions, quantity, timestamps
 from podling.kube.objects.meta import Object
 
 PRESSURES = {
@@ -81,6 +81,16 @@ class NodeReport:
     runtime_handlers: Sequence[Object] = ()
     isolation_level: str = ""
     """The isolation level of pods without a RuntimeClass; empty if the runtime has no levels."""
+
+
+def allocatable(
+    whole: Mapping[str, str], reserved: Mapping[str, quantity.Quantity]
+) -> dict[str, str]:
+    """Return what is left of a node's capacity for its pods."""
+    left = dict(whole)
+    for name in whole.keys() & reserved:
+        left[name] = str(max(quantity.parse(whole[name]) - reserved[name], quantity.parse(0)))
+    return left
 
 
 def capacity(machine: Machine, max_pods: int, given: Mapping[str, str]) -> dict[str, str]:

@@ -19,6 +19,7 @@ from pathlib import Path
 
 from podling.kube.objects import own_volumes, quantity
 from podling.kube.objects.meta import Object
+from podling.node import host_paths
 from podling.node.kubelet.containers.downward import PodFacts
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.logs import log_directory
@@ -47,6 +48,8 @@ class NodeDirectories:
     """The directory with the cluster's keys, in which no hostPath may lie."""
     secrets_in_memory: bool = False
     """Whether to keep secret, projected and downwardAPI volumes on a tmpfs."""
+    extra_mounts: Sequence[host_paths.Mount] = ()
+    """The files of the machine that this node has at other paths."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +129,14 @@ def _memory_size(source: Object, given: SetUp) -> int:
 def _host_path(path: Path, given: SetUp) -> None:
     source = given.volume["hostPath"]
     logs = log_directory.find(source["path"], given.directories.logs)
+    if _is_on_read_only_mount(source, given):
+        _mark_read_only(path)
     _link(path, logs or _checked(source, given))
+
+
+def _is_on_read_only_mount(source: Object | None, given: SetUp) -> bool:
+    mount = host_paths.covering(source["path"], given.directories.extra_mounts) if source else None
+    return mount is not None and mount.read_only
 
 
 def _published(path: Path, given: SetUp) -> None:
@@ -150,15 +160,20 @@ def _nfs(path: Path, source: Object, options: Sequence[str] = ()) -> None:
 
 
 def read_only_marker(path: Path) -> Path:
-    """Return the file whose existence says that the PersistentVolume at `path` is read-only."""
+    """Return the file whose existence says that the volume at `path` is read-only."""
     return path.with_name(f"{path.name}.read-only")
+
+
+def _mark_read_only(path: Path) -> None:
+    path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
+    read_only_marker(path).touch()
 
 
 def _claimed(path: Path, given: SetUp) -> None:
     spec = given.sources.volumes.get(given.volume["name"], {}).get("spec", {})
-    if (spec.get("csi") or spec.get("nfs") or {}).get("readOnly"):
-        path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        read_only_marker(path).touch()
+    is_protected = _is_on_read_only_mount(spec.get("hostPath") or spec.get("local"), given)
+    if is_protected or (spec.get("csi") or spec.get("nfs") or {}).get("readOnly"):
+        _mark_read_only(path)
     if given.volume["name"] in given.sources.published:
         _published(path, given)
         return
@@ -242,13 +257,16 @@ def _allowed(path: str, given: SetUp) -> Path:
     unless it has led through /var/lib/kubelet into the kubelet's.
     """
     mapped, hidden = kubelet_directory.find(path, given.root), given.directories.hidden
-    found = (mapped or Path(path)).resolve()
+    mount = None if mapped else host_paths.covering(path, given.directories.extra_mounts)
+    found = (mount.translate(path) if mount else mapped or Path(path)).resolve()
     if mapped and found.is_relative_to(given.root.resolve()):
         return found
     if hidden is not None and found.is_relative_to(hidden.resolve()):
         raise MissingReferenceError(
             f"path {path} is inside the cluster's data directory, which pods may not see"
         )
+    if mount and not mount.source.exists():  # Docker creates it for kind.
+        mount.source.mkdir(mode=0o755, parents=True, exist_ok=True)
     return found
 
 
@@ -258,7 +276,9 @@ def _checked(source: Object, given: SetUp) -> Path:
     A missing path without a type is created, as container engines do.
     """
     path, kind = _allowed(source["path"], given), source.get("type") or ""
-    if kind == "DirectoryOrCreate" or (not kind and not path.exists()):
+    if _is_on_read_only_mount(source, given):
+        _existing(path)
+    elif kind == "DirectoryOrCreate" or (not kind and not path.exists()):
         path.mkdir(mode=0o755, parents=True, exist_ok=True)
     elif kind == "FileOrCreate":
         path.touch(mode=0o644, exist_ok=True)

@@ -44,7 +44,7 @@ class Routes:
         router, self._own = self._router, own
         router.add_node(own.pods)
         if router.inside.find_link(TUNNEL) is None:
-            router.put_rules(firewall.guard(router.network, router.link.index, tunnelled=()))
+            router.put_rules(firewall.guard(router.ranges, router.link.index, tunnelled=()))
             link = Link(TUNNEL, mac_of(own.address), router.link.mtu - VXLAN_OVERHEAD)
             vni = int(router.network.network_address) >> 16
             router.host.add_vxlan(link, router.namespace, vni, own.address, firewall.VXLAN_PORT)
@@ -68,8 +68,8 @@ class Routes:
         ]
         tunnelled = [peer.address for peer in peers if not peer.foreign]
         router.put_rules(
-            firewall.guard(router.network, router.link.index, routed + hosts, tunnelled),
-            firewall.egress(router.network, [address for _, address in hosts]),
+            firewall.guard(router.ranges, router.link.index, routed + hosts, tunnelled),
+            firewall.egress(router.ranges, [address for _, address in hosts]),
         )
         for route in router.host.routes():
             ours = route.source == self._own.pods[1] and route.table == MAIN_TABLE

@@ -150,7 +150,7 @@ class Tunnels:
         if (vxlan := router.inside.find_link(routes.TUNNEL)) is not None:
             router.inside.delete_link(vxlan)
         router.put_rules(
-            firewall.guard(router.network, router.link.index), firewall.egress(router.network)
+            firewall.guard(router.ranges, router.link.index), firewall.egress(router.ranges)
         )
         for route in self._routes_to_peers():
             if route.gateway != router.address:

@@ -56,7 +56,7 @@ def _kubelet(cluster: Cluster) -> dict[str, object]:
         "kind": "KubeletConfiguration",
         "authentication": {"x509": {"clientCAFile": f"{FOLDER}/ca.crt"}},
         "clusterDNS": [cluster.dns_address],
-        "clusterDomain": "cluster.local",
+        "clusterDomain": cluster.cluster_domain,
         "maxPods": cluster.max_pods,
         "rotateCertificates": True,
         "serverTLSBootstrap": True,

@@ -1,4 +1,4 @@
-"""The table of a cluster's settings. Each setting is declared here and nowhere else.
+"""The table of a cluster's settings. Each is declared once, here or in `kubeadm_settings`.
 
 From a row follow its flag of `podling up`, its key in `--config` and in `cluster.yaml`, its field
 of `ClusterSpec` and of the pytest marker, and what `up` and a restore do with it. To add a setting,
@@ -21,6 +21,7 @@ from podling.cluster.config import (
 )
 from podling.cluster.config import ingress_ports as local_ports
 from podling.cluster.config import scheduler_config as scheduler_files
+from podling.cluster.config.kubeadm_settings import KubeadmSettings
 from podling.cluster.config.setting_rows import Restart, Section, rows, setting
 from podling.cluster.config.timings import PROFILES
 from podling.controlplane.apiserver.admission import configuration as admission
@@ -150,7 +151,7 @@ class CreationSettings:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Settings:
+class Settings(KubeadmSettings):
     """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
 
     in_memory: bool = setting(
@@ -445,5 +446,7 @@ class Settings:
         return versions.parse(self.kubernetes_version, self.feature_gates)
 
 
-STORED = rows(Settings)
+OF_KUBEADM = rows(KubeadmSettings)
+# The inherited rows come last, so that the arguments of `ClusterSpec` keep their positions.
+STORED = (*rows(Settings)[len(OF_KUBEADM) :], *OF_KUBEADM)
 ALL = {row.name: row for row in (*rows(CreationSettings), *STORED)}

@@ -17,6 +17,7 @@ from podling.cluster.config.settings import AUTO_NETWORK
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.network import recent_networks
+from podling.cluster.state.cluster_file import Cluster
 from podling.cluster.user_ids import user_namespace
 from podling.cluster.waiting import WaitTimeout, wait_for
 from podling.node import rootless
@@ -83,6 +84,10 @@ class ClusterNetwork:
             except OSError as error:
                 self._say(f"warning: {error.strerror}")
 
+    def route_subnets(self, cluster: Cluster) -> None:
+        """Add the cluster's subnets to the network that is held. Raises LauncherError."""
+        route_subnets(self._router, cluster)
+
     def close(self) -> None:
         if self._router is not None:
             self._router.close()
@@ -115,6 +120,30 @@ def router(layout: Layout, network: str) -> Router | None:
     Without root, the calling thread leaves the machine's network. Raises LauncherError.
     """
     return _acquire_once(_folder(layout), network)
+
+
+def route_subnets(found: Router | None, cluster: Cluster) -> None:
+    """Give a router the subnets of its cluster, if that has any. Raises LauncherError."""
+    try:
+        if found is not None and (cluster.pod_subnet or cluster.service_subnet):
+            found.use_subnets(
+                IPv4Network(cluster.service_network), IPv4Network(cluster.pod_network)
+            )
+    except OSError as error:
+        raise LauncherError(f"cannot route the cluster's subnets: {error.strerror}") from None
+
+
+def check_subnets(network: str, subnets: list[IPv4Network]) -> None:
+    """Raise LauncherError if the subnets of a new cluster would hide what is in use."""
+    in_use = [] if is_rootless(network) else preflight.networks_in_use()
+    for subnet in subnets:
+        if subnet.overlaps(IPv4Network(network)):
+            raise LauncherError(f"{subnet} overlaps the network of the nodes, {network}")
+        if other := next(filter(subnet.overlaps, in_use), None):
+            raise LauncherError(
+                f"{subnet} overlaps {other}, which this machine or another cluster uses; choose "
+                "another range, or run without root, which keeps the subnets from the machine"
+            )
 
 
 def is_rootless(wanted: str) -> bool:

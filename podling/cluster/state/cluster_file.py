@@ -15,8 +15,14 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import yaml
 
-from podling.cluster.config import image_policy_file, ingress_ports
-from podling.cluster.config.settings import HOLLOW_NODES_MAX, IF_NOT_STORED, STORED, Settings
+from podling.cluster.config import image_policy_file, ingress_ports, subnets
+from podling.cluster.config.settings import (
+    HOLLOW_NODES_MAX,
+    IF_NOT_STORED,
+    OF_KUBEADM,
+    STORED,
+    Settings,
+)
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
@@ -164,8 +170,9 @@ class Cluster(Settings):
 
     @property
     def service_network(self) -> str:
-        """The range of cluster IPs, which is the first quarter of the cluster's network."""
-        return str(next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2)))
+        """The range of cluster IPs, by default the first quarter of the cluster's network."""
+        first = next(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))
+        return str(subnets.of_services(self.service_subnet) or first)
 
     @property
     def routed_service_blocks(self) -> tuple[tuple[str, str], ...]:
@@ -177,8 +184,9 @@ class Cluster(Settings):
 
     @property
     def pod_network(self) -> str:
-        """The range of pod IPs, which is the second quarter. Each node gets a part of it."""
-        return str(list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1])
+        """The range of pod IPs, by default the second quarter. Each node gets a part of it."""
+        second = list(ipaddress.ip_network(self.network).subnets(prefixlen_diff=2))[1]
+        return str(subnets.of_pods(self.pod_subnet) or second)
 
     @property
     def stores(self) -> tuple[ReplicaEntry, ...]:
@@ -200,7 +208,7 @@ class Cluster(Settings):
         """The prefix length of each node's pod range: 24, or less if `max_pods` needs more
         addresses.
         """
-        return min(24, 32 - (self.max_pods + 2).bit_length())
+        return subnets.node_prefix(self.max_pods)
 
     @property
     def load_balancer_network(self) -> str:
@@ -419,5 +427,8 @@ def save(cluster: Cluster, path: Path) -> None:
     for key in "rootless_network", "kubernetes_version", "feature_gates", "publish", "tls_san":
         if not content[key]:  # Running processes of an earlier version would refuse it.
             del content[key]
+    for row in OF_KUBEADM:
+        if content[row.name] == row.default:
+            del content[row.name]
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
     write_private(path, yaml.dump(content, Dumper=dumper, sort_keys=False), durable=True)

@@ -82,6 +82,7 @@ class NodeNetwork:
         self._cluster = cluster
         self._node = node
         self._router = cluster_network.router(layout, cluster.network)
+        cluster_network.route_subnets(self._router, cluster)
         address = "" if cluster.machine else node.address
         self.pods = (
             LoopbackNetwork(node_address=address)
@@ -109,7 +110,9 @@ class NodeNetwork:
             sockets.ports = backend.moved_ports
         if isinstance(self.pods, BridgeNetwork):
             yield RouteKeeper(self.pods)
-        dns = DnsConfig(internal_address(cluster, node), node.dns_port)
+        dns = DnsConfig(
+            internal_address(cluster, node), node.dns_port, domain=cluster.cluster_domain
+        )
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
         rng, guard, traffic = ids.system_rng(), self.guard, self.traffic

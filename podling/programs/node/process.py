@@ -15,6 +15,7 @@ from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.low_ports import actual_port
+from podling.cluster.config import extra_mounts, reservations
 from podling.cluster.config.settings import STAND_INS_FIRST
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import tls
@@ -181,6 +182,7 @@ def _kubelet_config(
         static_pod_path=layout.data(node.name) / "manifests",
         volume_directory=layout.volumes,
         hidden_directory=layout.root,
+        extra_mounts=extra_mounts.parse(cluster.extra_mount).get(node.name, ()),
         secrets_in_memory=True,
         log_directory=layout.data(node.name) / "log",
         server_certificate=layout.certificate(node.name),
@@ -189,9 +191,12 @@ def _kubelet_config(
         revoked_groups=machines.revoked_groups,
         addresses=(node.address,),
         port=node.kubelet_port,
+        unsafe_sysctls=tuple(filter(None, cluster.allowed_unsafe_sysctls.split(","))),
+        reserved=reservations.parse(cluster.system_reserved).get(node.name, {}),
         max_pods=cluster.max_pods,
         cluster_dns=(internal_address(cluster, node),),
         machine_address=machine_address(cluster),
+        cluster_domain=cluster.cluster_domain,
         cluster_dns_port=node.dns_port,
         api_port=_api_port(cluster),
         lease_duration=LEASE_RENEWALS * timings.node_lease_renew_interval,

@@ -2,7 +2,7 @@
 
 from podling import __version__
 from podling.aiokit.clock import system_wall_clock
-from podling.cluster.config import admission_flags, security_files
+from podling.cluster.config import admission_flags, kubeadm_settings, security_files
 from podling.cluster.config.allowed_clients import AllowedClients
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import credentials
@@ -25,6 +25,8 @@ from podling.controlplane.apiserver.server_leases.component_pods import ReplicaC
 from podling.controlplane.apiserver.server_leases.lease_keys import Endpoint
 from podling.programs.replica import audit_settings
 
+IMAGE = f"podling:{__version__}"
+
 
 def api_config(
     layout: Layout,
@@ -44,6 +46,7 @@ def api_config(
             kubernetes=cluster.kubernetes,
             service_range=cluster.service_network,
             routed_service_blocks=cluster.routed_service_blocks,
+            node_ports=kubeadm_settings.port_range(cluster.service_node_port_range),
             aggregation=cluster.aggregation,
             has_pod_network=cluster.machine is None or bool(cluster.nodes),
             front_proxy=credentials.front_proxy(layout),
@@ -51,13 +54,10 @@ def api_config(
             client_ca=layout.certificate("ca").read_text(),
             advertised=endpoint,
             components=ReplicaComponents(
-                entry.name, endpoint, f"podling:{__version__}", system_wall_clock(), members
+                entry.name, endpoint, IMAGE, system_wall_clock(), members, cluster.kind_add_ons
             ),
             authentication=AuthenticationConfig(
-                ServiceAccountConfig(
-                    layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
-                    jwks_uri=f"https://{entry.address}:{entry.api_port}{issuer.KEYS}",
-                ),
+                _service_accounts(layout, cluster, entry),
                 token_file.parse(cluster.static_tokens),
                 bootstrap_tokens=True,
                 oidc=cluster.oidc,
@@ -87,6 +87,21 @@ def api_config(
     )
 
 
+def _service_accounts(
+    layout: Layout, cluster: Cluster, entry: ReplicaEntry
+) -> ServiceAccountConfig:
+    issuers = tuple(filter(None, cluster.service_account_issuer.split(",")))
+    return ServiceAccountConfig(
+        layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
+        issuers=issuers or (f"https://{cluster.api_service_name}",),
+        audiences=tuple(filter(None, cluster.api_audiences.split(","))),
+        jwks_uri=cluster.service_account_jwks_uri or f"{entry.api_url}{issuer.KEYS}",
+        max_expiration=kubeadm_settings.token_lifetime(
+            cluster.service_account_max_token_expiration
+        ),
+    )
+
+
 def _kubelet_client(layout: Layout) -> KubeletClientFiles:
     return KubeletClientFiles(
         str(layout.certificate(credentials.KUBELET_CLIENT)),
@@ -105,7 +120,8 @@ def _encryption(layout: Layout) -> EncryptionFile:
 def allowed_clients(cluster: Cluster, machines: RosterWatch) -> AllowedClients | None:
     if not cluster.allow_from:
         return None
-    return AllowedClients(cluster.allow_from, cluster.network, machines.addresses)
+    ranges = f"{cluster.allow_from},{cluster.pod_network}"
+    return AllowedClients(ranges, cluster.network, machines.addresses)
 
 
 def tls_files(layout: Layout, entry: ReplicaEntry) -> TlsFiles:

@@ -1,6 +1,7 @@
 """The audit settings of a replica."""
 
 import logging
+from pathlib import Path
 
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster
@@ -17,7 +18,10 @@ BATCH_SECONDS = 1.0
 
 
 def config(layout: Layout, cluster: Cluster, replica: str) -> AuditConfig:
-    file = LogFileConfig(layout.audit_log(replica), FILE_BYTES, OLDER_FILES)
+    if cluster.audit_log_path:  # Nothing is renamed or deleted in a directory of the user.
+        file = LogFileConfig(Path(cluster.audit_log_path), bytes_max=0)
+    else:
+        file = LogFileConfig(layout.audit_log(replica), FILE_BYTES, OLDER_FILES)
     return AuditConfig(
         _policy(cluster.audit_policy_file) if cluster.audit_policy_file else policy.DEFAULT,
         file if cluster.audit_log else None,

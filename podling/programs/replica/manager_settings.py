@@ -44,4 +44,5 @@ def _controller_config(layout: Layout, cluster: Cluster) -> ControllerConfig:
         api_server=cluster.replicas[0].api_url if cluster.machine else cluster.api_url,
         service_account_key=layout.key(credentials.SERVICE_ACCOUNTS).read_bytes(),
         volume_directory=layout.volumes,
+        local_path=cluster.kind_add_ons,
     )

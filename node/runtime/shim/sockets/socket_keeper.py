@@ -16,7 +16,7 @@ import select
 import socket
 from ipaddress import IPv4Address
 
-from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES
+from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT, SOCKET_TYPES, is_local
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, actual_port
 from podling.aiokit.pidfds import copy_descriptor
 from podling.firewall import address_sets, packet_rules
@@ -137,7 +137,7 @@ class SocketKeeper:
                 return _connect_to_machine(own, wanted)
         else:
             found = _translated(self._destination(wanted, call))
-            if call.name == "connect" and pod_addresses.needs_source(found, self._pod):
+            if call.name == "connect" and self._needs_source(found):
                 with contextlib.suppress(OSError), _duplicate(call) as own:
                     self._bind_source(own)
                     if own.type == socket.SOCK_DGRAM:
@@ -230,6 +230,15 @@ class SocketKeeper:
             only_node = _is_bound(pod, port, "TCP") and not _is_bound("127.0.0.1", port, "TCP")
             return found if only_node else wanted
         return found
+
+    def _needs_source(self, destination: Address) -> bool:
+        if pod_addresses.needs_source(destination, self._pod):
+            return True
+        # In a private network, Services may have a subnet of their own, which is local.
+        address = destination.ipv4
+        if address is None or self._host_network or self._pod.is_loopback or address.is_loopback:
+            return False
+        return not address.is_unspecified and not address.is_multicast and is_local(str(address))
 
     def _bind_source(self, own: socket.socket) -> None:
         """Bind a socket to the pod's address as its source, unless it is already bound or
