@@ -1,5 +1,6 @@
 """The `kind` of `podling kind`, called as scripts call it."""
 
+import base64
 import json
 import os
 import shutil
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests import manifests
 from tests.e2e.shell import PODLING, Shell
 from tests.node.images import made_images
 from tests.ports import free_ports
@@ -160,3 +162,96 @@ def test_what_cannot_be_honored_creates_nothing(sh, tmp_path: Path) -> None:
     assert "not a valid cluster name" in sh("kind delete cluster --name ..", code=1)
     assert not (tmp_path / ".podling-kind").exists()
     assert "podling up" in sh("podling create cluster", code=2)
+
+
+def test_bad_surroundings_get_advice_that_fits_kind(sh) -> None:
+    assert "larger than 256 KiB" in sh("yes | kind create cluster --config -", code=1)
+    assert "has a colon" in sh('eval "$(XDG_CACHE_HOME=$PWD/a:b podling kind)"', code=1)
+    foreign = "mkdir -p .podling-kind/kind/data; touch .podling-kind/kind/data/mine"
+    error = sh(f"{foreign}; kind create cluster", code=1)
+    assert "another --name" in error
+    assert "--dir" not in error
+
+
+def test_of_simultaneous_creations_one_wins_and_keeps_its_cluster(sh) -> None:
+    said = sh("for n in 1 2 3; do kind create cluster 2>&1 & done; wait")
+    assert (said.count("Set kubectl context"), said.count("already exist")) == (1, 2)
+    assert " Ready " in sh("kubectl get nodes")
+
+
+def test_a_deletion_waits_for_the_creation(sh, tmp_path: Path) -> None:
+    sh(
+        "kind create cluster & "
+        "while [ ! -d .podling-kind/kind ] && kill -0 $!; do sleep 0.01; done;"
+        "kind delete cluster; wait $!"
+    )
+    assert not list((tmp_path / ".podling-kind").iterdir())
+    assert not yaml.safe_load((tmp_path / ".kube/config").read_text())["contexts"]
+
+
+CONFIGURED = """nodes:
+- extraMounts:
+  - {hostPath: ./files, containerPath: /node}
+  - {hostPath: ./static.json, containerPath: /etc/kubernetes/manifests/static.json}
+kubeadmConfigPatches:
+- |
+  kind: ClusterConfiguration
+  apiServer:
+    extraVolumes: [{name: a, hostPath: /node, mountPath: /pod}]
+    extraArgs:
+      audit-policy-file: /pod/policy.yaml
+      audit-log-path: /pod/logs/audit.log
+      service-node-port-range: 20000-20001
+      service-account-issuer: https://issuer.test
+      service-account-jwks-uri: https://keys.test
+      service-account-max-token-expiration: 2h
+      api-audiences: shop
+  ---
+  kind: KubeletConfiguration
+  systemReserved: {cpu: 100m}
+  kubeReserved: {cpu: 150m}
+"""
+
+
+def test_the_settings_of_the_file_are_in_force(sh, tmp_path: Path) -> None:
+    (tmp_path / "files").mkdir()
+    (tmp_path / "files/policy.yaml").write_text(
+        "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
+        "rules: [{level: Request, resources: [{resources: [services]}]}]"
+    )
+    container = {"name": "c", "image": "absent", "imagePullPolicy": "Never"}
+    (tmp_path / "static.json").write_text(json.dumps(manifests.pod("static", container)))
+    sh("kind create cluster --config -", HEAD + CONFIGURED)
+
+    sh("kubectl create service nodeport a --tcp=80 --node-port=20000")
+    assert "nodePort: 20001" in sh("kubectl create service nodeport b --tcp=80 -o yaml")
+    assert '"nodePort":20000' in (tmp_path / "files/logs/audit.log").read_text()
+    token = sh("kubectl create sa a >&2; kubectl create token a --duration=9h")
+    claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
+    assert (claims["iss"], claims["aud"]) == ("https://issuer.test", ["shop"])
+    assert claims["exp"] - claims["iat"] == 7200
+    assert "https://keys.test" in sh("kubectl get --raw /.well-known/openid-configuration")
+    node = json.loads(sh("kubectl get node kind-control-plane -o json"))["status"]
+    assert node["allocatable"]["cpu"] == f"{int(node['capacity']['cpu']) * 1000 - 250}m"
+
+    wanted = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+    volumes = [
+        {"name": "a", "hostPath": {"path": "/node/made", "type": "FileOrCreate"}},
+        {"name": "b", "ephemeral": {"volumeClaimTemplate": {"spec": wanted}}},
+    ]
+    container["volumeMounts"] = [{"name": name, "mountPath": f"/{name}"} for name in "ab"]
+    sh("kubectl create -f -", json.dumps(manifests.pod("user", container, volumes=volumes)))
+    eventually((tmp_path / "files/made").exists, 60, lambda: sh("kubectl get events"))
+    assert "rancher.io/local-path" in sh("kubectl get storageclass standard")
+    assert "Bound" in sh("kubectl get pvc")
+    eventually(lambda: "static-kind" in sh("kubectl get pods"), 60, lambda: "the static pod")
+
+    # These are the selectors for which e2e-framework's CreateCluster waits.
+    def count(selector: str) -> int:
+        return len(sh(f"kubectl get pods -A -o name -l '{selector}'").split())
+
+    components = "component in (etcd,kube-apiserver,kube-controller-manager,kube-scheduler)"
+    add_ons = "k8s-app in (kindnet,kube-dns,kube-proxy)"
+    sh("kubectl -n kube-system delete pods -l k8s-app=kube-dns --timeout=60s")
+    eventually(lambda: (count(components), count(add_ons)) == (4, 3), 60, lambda: "the pods")
+    assert "addresses" not in sh("kubectl -n kube-system get endpointslices -o yaml")

@@ -4,6 +4,7 @@ import contextlib
 import json
 import shlex
 import socket
+import sys
 from collections.abc import Iterator
 
 from tests.e2e.echo_pods import ask
@@ -36,6 +37,15 @@ with socket.create_connection((sys.argv[1], 81), 5) as peer:
     peer.shutdown(socket.SHUT_WR)
     print(peer.recv(100) == message)
 """
+
+
+def python(script: str, *arguments: str) -> str:
+    return shlex.join([sys.executable, "-Sc", script, *arguments])
+
+
+def serve(machine: Machine, command: str) -> None:
+    """Start a server as root, which runs until the machine is turned off."""
+    machine.root(f"NAME={machine.name} {command} >/dev/null 2>&1 &")
 
 
 def deploy(machine: Machine, *objects: object) -> dict[str, str]:

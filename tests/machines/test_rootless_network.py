@@ -15,7 +15,7 @@ from tests.e2e.policy_objects import NO, YES
 from tests.e2e.web_pods import web
 from tests.machines import webhook_pod
 from tests.machines.lan import HOME, ROOTLESS, Lan, Machine, join_line
-from tests.machines.pod_traffic import deploy, in_pod, wait_for_answer
+from tests.machines.pod_traffic import deploy, in_pod, python, serve, wait_for_answer
 from tests.node.images import made_images
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
@@ -57,15 +57,6 @@ async def show(cluster):
 with Clusters().fresh(1, 1, network="10.44.0.0/16") as cluster:
     asyncio.run(show(cluster))
 """
-
-
-def python(script: str, *arguments: str) -> str:
-    return shlex.join([sys.executable, "-Sc", script, *arguments])
-
-
-def serve(machine: Machine, command: str) -> None:
-    """Start a server as root, which runs until the machine is turned off."""
-    machine.root(f"NAME={machine.name} {command} >/dev/null 2>&1 &")
 
 
 def resolve_with(machine: Machine, server: str) -> None:

@@ -1,24 +1,23 @@
 """Finds, creates and deletes the clusters of `kind`, and copies their logs."""
 
+import contextlib
 import os
 import shutil
-import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from podling.admin.kind import advice, mounts, specs
 from podling.admin.kind.plan import Plan
-from podling.aiokit import addresses, ids, user_paths
-from podling.aiokit.low_ports import listening_port
-from podling.cluster import reconfiguration
+from podling.aiokit import ids, user_paths
 from podling.cluster.clients.admin_client import AdminClient
-from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import published_ports
-from podling.cluster.config.published_ports import Published
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity import credentials, user_kubeconfig
 from podling.cluster.layout import Layout
+from podling.cluster.private_files import locked
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import shim_of
+from podling.cluster.waiting import Deadline
 from podling.kube.objects import own_volumes, volumes
 from podling.kube.objects.errors import ApiError
 from podling.launcher.local_cluster import LocalCluster
@@ -26,6 +25,7 @@ from podling.launcher.local_cluster import LocalCluster
 HOME_VARIABLE, HOME = "PODLING_KIND_DIR", "~/.podling-kind"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 MERGE_PATCH = "application/merge-patch+json"
+TURN_SECONDS = 1800.0
 
 Say = Callable[[str], None]
 
@@ -57,40 +57,43 @@ def node_names(name: str) -> list[str]:
     return [node.name for node in cluster_file.load(layout_of(name).cluster_file).nodes]
 
 
+@contextlib.contextmanager
+def turn(name: str, say: Say) -> Iterator[Say]:
+    """Wait until no other `kind` changes this cluster, and keep the others waiting.
+
+    Yields a `say` that gives advice in kind's terms, as the errors of the block then do.
+    """
+    root = layout_of(name).root
+    _home().mkdir(mode=0o700, parents=True, exist_ok=True)
+    lock = _home() / f".{name}.lock"  # It must outlast the cluster's directory.
+    with locked(lock, Deadline(TURN_SECONDS, say), "another kind"):
+        try:
+            yield lambda message: say(advice.reworded(message, root))
+        except LauncherError as error:
+            raise LauncherError(advice.reworded(str(error), root)) from None
+        finally:
+            lock.unlink(missing_ok=True)
+
+
 def create(plan: Plan, timeout: float, say: Say, *, retain: bool) -> Layout:
-    """Start a new cluster. One that fails is removed, unless `retain`. Raises LauncherError."""
+    """Start a new cluster in the caller's `turn`. Raises LauncherError.
+
+    One that fails is removed, unless `retain`.
+    """
     if plan.name in names():
         raise LauncherError(f'node(s) already exist for a cluster with the name "{plan.name}"')
     layout = layout_of(plan.name)
-    publish = ",".join(str(_usable(entry, say)) for entry in plan.ports)
-    spec = ClusterSpec(**plan.settings, publish=publish)
-    reconfiguration.requested(spec, say)  # A refusal must come before the directory is made.
+    spec = specs.of(plan, say)
     launcher = LocalCluster(layout, ids.system_rng(), say)
     try:
         launcher.up(spec, timeout)
         _furnish(AdminClient.of(layout), plan)
+        _link_static_pods(layout, plan)
     except (LauncherError, ApiError, OSError):
         if not retain:
             launcher.down(purge=True)
         raise
     return layout
-
-
-def _usable(entry: Published, say: Say) -> Published:
-    """Return the entry with the port that it will have, once that is known to be free."""
-    try:
-        published_ports.parse(str(entry._replace(port=entry.port or 1)))
-        port = listening_port(entry.port)
-        with socket.socket(type=addresses.SOCKET_TYPES[entry.protocol]) as trial:
-            trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, entry.protocol == "TCP")
-            trial.bind((entry.address, port))
-            found = entry._replace(port=trial.getsockname()[1])
-    except (OSError, ValueError) as error:
-        raise LauncherError(f"cannot listen at {entry.address}:{entry.port}: {error}") from None
-    if port != entry.port:
-        say(f"warning: only root may listen on port {entry.port}, so {port} is used instead")
-    say(f"publishing {found}")
-    return found
 
 
 def _furnish(client: AdminClient, plan: Plan) -> None:
@@ -103,12 +106,21 @@ def _furnish(client: AdminClient, plan: Plan) -> None:
     mark = volumes.DEFAULT_MARKS[0]
     standard = {
         "metadata": {"name": "standard", "annotations": {mark: "true"}},
-        "provisioner": own_volumes.LOCAL,
+        "provisioner": own_volumes.LOCAL_PATH,
         "volumeBindingMode": volumes.WAIT_FOR_FIRST_CONSUMER,
     }
     client.request("POST", CLASSES, standard)
     demoted = {"metadata": {"annotations": {mark: "false"}}}
     client.request("PATCH", f"{CLASSES}/podling-local", demoted, content_type=MERGE_PATCH)
+
+
+def _link_static_pods(layout: Layout, plan: Plan) -> None:
+    for node in plan.nodes:
+        folder = layout.data(node.name) / "manifests"
+        for mount in node.mounts:
+            if mount.path.parent == mounts.STATIC_PODS:
+                folder.mkdir(exist_ok=True)
+                (folder / mount.path.name).symlink_to(mount.source)
 
 
 def delete(name: str, kubeconfig: Path | None, say: Say) -> None:

@@ -1,16 +1,26 @@
 """Turns kind's configuration file and flags into a plan, or refuses them. Pure."""
 
-import os
 import re
 from collections import Counter
 from typing import Any
 
-from podling.admin.kind import patches
-from podling.admin.kind.plan import CONTROL_PLANE, ROLE, WORKER, Node, Plan, expect, text
-from podling.cluster.config import host_names
+from podling.admin.kind import containerd, features, kubeadm, mounts, patches
+from podling.admin.kind.plan import (
+    CONTROL_PLANE,
+    ROLE,
+    SUBNETS,
+    WORKER,
+    Node,
+    Plan,
+    boolean,
+    documents,
+    expect,
+    number,
+    text,
+)
+from podling.cluster.config import host_names, settings, subnets
 from podling.cluster.config.published_ports import LOCALHOST, Published
 from podling.cluster.errors import LauncherError
-from podling.kube import versions
 from podling.kube.encoding import config_files
 from podling.kube.objects import names
 from podling.kube.versions import NEWEST, OLDEST
@@ -30,12 +40,8 @@ FIELDS = {
     "mount": "containerPath hostPath readOnly selinuxRelabel propagation",
     "mapping": "containerPort hostPort listenAddress protocol",
 }
-NETWORKING = {
-    "ipFamily": ("ipv4",),
-    "kubeProxyMode": ("iptables", "ipvs", "nftables"),
-    **dict.fromkeys(("podSubnet", "serviceSubnet", "disableDefaultCNI", "dnsSearch"), ()),
-}
-"""The values that Podling accepts besides an empty one."""
+BYTES_MAX = 256 << 10
+REMEDY = "Remove them if your tests do not depend on them. Otherwise, those tests need kind itself."
 
 
 def read(content: bytes | None, name: str = "", image: str = "") -> Plan:
@@ -46,12 +52,18 @@ def read(content: bytes | None, name: str = "", image: str = "") -> Plan:
         raise LauncherError(str(error)) from None
     if plan.refused:
         lines = "".join(f"\n  {each}" for each in dict.fromkeys(plan.refused))
-        raise LauncherError(f"Podling cannot honor these settings:{lines}")
+        raise LauncherError(f"Podling cannot honor these settings:{lines}\n{REMEDY}")
+    if plan.tuning:
+        lines = "".join(f"\n  {each}" for each in dict.fromkeys(plan.tuning))
+        plan.warnings.append(f"these settings only tune a component, and have no effect:{lines}")
     return plan
 
 
 def _file(content: bytes) -> dict[str, Any]:
-    file = _part(config_files.parse(content, config_files.unambiguous), "file", "")
+    if len(content) > BYTES_MAX:
+        raise ValueError(f"the configuration is larger than {BYTES_MAX >> 10} KiB")
+    # kind reads only the first document.
+    file = _part(next(documents(config_files.decode(content)), None), "file", "")
     if (file.get("kind"), file.get("apiVersion")) != ("Cluster", API_VERSION):
         raise ValueError(f"the configuration needs `kind: Cluster` and `apiVersion: {API_VERSION}`")
     return file
@@ -70,24 +82,47 @@ def _plan(file: dict[str, Any], name: str, image: str) -> Plan:
     listed = enumerate(expect(file.get("nodes"), list, "nodes") or [{}])
     entries = [_part(each, "node", f"nodes[{at}]") for at, each in listed]
     _name_nodes(plan, entries)
-    gates = expect(file.get("featureGates"), dict, "featureGates")
-    plan.gates |= {text(gate): text(value) for gate, value in gates.items()}
+    _version(plan, [image or expect(entry.get("image"), str, "image") for entry in entries])
+    plan.gates = _texts(file.get("featureGates"), "featureGates")
+    plan.apis = _texts(file.get("runtimeConfig"), "runtimeConfig")
     _networking(plan, _part(file.get("networking"), "networking", "networking"))
-    plan.refused += [
-        key for key in ("runtimeConfig", "containerdConfigPatchesJSON6902") if file.get(key)
-    ]
-    key = "containerdConfigPatches"
-    patches.containerd(plan, expect(file.get(key), list, key))
-    patches.kubeadm(plan, file, plan.nodes)
+    if file.get(key := "containerdConfigPatchesJSON6902"):
+        plan.refuse(key, f"write them as {containerd.KEY}")
+    containerd.apply(plan, file.get(containerd.KEY))
     for at, (node, entry) in enumerate(zip(plan.nodes, entries, strict=True)):
-        patches.kubeadm(plan, entry, [node])
+        where = f"nodes[{at}].extraMounts"
+        for each in expect(entry.get("extraMounts"), list, where):
+            mounts.apply(plan, node, _part(each, "mount", where), where)
+        kubeadm.apply(plan, node, patches.for_node(plan, node, file, entry))
         _node(plan, node, entry, f"nodes[{at}]")
     if len(plan.nodes) == 1:
         plan.nodes[0].labels.pop(NO_BALANCERS)
         plan.nodes[0].taints = [each for each in plan.nodes[0].taints if each["key"] != ROLE]
-    _version(plan, [image or expect(entry.get("image"), str, "image") for entry in entries])
-    _gates(plan)
+    plan.settings["system_reserved"] = kubeadm.reservations(plan)
+    features.apply(plan)
+    _check_settings(plan)
     return plan
+
+
+def _texts(value: Any, where: str) -> dict[str, str]:
+    return {key: text(inner) for key, inner in expect(value, dict, where).items()}
+
+
+def _check_settings(plan: Plan) -> None:
+    """Refuse wrong values by their names in the file, not by the flags of `podling up`."""
+    fields = {setting: field for field, setting in reversed(kubeadm.TEXTS.items())}
+    fields |= dict.fromkeys(("registry_mirror", "insecure_registry"), containerd.KEY)
+    fields |= {"tls_san": "certSANs", "system_reserved": "systemReserved or kubeReserved"}
+    for setting, field in fields.items():
+        if not (value := plan.settings.get(setting)):
+            continue
+        try:
+            if setting in SUBNETS:  # Whether they can be used depends on the machine.
+                subnets.ipv4(value)
+            elif check := settings.ALL[setting].check:
+                check(value)
+        except ValueError as error:
+            plan.refuse(field, str(error).removeprefix("--"))
 
 
 def _name_nodes(plan: Plan, entries: list[dict[str, Any]]) -> None:
@@ -111,10 +146,21 @@ def _name_nodes(plan: Plan, entries: list[dict[str, Any]]) -> None:
 
 
 def _networking(plan: Plan, networking: dict[str, Any]) -> None:
-    for key, accepted in NETWORKING.items():
-        if (value := networking.get(key)) and value not in accepted:
-            plan.refused.append(f"networking.{key}: {text(value)}")
-    port = expect(networking.get("apiServerPort"), int, "apiServerPort")
+    if (family := networking.get("ipFamily") or "ipv4") != "ipv4":
+        plan.refuse(f"networking.ipFamily: {family}", "Podling has only IPv4")
+    if boolean(networking.get("disableDefaultCNI"), "disableDefaultCNI"):
+        why = "nodes run no CNI plugin; their own network enforces NetworkPolicies"
+        plan.refuse("networking.disableDefaultCNI: true", why)
+    if (mode := networking.get("kubeProxyMode")) in ("iptables", "ipvs", "nftables"):
+        plan.tuning.append("networking.kubeProxyMode")
+    elif mode:
+        plan.refuse(f"networking.kubeProxyMode: {mode}", "nodes always run their own proxy")
+    if networking.get("dnsSearch"):
+        plan.refuse("networking.dnsSearch", "give the domains in the dnsConfig of pods")
+    for key in "podSubnet", "serviceSubnet":
+        if networking.get(key):
+            plan.settings[kubeadm.TEXTS[f"networking.{key}"]] = text(networking[key])
+    port = number(networking.get("apiServerPort"), "apiServerPort")
     if port or networking.get("apiServerAddress"):
         _publish_api(plan, _address(plan, networking.get("apiServerAddress")), port)
 
@@ -134,31 +180,23 @@ def _address(plan: Plan, given: Any) -> str:
 
 
 def _node(plan: Plan, node: Node, entry: dict[str, Any], where: str) -> None:
-    labels = expect(entry.get("labels"), dict, f"{where}.labels")
-    node.labels |= {text(key): "" if it is None else text(it) for key, it in labels.items()}
+    node.labels |= _texts(entry.get("labels"), f"{where}.labels")
     marks = [*node.labels.items(), *((t.get("key"), t.get("value", "")) for t in node.taints)]
     for key, value in marks:
         if errors := names.qualified_name_errors(text(key)) + names.label_value_errors(text(value)):
             raise ValueError(f"{where}: {key}={value}: {errors[0]}")
     if any(not each.get("key") or each.get("effect") not in EFFECTS for each in node.taints):
         raise ValueError(f"{where}: a taint needs a key, and one of {', '.join(EFFECTS)}")
-    for each in expect(entry.get("extraMounts"), list, f"{where}.extraMounts"):
-        mount = _part(each, "mount", f"{where}.extraMounts")
-        source, target = (text(mount.get(key)) for key in ("hostPath", "containerPath"))
-        if os.path.normpath(source) != os.path.normpath(target):
-            plan.refused.append(f"{where}.extraMounts: {source} at another path, {target}")
-        elif mount.get("readOnly"):
-            plan.warnings.append(f"{source} is read-only only in pods that mount it so")
     for each in expect(entry.get("extraPortMappings"), list, f"{where}.extraPortMappings"):
         _mapping(plan, node, _part(each, "mapping", f"{where}.extraPortMappings"))
 
 
 def _mapping(plan: Plan, node: Node, mapping: dict[str, Any]) -> None:
-    inner, outer = (expect(mapping.get(key), int, key) for key in ("containerPort", "hostPort"))
+    inner, outer = (number(mapping.get(key), key) for key in ("containerPort", "hostPort"))
     protocol = text(mapping.get("protocol") or "TCP").upper()
     address = _address(plan, mapping.get("listenAddress"))
     if protocol not in ("TCP", "UDP"):
-        plan.refused.append(f"extraPortMappings: protocol {protocol}")
+        plan.refuse(f"extraPortMappings: protocol {protocol}", "use TCP or UDP")
     elif (node.role, inner, protocol) == (CONTROL_PLANE, API_PORT, "TCP"):
         _publish_api(plan, address, outer)
     else:
@@ -175,24 +213,16 @@ def _version(plan: Plan, images: list[str]) -> None:
         return
     match = re.fullmatch(r"[^@]+:v?(1\.(\d+)(?:\.\d+)?)(?:[-_][\w.-]*)?(?:@.+)?", chosen[0])
     if match is None:
-        plan.refused.append(f"the image {chosen[0]}, since it has no tag such as v1.{NEWEST}.0")
+        plan.refuse(f"the image {chosen[0]}", f"it needs a tag such as v1.{NEWEST}.0")
         return
     version, minor = match[1], int(match[2])
     if minor > NEWEST:
-        plan.refused.append(f"the image {chosen[0]}, since the newest version is 1.{NEWEST}")
+        plan.refuse(f"the image {chosen[0]}", f"the newest version is 1.{NEWEST}")
         return
+    plan.minor = minor
     if minor < OLDEST:
         version = f"1.{OLDEST}"
         plan.warnings.append(f"running Kubernetes {version}, the oldest there is, for {chosen[0]}")
     if len(chosen) > 1:
         plan.warnings.append(f"the nodes have different images, but all run Kubernetes {version}")
     plan.settings["kubernetes_version"] = version
-
-
-def _gates(plan: Plan) -> None:
-    gates = ",".join(f"{gate}={value}" for gate, value in plan.gates.items())
-    plan.settings["feature_gates"] = gates
-    try:
-        versions.parse(plan.settings.get("kubernetes_version", ""), gates)
-    except ValueError as error:
-        plan.refused.append(str(error))

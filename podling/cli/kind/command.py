@@ -1,5 +1,6 @@
 """The command `podling kind`."""
 
+import os
 import shlex
 import sys
 from pathlib import Path
@@ -16,7 +17,7 @@ ENTRY = "from podling.cli.entry import main; main()"
 @click.option("--path", "only_path", is_flag=True, help="Print only the path of the program.")
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
-    """Run scripts and test suites that call kind on Podling, unchanged.
+    """Run scripts and test suites that call kind on Podling.
 
     This prints the shell variables that put Podling's `kind` first on the PATH. With ARGUMENTS, it
     runs that program instead.
@@ -33,6 +34,12 @@ def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
     if only_path:
         click.echo(path)
         return
+    if os.pathsep in str(path):
+        click.echo("false")  # Otherwise `eval` would succeed, and a script would run another kind.
+        raise click.ClickException(
+            f"{path.parent} cannot be on the PATH, because it has a colon; set XDG_CACHE_HOME to a "
+            "directory without one"
+        )
     click.echo(f'export PATH={shlex.quote(str(path.parent))}:"$PATH"')
     click.echo(f"export KIND={shlex.quote(str(path))}")
 

@@ -157,17 +157,19 @@ def create_cluster(
     real_nodes.require("`kind create cluster`")
     content = None
     if config:
-        content = sys.stdin.buffer.read() if config == "-" else Path(config).read_bytes()
+        with click.open_file(config, "rb") as file:
+            content = file.read(configuration.BYTES_MAX + 1)
     plan = configuration.read(content, name, image)
     user_kubeconfig.load(_target(clusters.layout_of(plan.name), path))  # It may be damaged.
     for warning in dict.fromkeys(plan.warnings):
         say(f"warning: {warning}")
     say(f'Creating cluster "{plan.name}" ...')
-    layout = clusters.create(plan, max(wait, READY_SECONDS), say, retain=retain)
-    cluster = cluster_file.load(layout.cluster_file)
-    for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
-        say(line)
-    _export(plan.name, path, internal=False)
+    with clusters.turn(plan.name, say) as advise:
+        layout = clusters.create(plan, max(wait, READY_SECONDS), advise, retain=retain)
+        cluster = cluster_file.load(layout.cluster_file)
+        for line in machine_limits.describe(machine_limits.of_nodes(layout, cluster)):
+            advise(line)
+        _export(plan.name, path, internal=False)
     where = f" --kubeconfig {shlex.quote(str(path))}" if path else ""
     say(f"  kubectl cluster-info --context kind-{plan.name}{where}")
     say(f"  podling --dir {shlex.quote(str(layout.root))} status")
@@ -189,7 +191,8 @@ def _export(name: str, path: Path | None, *, internal: bool) -> None:
 def delete_cluster(name: str, path: Path | None) -> None:
     """Delete a cluster and its context. It is no error if there is none."""
     say(f'Deleting cluster "{name}" ...')
-    clusters.delete(name, path, say)
+    with clusters.turn(name, say) as advise:
+        clusters.delete(name, path, advise)
 
 
 @delete.command("clusters")
@@ -231,7 +234,8 @@ def get_nodes(name: str, all_clusters: bool) -> None:
 @internal_option
 def get_kubeconfig(name: str, internal: bool) -> None:
     """Print a cluster's kubeconfig."""
-    click.echo(yaml_writer.dumps(clusters.kubeconfig(name, internal=internal)), nl=False)
+    with clusters.turn(name, say):
+        click.echo(yaml_writer.dumps(clusters.kubeconfig(name, internal=internal)), nl=False)
 
 
 @export.command("kubeconfig")
@@ -240,7 +244,8 @@ def get_kubeconfig(name: str, internal: bool) -> None:
 @internal_option
 def export_kubeconfig(name: str, path: Path | None, internal: bool) -> None:
     """Add a cluster's context to your kubeconfig, and make it the current one."""
-    _export(name, path, internal=internal)
+    with clusters.turn(name, say):
+        _export(name, path, internal=internal)
 
 
 @export.command("logs")
@@ -274,8 +279,8 @@ def load_image(name: str, nodes: Sequence[str], images: Sequence[str]) -> None:
     from podling.cli.image_context import reported, warn_about_use
     from podling.launcher import image_loading
 
-    layout = _with_nodes(name, nodes)
-    with reported():
+    with reported(), clusters.turn(name, say):
+        layout = _with_nodes(name, nodes)
         for image in dict.fromkeys(images):
             try:
                 warn_about_use(layout, image_loading.from_engine(layout, image))
@@ -293,7 +298,7 @@ def load_archive(name: str, nodes: Sequence[str], archives: Sequence[BinaryIO]) 
     from podling.cli.image_context import reported, warn_about_use
     from podling.launcher import image_loading
 
-    layout = _with_nodes(name, nodes)
-    with reported():
+    with reported(), clusters.turn(name, say):
+        layout = _with_nodes(name, nodes)
         for archive in archives:
             warn_about_use(layout, image_loading.from_stream(layout, archive, archive.name))

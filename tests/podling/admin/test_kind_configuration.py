@@ -1,11 +1,12 @@
 """What becomes of kind's configuration file."""
 
 import re
+from pathlib import Path
 
 import pytest
 import yaml
 
-from podling.admin.kind import configuration
+from podling.admin.kind import advice, configuration, specs
 from podling.admin.kind.plan import ROLE
 from podling.cluster.errors import LauncherError
 
@@ -18,6 +19,11 @@ nodeRegistration: {kubeletExtraArgs: {node-labels: "ingress-ready=true"}}
 def read(**fields):
     head = {"kind": "Cluster", "apiVersion": configuration.API_VERSION}
     return configuration.read(yaml.safe_dump(head | fields).encode())
+
+
+def flags(arguments, more=""):
+    patch = f"kind: ClusterConfiguration\napiServer: {{extraArgs: {{{arguments}}}, {more}}}"
+    return {"kubeadmConfigPatches": [patch]}
 
 
 def test_only_a_control_plane_with_other_nodes_is_tainted():
@@ -44,8 +50,15 @@ def test_extra_arguments_are_a_map_or_a_list(arguments):
 
 def test_a_json_patch_adds_to_a_list():
     step = "- {op: add, path: /apiServer/certSANs/-, value: a.test}"
-    patch = {"group": "kubeadm.k8s.io", "kind": "ClusterConfiguration", "patch": step}
+    patch = {
+        "group": "kubeadm.k8s.io",
+        "version": "v1beta4",
+        "kind": "ClusterConfiguration",
+        "patch": step,
+    }
     assert read(kubeadmConfigPatchesJSON6902=[patch]).settings["tls_san"] == "a.test"
+    older = patch | {"version": "v1beta3"}
+    assert "tls_san" not in read(kubeadmConfigPatchesJSON6902=[older]).settings
 
 
 def test_gates_must_fit_the_version_that_runs():
@@ -74,8 +87,22 @@ def test_the_tag_of_the_image_selects_the_version():
     ("fields", "words"),
     [
         ({"networking": {"disableDefaultCNI": True}}, "networking.disableDefaultCNI: true"),
-        ({"networking": {"podSubnet": "10.0.0.0/16"}}, "networking.podSubnet"),
-        ({"nodes": [{"extraMounts": [{"hostPath": "/a", "containerPath": "/b"}]}]}, "another path"),
+        ({"networking": {"podSubnet": "fd00::/48"}}, "networking.podSubnet"),
+        (
+            {"nodes": [{"extraMounts": [{"hostPath": "/a", "containerPath": "/etc/cni"}]}]},
+            "/etc/cni",
+        ),
+        ({"nodes": [{"extraMounts": [{"hostPath": "/a,b", "containerPath": "/c"}]}]}, "a comma"),
+        ({"runtimeConfig": {"batch/v1": False}}, "batch/v1=false"),
+        ({"featureGates": {"EphemeralContainers": False}}, "EphemeralContainers=false"),
+        (flags("authorization-mode: AlwaysAllow"), "extraArgs.authorization-mode"),
+        (flags("audit-policy-file: /a"), "add that file to the extraMounts"),
+        (flags("service-node-port-range: 9-1"), "extraArgs.service-node-port-range: '9-1'"),
+        ({"containerdConfigPatches": ["a.runtimes.kata.runtime_type = 'b'"]}, "runtimes.kata"),
+        ({"containerdConfigPatches": ["a = " + "[" * 2000]}, "nested more than"),
+        ({"containerdConfigPatches": ["a." * 2000 + "a = 1"]}, "nested more than"),
+        ({"containerdConfigPatches": ["a." * 400 + "a = 1"]}, "nested more than"),
+        ({"kubeadmConfigPatches": ["[" * 2000]}, "nest"),
         ({"nodes": [{"image": "kindest/node:v1.99.0"}]}, "the newest version"),
         ({"nodes": [{"role": "worker"}]}, "control-plane nodes"),
         ({"nodes": [{"labels": {"a b": "c"}}]}, "a b=c"),
@@ -89,3 +116,83 @@ def test_the_tag_of_the_image_selects_the_version():
 def test_the_rest_is_refused_by_name(fields, words):
     with pytest.raises(LauncherError, match=re.escape(words)):
         read(**fields)
+
+
+def test_strings_stay_as_typed():
+    head = f"kind: Cluster\napiVersion: {configuration.API_VERSION}\nname: 007\n"
+    nodes = "nodes: [{}, {role: worker, labels: {gpu: yes, row: 010, on: 1.10, empty: }}]"
+    worker = configuration.read(f"# A comment\n---\n{head}{nodes}\n---\na: b".encode()).nodes[1]
+    assert worker.name == "007-worker"
+    assert worker.labels == {"gpu": "yes", "row": "010", "on": "1.10", "empty": ""}
+
+
+@pytest.mark.parametrize(("minor", "beta"), [(22, 2), (23, 3), (35, 3), (36, 4)])
+def test_only_the_patches_for_the_images_version_of_kubeadm_apply(minor, beta):
+    patches = "\n---\n".join(
+        f"apiVersion: kubeadm.k8s.io/v1beta{n}\nkind: ClusterConfiguration\n"
+        f"apiServer: {{certSANs: [v{n}]}}"
+        for n in (2, 3, 4)
+    )
+    plan = read(kubeadmConfigPatches=[patches], nodes=[{"image": f"node:v1.{minor}.0"}])
+    assert plan.settings["tls_san"] == f"v{beta}"
+    assert sum("is skipped" in each for each in plan.warnings) == 2
+
+
+def test_a_worker_does_not_configure_the_cluster():
+    plan = read(nodes=[{}, {"role": "worker", **flags("api-audiences: a")}])
+    assert "api_audiences" not in plan.settings
+    assert plan.warnings == ["as in kind, kind-worker does not read its ClusterConfiguration"]
+
+
+def test_a_nodes_flag_replaces_the_reservation_of_all_nodes():
+    shared = "kind: KubeletConfiguration\nsystemReserved: {cpu: 1}"
+    own = "kind: JoinConfiguration\nnodeRegistration: {kubeletExtraArgs: {system-reserved: cpu=2}}"
+    nodes = [{}, {"role": "worker", "kubeadmConfigPatches": [own]}]
+    settings = read(kubeadmConfigPatches=[shared], nodes=nodes).settings
+    assert settings["system_reserved"] == "kind-control-plane:cpu=1,kind-worker:cpu=2"
+
+
+def test_a_file_is_found_through_the_volume_and_the_mount(tmp_path):
+    (tmp_path / "users.csv").write_text("secret,ann,1\n")
+    given = flags(
+        "token-auth-file: /pod/users.csv, oidc-issuer-url: 'https://a.test', oidc-client-id: 01",
+        "extraVolumes: [{mountPath: /pod, hostPath: /node}]",
+    )
+    mount = {"containerPath": "/node/", "hostPath": str(tmp_path)}
+    spec = specs.of(read(nodes=[{"extraMounts": [mount]}], **given), print)
+    assert (spec.static_tokens, spec.oidc.client_id) == ("secret,ann,1\n", "01")
+
+
+def test_what_podling_does_anyway_needs_no_warning():
+    given = flags("enable-aggregator-routing: 'true'")
+    assert not read(runtimeConfig={"api/alpha": False, "batch/v1": True}, **given).warnings
+
+
+@pytest.mark.parametrize(
+    ("fields", "words"),
+    [
+        (flags("max-requests-inflight: '9'"), "max-requests-inflight"),
+        (flags("audit-log-path: /a"), "kind export logs"),
+        (flags("runtime-config: resource.k8s.io/v1beta1"), "fail with 404"),
+        ({"featureGates": {"EphemeralContainers": True}}, "always on"),
+        ({"featureGates": {"EventedPLEG": True}}, "featureGates.EventedPLEG"),
+        ({"kubeadmConfigPatches": ["kind: KubeProxyConfiguration\nmetricsBindAddress: a"]}, "port"),
+        ({"nodes": [{"extraMounts": [{"hostPath": "a", "containerPath": "/etc/ssl/a"}]}]}, "trust"),
+    ],
+)
+def test_what_has_no_effect_is_said(fields, words):
+    (warning,) = read(**fields).warnings
+    assert words in warning
+
+
+def test_a_subnet_that_would_hide_the_internet_is_not_used():
+    said = []
+    assert not specs.of(read(networking={"podSubnet": "11.0.0.0/16"}), said.append).pod_subnet
+    assert "other addresses: 11.0.0.0/16 must be within" in said[0]
+
+
+def test_advice_names_kinds_flags_and_the_right_cluster():
+    given = "use another --dir, or: podling down --purge; see `podling logs a`"
+    assert advice.reworded(given, Path("/k/b")) == (
+        "use another --name, or: kind delete cluster --name b; see `podling --dir /k/b logs a`"
+    )
