@@ -18,7 +18,11 @@ pytestmark = pytest.mark.slow
 CREATE = """podling kind create cluster --config - <<END
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
-networking: {podSubnet: 172.20.0.0/14, serviceSubnet: 10.96.0.0/12, apiServerPort: 16443}
+networking:
+  podSubnet: 172.20.0.0/14
+  serviceSubnet: 10.96.0.0/12
+  apiServerAddress: 172.17.0.1  # This machine has no Docker.
+  apiServerPort: 16443
 nodes: [{}, {role: worker}]
 kubeadmConfigPatches: ["{kind: ClusterConfiguration, networking: {dnsDomain: shop.test}}"]
 END"""

@@ -11,10 +11,13 @@ from podling.aiokit.low_ports import listening_port
 from podling.cluster import cluster_spec, reconfiguration
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config import published_ports, settings, subnets
-from podling.cluster.config.published_ports import Published
+from podling.cluster.config.published_ports import LOCALHOST, Published
 from podling.cluster.errors import LauncherError
 from podling.cluster.network import recent_networks
+from podling.node import rootless
 from podling.node.network import preflight
+
+DOCKER_BRIDGE = "172.17.0.1"
 
 Say = Callable[[str], None]
 
@@ -44,6 +47,11 @@ def of(plan: Plan, say: Say) -> ClusterSpec:
 
 def _with_subnets(spec: ClusterSpec, pods: str, services: str) -> ClusterSpec:
     """Add the subnets, and the private network that they need for the nodes."""
+    outside = [each for each in published_ports.parse(spec.publish) if each.address != LOCALHOST]
+    if outside and not rootless.is_real_root():
+        raise LauncherError(
+            f"without root, a private network cannot listen at {outside[0].address}"
+        )
     taken = [*subnets.given(pods, services), *preflight.networks_in_use()]
     for network in recent_networks.in_turn(preflight.CANDIDATES, ids.system_rng()):
         if not any(map(network.overlaps, taken)):
@@ -55,6 +63,9 @@ def _with_subnets(spec: ClusterSpec, pods: str, services: str) -> ClusterSpec:
 
 def _usable(entry: Published, say: Say) -> Published:
     """Return the entry with the port that it will have, once that is known to be free."""
+    if entry.address == DOCKER_BRIDGE and not addresses.is_local(DOCKER_BRIDGE):
+        say(f"warning: listening at {LOCALHOST}, since there is no Docker bridge {DOCKER_BRIDGE}")
+        entry = entry._replace(address=LOCALHOST)
     try:
         published_ports.parse(str(entry._replace(port=entry.port or 1)))
         port = listening_port(entry.port)
