@@ -8,11 +8,13 @@ import socket
 import subprocess
 import tarfile
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 import yaml
 
+from podling.cluster.private_files import locked
 from tests import manifests
 from tests.e2e.shell import PODLING, Shell
 from tests.node.images import made_images
@@ -165,7 +167,9 @@ def test_what_cannot_be_honored_creates_nothing(sh, tmp_path: Path) -> None:
 
 
 def test_bad_surroundings_get_advice_that_fits_kind(sh) -> None:
-    assert "larger than 256 KiB" in sh("yes | kind create cluster --config -", code=1)
+    assert "larger than 256 KiB" in sh(
+        "yes | head -c 1000000 | kind create cluster --config -", code=1
+    )
     assert "has a colon" in sh('eval "$(XDG_CACHE_HOME=$PWD/a:b podling kind)"', code=1)
     foreign = "mkdir -p .podling-kind/kind/data; touch .podling-kind/kind/data/mine"
     error = sh(f"{foreign}; kind create cluster", code=1)
@@ -173,18 +177,30 @@ def test_bad_surroundings_get_advice_that_fits_kind(sh) -> None:
     assert "--dir" not in error
 
 
-def test_of_simultaneous_creations_one_wins_and_keeps_its_cluster(sh) -> None:
-    said = sh("for n in 1 2 3; do kind create cluster 2>&1 & done; wait")
-    assert (said.count("Set kubectl context"), said.count("already exist")) == (1, 2)
+def at_once(sh, home: Path, *commands: str) -> str:
+    """Let commands queue for one cluster, release them together, and return what they said."""
+    (home / ".podling-kind").mkdir(exist_ok=True)
+    logs = [home / f"said-{number}" for number in range(len(commands))]
+    script = "".join(f"kind {each} 2>{log} & " for each, log in zip(commands, logs, strict=True))
+    for log in logs:
+        log.write_text("")
+
+    def are_waiting() -> bool:
+        return all("waiting for another kind" in log.read_text() for log in logs)
+
+    with ThreadPoolExecutor() as pool, locked(home / ".podling-kind/.kind.lock"):
+        running = pool.submit(sh, f"{script} wait")
+        eventually(lambda: are_waiting() or running.done(), 120, lambda: "the commands to wait")
+        assert are_waiting()
+    return "".join(log.read_text() for log in logs)
+
+
+def test_simultaneous_commands_take_turns(sh, tmp_path: Path) -> None:
+    said = at_once(sh, tmp_path, "create cluster", "create cluster")
+    assert (said.count("Set kubectl context"), said.count("already exist")) == (1, 1)
     assert " Ready " in sh("kubectl get nodes")
 
-
-def test_a_deletion_waits_for_the_creation(sh, tmp_path: Path) -> None:
-    sh(
-        "kind create cluster & "
-        "while [ ! -d .podling-kind/kind ] && kill -0 $!; do sleep 0.01; done;"
-        "kind delete cluster; wait $!"
-    )
+    at_once(sh, tmp_path, "delete cluster", "load image-archive -", "export kubeconfig")
     assert not list((tmp_path / ".podling-kind").iterdir())
     assert not yaml.safe_load((tmp_path / ".kube/config").read_text())["contexts"]
 
