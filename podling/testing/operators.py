@@ -1,6 +1,5 @@
 """Runs the operator under test as a process on this machine, with an identity of its own."""
 
-import base64
 import contextlib
 import itertools
 import re
@@ -14,6 +13,7 @@ from urllib.parse import urlencode
 from podling.aiokit import ids
 from podling.aiokit.portable import LOCALHOST
 from podling.cluster.identity.certificates import Authority, Subject
+from podling.cluster.identity.kubeconfigs import Access
 from podling.cluster.state import cluster_file
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
@@ -245,8 +245,7 @@ class Operator:
                 text = f"the ServiceAccount {namespace}/{name} does not exist: apply it first"
                 raise OperatorError(text) from None
         pair = signer.sign(Subject(self.username, ["system:masters"]))
-        certificate, key = (base64.b64encode(pem).decode() for pem in pair)
-        fields = {"client-certificate-data": certificate, "client-key-data": key}
+        fields = Access.embedded(signer.pem, *pair).user
         file, user = self._directory / "kubeconfig", {"name": self.username, "user": fields}
         return cluster._write_kubeconfig(file, cluster.default_namespace, user)
 

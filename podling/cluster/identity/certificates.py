@@ -268,6 +268,22 @@ def private_value(key: Path) -> bytes:
     return str(private.private_numbers().private_value).encode()
 
 
+def as_sec1(key: bytes) -> bytes:
+    """Return a PEM key as an `EC PRIVATE KEY`, because fabric8 takes any other for an RSA key.
+
+    Raises CredentialsError.
+    """
+    try:
+        private = serialization.load_pem_private_key(key, password=None)
+    except ValueError:
+        raise CredentialsError("the key for the kubeconfig, admin.key, is damaged") from None
+    return private.private_bytes(
+        serialization.Encoding.PEM,
+        serialization.PrivateFormat.TraditionalOpenSSL,
+        serialization.NoEncryption(),
+    )
+
+
 def key_id(request: str) -> str:
     """The subject key identifier of the key in a CSR, in hexadecimal. Raises ValueError."""
     key = x509.load_pem_x509_csr(request.encode()).public_key()

@@ -213,7 +213,8 @@ def _agent(machine: Machine | MachineEntry, *, registrar: bool) -> Subject:
 
 def administrator_access(layout: Layout, cluster: Cluster) -> kubeconfigs.Access:
     """Return the TLS fields of the administrator's kubeconfig."""
-    files = layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN)
+    key = kubeconfigs.key_file(layout.key(ADMIN))
+    files = layout.certificate("ca"), layout.certificate(ADMIN), key
     if cluster.machine is None:
         return kubeconfigs.Access.embedded(*(file.read_bytes() for file in files))
     # A machine's certificates are rotated, and running clients reload only files.

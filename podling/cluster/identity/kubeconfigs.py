@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from podling.cluster.identity import certificates
 from podling.cluster.private_files import write_private
 from podling.kube.encoding import config_files, yaml_writer
 
@@ -24,6 +25,7 @@ class Access:
     @classmethod
     def embedded(cls, authority: bytes, certificate: bytes, key: bytes) -> Self:
         """Embed the PEM data, so that the kubeconfig works wherever it is copied."""
+        key = certificates.as_sec1(key)
         user = {"client-certificate-data": _data(certificate), "client-key-data": _data(key)}
         return cls({"certificate-authority-data": _data(authority)}, user)
 
@@ -32,6 +34,18 @@ class Access:
         """Refer to files. Relative paths start at the kubeconfig's directory."""
         user = {"client-certificate": str(certificate), "client-key": str(key)}
         return cls({"certificate-authority": str(authority)}, user)
+
+
+def key_file(key: Path) -> Path:
+    """Return an up-to-date copy of a key for kubeconfigs to name.
+
+    The key itself stays in PKCS #8, which is the format that gRPC for Java expects.
+    """
+    path = key.with_suffix(".sec1.key")
+    pem = certificates.as_sec1(key.read_bytes())
+    if not path.exists() or path.read_bytes() != pem:
+        write_private(path, pem)
+    return path
 
 
 def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:

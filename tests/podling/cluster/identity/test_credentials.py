@@ -185,7 +185,7 @@ def test_the_kubeconfig_embeds_the_current_credentials_and_keeps_its_owners_chan
     assert config["users"][0]["user"] == {
         "as": "bob",
         "client-certificate-data": data(layout.certificate("admin")),
-        "client-key-data": data(layout.key("admin")),
+        "client-key-data": data(layout.key("admin.sec1")),
     }
 
 
@@ -209,3 +209,23 @@ def test_a_ca_whose_creation_was_interrupted_is_completed(layout: Layout) -> Non
     layout.certificate("ca").rename(layout.pki / "ca.crt.pending")
     assert ensure(layout) == []
     assert layout.certificate("ca").read_bytes() == certificate
+
+
+def test_a_kubeconfig_of_an_earlier_release_gets_a_key_that_fabric8_reads(layout: Layout) -> None:
+    pkcs8 = layout.key("admin").read_bytes()
+    config = yaml.safe_load(layout.kubeconfig.read_text())
+    config["users"][0]["user"]["client-key-data"] = base64.b64encode(pkcs8).decode()
+    layout.kubeconfig.write_text(yaml.safe_dump(config))
+    assert ensure(layout) == []
+    user = yaml.safe_load(layout.kubeconfig.read_text())["users"][0]["user"]
+    assert base64.b64decode(user["client-key-data"]).startswith(b"-----BEGIN EC PRIVATE KEY")
+    assert layout.key("admin").read_bytes() == pkcs8
+    assert pkcs8.startswith(b"-----BEGIN PRIVATE KEY")
+
+
+def test_the_key_file_that_kubeconfigs_name_follows_a_replaced_key(layout: Layout) -> None:
+    layout.key("admin").unlink()
+    ensure(layout)
+    copy = layout.key("admin.sec1")
+    assert copy.read_bytes().startswith(b"-----BEGIN EC PRIVATE KEY")
+    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(layout.certificate("admin"), copy)
