@@ -23,19 +23,25 @@ class ExecError(Exception):
     """
 
 
-def fetch(config: Mapping[str, Any], folder: Path) -> dict[str, str]:
+def fetch(
+    config: Mapping[str, Any], folder: Path, cluster: Mapping[str, Any] | None = None
+) -> dict[str, str]:
     """Run the plugin and return its `status`: `token`, or `clientCertificateData` and
     `clientKeyData`.
 
     `folder` is the kubeconfig's directory, against which a relative command is resolved.
+    `cluster` is what the plugin is told about the cluster.
     Credentials are not refreshed: a client that outlives them must fetch them again. Raises
     ExecError.
     """
     version, command = config.get("apiVersion"), str(config.get("command") or "")
     if version not in VERSIONS:
         raise ExecError(f"apiVersion {version!r} is not supported here")
-    program = str(folder / command) if os.sep in command else command
-    asked = {"apiVersion": version, "kind": "ExecCredential", "spec": {"interactive": False}}
+    if (mode := config.get("interactiveMode")) not in (None, "Never", "IfAvailable"):
+        raise ExecError(f"interactiveMode {mode} is not supported here")
+    spec = {"interactive": False, **({"cluster": cluster} if cluster else {})}
+    program = str(folder.absolute() / command) if os.sep in command else command
+    asked = {"apiVersion": version, "kind": "ExecCredential", "spec": spec}
     environment = {one["name"]: one["value"] for one in config.get("env") or ()}
     # Running it would report "Permission denied" if some directory on the PATH is not searchable.
     if os.sep not in program and not shutil.which(program, path=environment.get("PATH")):

@@ -25,7 +25,7 @@ import asyncio
 import errno
 import logging
 import ssl
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final, Protocol, Self, TypeVar
@@ -85,6 +85,8 @@ class HttpTransportConfig:
     """Bearer token, for authentication without a client certificate."""
     links: Links = INTACT
     """The injected faults between this client and the servers."""
+    proxy: str = field(default="", repr=False)
+    """URL of an HTTP proxy through which to connect. It may include a user and a password."""
 
 
 class _Connection(ResponseHandler):
@@ -135,9 +137,12 @@ class _Server:
         self.host = end_at(URL(endpoint).host or "", URL(endpoint).port)
         self.links = config.links
         self._server_name = config.server_name or None
+        # aiohttp would send a header of the session to the proxy too.
+        self._authorization = _authorization(config.token)
         self._connector = connector
         self._session = connector.new_session(
-            headers={"Accept-Encoding": "identity"} | _authorization(config.token),
+            headers={"Accept-Encoding": "identity"},
+            proxy=config.proxy or None,
             skip_auto_headers=("User-Agent", "Content-Type"),
             cookie_jar=aiohttp.DummyCookieJar(),
             max_field_size=65_536,  # Warnings have up to 4,096 characters of four bytes each.
@@ -157,12 +162,17 @@ class _Server:
         return await self._session.request(
             request.method,
             URL(f"{self.endpoint}{request.path}{query}", encoded=True),
-            headers=request.headers,
+            headers=self._with_token(request.headers),
             data=request.body or None,
             server_hostname=self._server_name,
             allow_redirects=False,
             timeout=aiohttp.ClientTimeout(total=None, sock_connect=connect_timeout),
         )
+
+    def _with_token(self, headers: Mapping[str, str]) -> Mapping[str, str]:
+        if not self._authorization or "authorization" in map(str.lower, headers):
+            return headers
+        return {**self._authorization, **headers}
 
     async def cross(self, source: str, destination: str) -> None:
         """Wait for a faulty link. Raises ConnectionAbortedError if the server is left first."""
@@ -469,4 +479,6 @@ def _authorization(token: str) -> dict[str, str]:
 
 
 def _text(error: BaseException) -> str:
+    if isinstance(error, aiohttp.ClientHttpProxyError):  # Its own text has the proxy's password.
+        return f"the proxy responded with status {error.status}"
     return str(error) or type(error).__name__

@@ -3,7 +3,7 @@
 The supported credentials are client certificates (inline or in files), bearer tokens, and exec
 plugins that return either. If the current context uses anything else, the error names it.
 
-Source: the page "Organizing Cluster Access Using kubeconfig Files".
+Source: client-go's `tools/clientcmd/api/v1/types.go`.
 """
 
 import base64
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from msgspec import Struct, to_builtins
+from yarl import URL
 
 from podling.aiokit import pem_files
 from podling.aiokit.tls import verifying_context
@@ -25,7 +26,17 @@ from podling.kube.encoding import config_fields, config_files
 
 T = TypeVar("T")
 
-_UNKNOWN_WAYS: Final = ("auth-provider", "username", "tokenFile")
+_UNKNOWN_WAYS: Final = (
+    "auth-provider",
+    "username",
+    "password",
+    "tokenFile",
+    "as",
+    "as-uid",
+    "as-groups",
+    "as-user-extra",
+)
+_PLUGIN_SETTINGS: Final = "client.authentication.k8s.io/exec"
 
 
 class KubeconfigError(ValueError):
@@ -51,6 +62,8 @@ class Kubeconfig:
     key: bytes = field(default=b"", repr=False)
     """The private key of the client certificate, in PEM."""
     token: str = field(default="", repr=False)
+    proxy: str = field(default="", repr=False)
+    """URL of the HTTP proxy through which the server is reached, if any."""
 
     def ssl_context(self) -> ssl.SSLContext | None:
         """Return the TLS context, or None for plain HTTP. Raises KubeconfigError for bad
@@ -103,6 +116,8 @@ def transport(
         settings = replace(settings, server_name=config.server_name)
     if config.token and not settings.token:
         settings = replace(settings, token=config.token)
+    if config.proxy and not settings.proxy:
+        settings = replace(settings, proxy=config.proxy)
     return HttpTransport(endpoints or (config.server,), config.ssl_context(), settings)
 
 
@@ -112,12 +127,15 @@ class _Context(Struct):
     namespace: str = ""
 
 
-class _Cluster(Struct, rename="kebab"):
+class _Cluster(Struct, rename="kebab", omit_defaults=True):
     server: str = ""
     tls_server_name: str = ""
     insecure_skip_tls_verify: bool = False
     certificate_authority: str = ""
     certificate_authority_data: str = ""
+    proxy_url: str = ""
+    disable_compression: bool = False  # The transport never asks for compression.
+    extensions: list[dict[str, Any]] = []
 
 
 class _Variable(Struct):
@@ -131,6 +149,8 @@ class _Exec(Struct, rename="camel"):
     args: list[str] = []
     env: list[_Variable] = []
     install_hint: str = ""
+    interactive_mode: str | None = None
+    provide_cluster_info: bool = False
 
 
 class _User(Struct, rename="kebab"):
@@ -157,9 +177,9 @@ class _Reader:
         context = self._entry(document, "context", name, _Context)
         cluster = self._entry(document, "cluster", context.cluster, _Cluster)
         user = self._entry(document, "user", context.user, _User) if context.user else _User()
-        if not cluster.server:
-            raise self._error(f"cluster {context.cluster!r} has no server")
-        fetched = self._fetch(context.user, user.exec) if user.exec else {}
+        if problem := _problem(cluster):
+            raise self._error(f"cluster {context.cluster!r} {problem}")
+        fetched = self._fetch(context.user, user.exec, cluster) if user.exec else {}
         return Kubeconfig(
             server=cluster.server.rstrip("/"),
             namespace=context.namespace or "default",
@@ -171,14 +191,25 @@ class _Reader:
             or fetched.get("clientCertificateData", "").encode(),
             key=self._data(user, "client-key") or fetched.get("clientKeyData", "").encode(),
             token=user.token or fetched.get("token", ""),
+            proxy=cluster.proxy_url,
         )
 
-    def _fetch(self, user: str, config: Mapping[str, Any]) -> Mapping[str, str]:
+    def _fetch(self, user: str, config: Mapping[str, Any], cluster: _Cluster) -> Mapping[str, str]:
         checked = config_fields.convert(config, _Exec, f"user {user!r}: exec")
+        told = self._for_plugin(cluster) if checked.provide_cluster_info else None
         try:
-            return exec_credentials.fetch(to_builtins(checked), Path(self._path).parent)
+            return exec_credentials.fetch(to_builtins(checked), Path(self._path).parent, told)
         except exec_credentials.ExecError as error:
             raise self._error(f"user {user!r}: {error}") from None
+
+    def _for_plugin(self, cluster: _Cluster) -> dict[str, Any]:
+        told: dict[str, Any] = to_builtins(cluster)
+        if any(each.get("name") == _PLUGIN_SETTINGS for each in told.pop("extensions", ())):
+            raise self._error(f"extension {_PLUGIN_SETTINGS} is not supported here")
+        told.pop("certificate-authority", None)
+        if authority := self._data(cluster, "certificate-authority"):
+            told["certificate-authority-data"] = base64.b64encode(authority).decode()
+        return told
 
     def _entry(self, document: Mapping[str, Any], noun: str, name: str, type_: type[T]) -> T:
         key = f"{noun}s"
@@ -209,6 +240,25 @@ class _Reader:
 
     def _error(self, text: str) -> KubeconfigError:
         return KubeconfigError(f"kubeconfig {self._path} {text}")
+
+
+def _problem(cluster: _Cluster) -> str:
+    if not cluster.server:
+        return "has no server"
+    has_authority = cluster.certificate_authority or cluster.certificate_authority_data
+    if cluster.insecure_skip_tls_verify and has_authority:
+        return "has both insecure-skip-tls-verify and a certificate-authority; remove one"
+    if cluster.proxy_url and not _is_http(cluster.proxy_url):
+        return "has a proxy-url other than http://HOST[:PORT], which is not supported here"
+    return ""
+
+
+def _is_http(text: str) -> bool:
+    try:
+        url = URL(text)
+        return url.scheme == "http" and bool(url.host and url.port)
+    except ValueError:
+        return False
 
 
 def _load_chain(context: ssl.SSLContext, chain: bytes) -> None:

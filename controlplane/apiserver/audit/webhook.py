@@ -107,9 +107,12 @@ class Webhook:
                 headers=headers,
                 ssl=self._tls or True,
                 server_hostname=target.server_name or None,
+                proxy=target.proxy or None,
                 allow_redirects=False,
                 timeout=aiohttp.ClientTimeout(REQUEST_SECONDS),
             ) as response:
                 return response.status, f"status {response.status}" * (response.status >= 300)
+        except aiohttp.ClientHttpProxyError as error:  # Its own text has the proxy's password.
+            return 0, f"the proxy responded with status {error.status}"
         except (aiohttp.ClientError, TimeoutError) as error:
             return 0, str(error) or "it did not respond in time"
