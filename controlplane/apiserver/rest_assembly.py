@@ -111,18 +111,17 @@ class RestAssembly:
         responses = Responses(
             dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
         )
-        version, interceptor = self.config.kubernetes, self.hooks.requests
+        version = self.config.kubernetes
+        hooks = self.hooks.requests, self.hooks.secrets
         if not version.lacking():
-            return RequestHandler(self.catalogue, *limits, verbs, responses, interceptor)
+            return RequestHandler(self.catalogue, *limits, verbs, responses, *hooks)
         from podling.controlplane.apiserver.emulation.handler import EmulatingHandler
         from podling.controlplane.apiserver.emulation.records import OlderRecords
 
         records = OlderRecords(self.catalogue, version)
         older_verbs = replace(verbs, paths=self._paths(records.catalogue, records.fields.unknown))
-        older = RequestHandler(records.catalogue, *limits, older_verbs, responses, interceptor)
-        return EmulatingHandler(
-            older, version, self.catalogue, *limits, verbs, responses, interceptor
-        )
+        older = RequestHandler(records.catalogue, *limits, older_verbs, responses, *hooks)
+        return EmulatingHandler(older, version, self.catalogue, *limits, verbs, responses, *hooks)
 
     def _paths(
         self, catalogue: Catalogue, without: Mapping[str, Collection[str]] | None = None

@@ -150,15 +150,20 @@ def explore(
     except KeyboardInterrupt:
         report.error = f"interrupted while {explorer.progress}"
     except (LauncherError, ValueError, OSError) as error:
-        report.error = str(error)
+        report.error = report.scenario.secrecy.hide(str(error))
     except Exception:  # noqa: BLE001 - Python's own status, 1, would claim findings
-        report.error = traceback.format_exc()
-    if junit:
-        junit.write_bytes(formats.as_junit(report))
+        report.error = report.scenario.secrecy.output(traceback.format_exc())
     is_json = output == "json"
-    click.echo(
-        json.dumps(formats.as_json(report), indent=2) if is_json else formats.as_text(report)
-    )
+    text = json.dumps(formats.as_json(report), indent=2) if is_json else formats.as_text(report)
+    try:
+        try:
+            if junit:
+                junit.write_bytes(formats.as_junit(report))
+        finally:
+            click.echo(text)
+    except OSError as error:
+        click.echo(f"Error: cannot write the results: {error}", err=True)
+        sys.exit(2)
     sys.exit(report.status)
 
 

@@ -19,11 +19,11 @@ from podling.preview import limits
 from podling.preview.report import Report
 from podling.preview.secrecy import Secrecy
 from podling.programs.preview import copies, sources
-from podling.testing import clock, commands, previews
+from podling.testing import clock, commands, known_secrets, previews
 
 INTERRUPTS_PODS, UNKNOWN = 1, 2
 """Exit statuses."""
-SHOWN_LINES, READ_LINES = 20, 10_000
+SHOWN_LINES = 20
 OUTPUT_MAX = 64 << 20
 SETTLE_MAX = 3600.0
 """The longest wait for an idle cluster that the API accepts, in seconds."""
@@ -71,42 +71,47 @@ def preview(
         raise click.BadParameter("must be more than 0", param_hint="--timeout")
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, _interrupt)
+    secrecy = Secrecy()
     try:
         commands.refuse_other_clusters(command)
         source = (
             sources.of_kubeconfig(from_kubeconfig) if from_kubeconfig else sources.of_layout(layout)
         )
-        report, failure = _preview(source, command, timeout)
+        secrecy.learn(source.objects)
+        report, failure = _preview(source, command, timeout, secrecy)
+        if output == "json":
+            click.echo(json.dumps(report.to_json() | {"failure": failure or None}, indent=2))
+        elif not failure or report.objects or report.pods:
+            click.echo(str(report))
     except (LauncherError, ApiError, TransportError, OSError) as error:
-        raise _Unknown(str(error)) from None
+        raise _Unknown(secrecy.command(str(error))) from None
     except Exception:  # noqa: BLE001 - Python's own status, 1, would claim a result
-        raise _Unknown(f"the preview has failed:\n{traceback.format_exc()}") from None
-    if output == "json":
-        click.echo(json.dumps(report.to_json() | {"failure": failure or None}, indent=2))
-    elif not failure or report.objects or report.pods:
-        click.echo(str(report))
+        trace = secrecy.output(traceback.format_exc())
+        raise _Unknown(f"the preview has failed:\n{trace}") from None
     if failure:
         raise _Unknown(failure)
     raise SystemExit(INTERRUPTS_PODS if report.interrupted else 0)
 
 
 def _preview(
-    source: sources.Source, command: tuple[str, ...], timeout: float
+    source: sources.Source, command: tuple[str, ...], timeout: float, secrecy: Secrecy
 ) -> tuple[Report, str]:
     """Return the report, and what went wrong with the command, if anything."""
     with copies.running(source) as copy:
+        secrecy.add(known_secrets.sent(copy.api))
         before, log = previews.read(copy.client), copy.directory / "command.log"
         with commands.Command(command, copy.environment(), log) as running:
             failure = _wait(running, timeout)
+        secrecy.add(known_secrets.sent(copy.api))
         copy.clock.wait_until_idle(min(max(timeout, clock.TIMEOUT), SETTLE_MAX))
-        after, printed = previews.read(copy.client), running.tail(READ_LINES)
+        after, printed = previews.read(copy.client), commands.ending(log)
         notes = sorted(set(copy.notes.read_text().splitlines()))
     report = Report()
-    report.fill(before, after)
+    report.fill(before, after, secrecy)
     found = limits.not_imitated(report, source.objects, before, after)
-    report.not_imitated = [*source.notes, *found, *notes]
+    report.not_imitated = secrecy.hide([*source.notes, *found, *notes])
     if failure:
-        lines = Secrecy(before, after).output(printed).splitlines()[-SHOWN_LINES:]
+        lines = secrecy.output(printed).splitlines()[-SHOWN_LINES:]
         failure = f"{command[0]} {failure}, so the preview is incomplete."
         failure = "\n  ".join([f"{failure} Its last output:", *lines]) if lines else failure
     return report, failure

@@ -42,6 +42,7 @@ class ControlTable:
             "quiet": self._quiet,
             "raft": surroundings.raft,
             "rbac": self._rbac,
+            "sent-secrets": None if surroundings.replica else self._sent_secrets,
             "snapshots": self._snapshots,
             "writers": self._writers,
             "writes": self._writes,
@@ -76,6 +77,11 @@ class ControlTable:
         from podling.controls.activity.suggestions import Suggestions
 
         return Suggestions(self._usage, self._core.access.authorizer, self._around).handle
+
+    def _sent_secrets(self) -> Control:
+        from podling.controls.sent_secrets import SentSecrets
+
+        return SentSecrets(self._core.hooks.secrets).handle
 
     def _snapshots(self) -> Control:
         if replica := self._around.replica:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Protocol
 
 from podling.explore.scenario import Step
-from podling.testing.commands import Command
+from podling.testing.commands import Command, ending
 from podling.testing.handle import ClusterFork
 
 
@@ -20,8 +20,8 @@ class Action(Protocol):
     def status(self) -> int | None:
         """0 for success, or None while it runs."""
 
-    def tail(self) -> str:
-        """Return the end of its output."""
+    def output(self) -> str:
+        """Return the end of its output, which may have the values of Secrets."""
 
     def is_busy(self) -> bool:
         """Return whether it is known to compute or to wait for a CPU."""
@@ -36,7 +36,12 @@ def begin(step: Step, cluster: ClusterFork, cwd: Path | None) -> Action:
         return _Function(step, cluster)
     log = cluster.directory / "step.log"
     log.unlink(missing_ok=True)
-    return Command(step, cluster.environment(), log, cwd)
+    return _Command(step, cluster.environment(), log, cwd)
+
+
+class _Command(Command):
+    def output(self) -> str:
+        return ending(self.log)
 
 
 class _Function:
@@ -55,7 +60,7 @@ class _Function:
             self._output = traceback.format_exc(limit=-3)
         self.status = int(bool(self._output))
 
-    def tail(self) -> str:
+    def output(self) -> str:
         return self._output.rstrip()
 
     def is_busy(self) -> bool:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
-from podling.explore import preparation, schedules, trials
+from podling.explore import hiding, preparation, schedules, trials
 from podling.explore.baseline import Baseline, Observation
 from podling.explore.confirmation import Confirmation
 from podling.explore.errors import Exited, ExploreError, Interrupted, Restless, Skipped, Stuck
@@ -81,6 +81,7 @@ class Explorer:
             for finding in report.findings:
                 if first := next(iter(finding.schedules), None):
                     finding.repeat = self._repeat(first.id, self._patience)
+            hiding.hide_secrets(report)
         return report
 
     @property

@@ -101,7 +101,8 @@ def as_junit(report: Report) -> bytes:
         time=f"{report.seconds:.1f}",
     )
     for name, _, result, reason in cases:
-        case = ElementTree.SubElement(suite, "testcase", classname="podling.explore", name=name)
+        shown = _CONTROLS.sub("?", name)
+        case = ElementTree.SubElement(suite, "testcase", classname="podling.explore", name=shown)
         if result in tags:
             text = _CONTROLS.sub("?", failures.get(name) or reason or "It was not tried.")
             ElementTree.SubElement(case, tags[result], message=text.partition("\n")[0]).text = text
@@ -147,16 +148,23 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
         "Writes": _listed(writes, indent=""),
         "Also by": _listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
-        "Repeat": finding.repeat,
+        "Repeat": _CONTROLS.sub(_for_shell, finding.repeat),
         "Full log": str(finding.log_file) if finding.log else "",
         "Timeline": str(finding.timeline),
     }
-    body = (
-        f"  {f'{title}:':10}{textwrap.indent(text, ' ' * 12).lstrip()}"
-        for title, text in sections.items()
-        if text
-    )
-    return "\n".join((headline, *body))
+    return "\n".join([headline, *(_section(*each) for each in sections.items() if each[1])])
+
+
+def _section(title: str, text: str) -> str:
+    # Spaces would become part of a step that has several lines.
+    indented = text if title == "Repeat" else textwrap.indent(text, " " * 12).lstrip()
+    return f"  {f'{title}:':10}{indented}"
+
+
+def _for_shell(control: re.Match[str]) -> str:
+    """Spell a character between single quotes so that it can be printed and pasted."""
+    octal = "".join(f"\\{byte:03o}" for byte in control[0].encode(errors="surrogateescape"))
+    return f"'\"$(printf '{octal}')\"'"
 
 
 def _headline(problem: Problem) -> str:

@@ -16,6 +16,7 @@ from podling.explore.states import Masking, Snapshot
 from podling.kube import kinds
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
+from podling.preview import secrecy
 
 SHOWN_MAX = 3
 DIGEST = "<digest "
@@ -130,6 +131,8 @@ class Journal:
         if (key.group, key.kind) == ("", "Secret"):
             with contextlib.suppress(errors.NotFound):  # A later write will tell of its deletion.
                 obj = _with_digests(source.request("GET", kinds.SECRET.path(*key[2:])))
+        elif secrecy.is_release(key.kind, obj):
+            obj = _with_digests(obj)
         return self._ignored.kept(key, fields.of(obj))
 
     def _note_aliases(self, obj: Object, *, is_new: bool) -> None:

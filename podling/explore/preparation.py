@@ -8,11 +8,12 @@ from collections.abc import Iterator
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.explore import actions
 from podling.explore.errors import ExploreError, Stuck
-from podling.explore.run import Run
-from podling.explore.scenario import Scenario, Step, name_of
+from podling.explore.run import SHOWN_LINES, Run
+from podling.explore.scenario import Scenario, Step
 from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
 from podling.kube.objects import errors
+from podling.testing import known_secrets
 from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import ADVICE
 
@@ -30,6 +31,7 @@ def prepared(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork
     if not scenario.operator or not scenario.steps:
         raise ExploreError("a scenario needs an operator and at least one step")
     with cluster.fork() as parent:
+        scenario.secrecy.add(known_secrets.read(parent.api))
         for step in scenario.setup:
             _set_up(parent, step, scenario)
         parent.clock.wait_until_idle()
@@ -40,7 +42,7 @@ def prepared(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork
 def explain(run: Run, stuck: Stuck) -> str:
     """Return the message for a run that does not work even without faults."""
     text = f"without any fault, at {run.scenario.title(run.step)}, {stuck}"
-    if log := run.operator.log():
+    if log := run.log():
         text += f"\n\nThe operator's log ends with:\n{log}"
     return "\n\n".join((text, *(hint for sign, hint in _HINTS.items() if sign in text)))
 
@@ -70,8 +72,11 @@ def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:
         with contextlib.suppress(WaitTimeout):
             Deadline(scenario.timeout).wait_for(lambda: action.status is not None, str)
         if action.status != 0:
+            output = action.output()
+            scenario.secrecy.add(known_secrets.sent(parent.api))
+            lines = scenario.secrecy.output(output).splitlines()[-SHOWN_LINES:]
             what = "fails" if action.status else f"does not end within {scenario.timeout:g} s"
-            raise ExploreError(f"the setup ({name_of(step)}) {what}\n{action.tail()}".rstrip())
+            raise ExploreError("\n".join([f"the setup ({scenario.name_of(step)}) {what}", *lines]))
     finally:
         action.kill()
 

@@ -35,7 +35,7 @@ class Finding:
 class Report:
     """Each schedule has passed, is skipped, belongs to a finding, or was not tried."""
 
-    scenario: Scenario
+    scenario: Scenario = field(repr=False)  # Its commands may have the values of Secrets.
     schedules: list[Schedule] = field(default_factory=list)
     passed: list[Schedule] = field(default_factory=list)
     skipped: dict[Schedule, str] = field(default_factory=dict)

@@ -13,12 +13,15 @@ from podling.explore.ignoring import Ignored
 from podling.explore.journal import Journal
 from podling.explore.pace import Pace
 from podling.explore.scenario import Scenario
+from podling.explore.states import Masking
+from podling.testing import commands, known_secrets
 from podling.testing.handle import ClusterHandle
 from podling.testing.operators import Operator
 from podling.ui.export_of_test import Recording
 
 CHANGES_MAX = 20_000
 RESTARTS_MAX = 3
+SHOWN_LINES = 20
 
 
 class Run:
@@ -72,7 +75,12 @@ class Run:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._cleanup.close()
+        with self._cleanup:
+            self._learn_secrets()
+
+    def log(self, lines: int = SHOWN_LINES) -> str:
+        """Return the last lines of the operator's log, without the values of Secrets."""
+        return self._shown(commands.ending(self.operator.log_file), lines)
 
     @property
     def is_step_running(self) -> bool:
@@ -137,10 +145,21 @@ class Run:
     def hanging(self) -> Stuck:
         """Return the error for a step that has had enough time."""
         if self._action:
-            return Stuck("the step does not end", self._action.tail())
+            return Stuck("the step does not end", self._shown(self._action.output()))
         wanted = "lists or watches anything (does it read $KUBECONFIG?)"
         wanted += ", or never opens its webhook port" * bool(self.scenario.webhook_port)
         return Stuck(f"the operator never {wanted}")
+
+    def _shown(self, output: str, lines: int = SHOWN_LINES) -> str:
+        self._learn_secrets()
+        return "\n".join(self.scenario.secrecy.output(output).splitlines()[-lines:])
+
+    def _learn_secrets(self) -> None:
+        secrecy = self.scenario.secrecy
+        secrecy.add(known_secrets.sent(self.cluster.api))
+        # In a difference, a UID, a time or an address within a value is masked.
+        mask = Masking(self.journal.snapshot.aliases).text
+        secrecy.add(mask(each.decode(errors="replace")).encode() for each in secrecy.values)
 
     def _begin_action(self) -> None:
         step = self.scenario.steps[self.step - 1]
@@ -172,7 +191,8 @@ class Run:
             self._begin_action()
         if self._action is None or (status := self._action.status) is None:
             return False
-        output, self.step_seconds = self._action.tail(), self.pace.elapsed
+        output = self._shown(self._action.output()) if status else ""
+        self.step_seconds = self.pace.elapsed
         self._end_action()
         earlier, self.failure = self.failure, Stuck("the step fails", output) if status else None
         if not self.failure:
@@ -201,4 +221,6 @@ class Run:
                 f"{key} changed {count} times{': ' * bool(paths)}{', '.join(paths)}"
                 for key, (count, paths) in busiest.items()
             ]
-            raise Restless("the cluster never comes to rest", "\n".join(details))
+            self._learn_secrets()
+            shown = self.scenario.secrecy.hide(details)
+            raise Restless("the cluster never comes to rest", "\n".join(shown))

@@ -1,7 +1,6 @@
 """Carries out runs side by side, and keeps the files that a finding needs from one."""
 
 import contextlib
-import shutil
 import tempfile
 import threading
 from collections.abc import Callable, Iterable, Iterator
@@ -13,9 +12,11 @@ from podling.explore.results import Finding
 from podling.explore.run import Run
 from podling.explore.scenario import Scenario
 from podling.explore.trials import Problem
+from podling.testing import commands
 from podling.testing.handle import ClusterFork
 
 LOG_LINES = 12
+LOG_BYTES = 4 << 20
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -67,10 +68,13 @@ class Runs:
 
     def finding(self, run: Run, problem: Problem, name: str) -> Finding:
         """End the operator of a run, and save its log and the timeline."""
-        log = run.operator.log(LOG_LINES)
         run.crash()  # Or else a hot loop would go on while the timeline is written.
+        log = run.log(LOG_LINES)
+        secrecy = self._scenario.secrecy
         with self._lock:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        timeline = run.record().export(self._timelines, name)
-        log_file = shutil.copyfile(run.operator.log_file, timeline.with_suffix(".log"))
+        timeline = run.record().export(self._timelines, name, secrecy.object)
+        log_file = timeline.with_suffix(".log")
+        whole = secrecy.output(commands.ending(run.operator.log_file, LOG_BYTES))
+        log_file.write_bytes(whole.encode())
         return Finding(problem, {}, log, log_file, timeline)

@@ -12,6 +12,7 @@ from podling.aiokit import durations
 from podling.explore.errors import ExploreError
 from podling.explore.ignoring import Ignored
 from podling.kube.encoding import config_files
+from podling.preview.secrecy import Secrecy
 from podling.testing.commands import CommandError, refuse_other_clusters
 from podling.testing.handle import ClusterFork
 
@@ -20,6 +21,7 @@ Step = str | Callable[[ClusterFork], object]
 
 VERSION = "1"
 PARALLEL_MAX = 64
+FILE_MAX = 1 << 20
 _DURATIONS = ("settle", "patience", "timeout", "budget")
 
 
@@ -44,6 +46,8 @@ class Scenario:
     patience: float | None = None
     timeout: float = 60.0
     budget: float = 600.0
+    secrecy: Secrecy = field(default_factory=Secrecy, init=False, repr=False, compare=False)
+    """Learns the values of Secrets from all runs of this scenario."""
 
     def __post_init__(self) -> None:
         for name in ("steps", "setup", "ignore", "only"):
@@ -60,17 +64,18 @@ class Scenario:
                 if not callable(command):
                     refuse_other_clusters(command)
             except CommandError as error:
-                raise ExploreError(str(error)) from None
+                raise ExploreError(self.secrecy.command(str(error))) from None
 
     def title(self, step: int) -> str:
         """Return how messages refer to a step. Step 0 is the start of the operator."""
-        return f"step {step} ({name_of(self.steps[step - 1])})" if step else "the operator's start"
+        if not step:
+            return "the operator's start"
+        return f"step {step} ({self.name_of(self.steps[step - 1])})"
 
-
-def name_of(step: Step) -> str:
-    return (
-        " ".join(step.split()) if isinstance(step, str) else getattr(step, "__name__", "function")
-    )
+    def name_of(self, step: Step) -> str:
+        if isinstance(step, str):
+            return " ".join(self.secrecy.command(step).split())
+        return getattr(step, "__name__", "function")
 
 
 class _File(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):
@@ -92,7 +97,11 @@ class _File(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_def
 def load(path: Path) -> Scenario:
     """Read a scenario file. Its commands run in its directory. Raises ExploreError."""
     try:
-        content = config_files.parse(path.read_bytes(), config_files.as_typed, unique=True)
+        with path.open("rb") as source:
+            text = source.read(FILE_MAX + 1)
+        if len(text) > FILE_MAX:
+            raise ExploreError(f"it is larger than {FILE_MAX >> 20} MiB")
+        content = config_files.parse(text, config_files.as_typed, unique=True)
         if isinstance(content, dict) and content.get("version", VERSION) != VERSION:
             raise ExploreError(f"the version must be {VERSION}; a later one needs a newer Podling")
         file = msgspec.structs.asdict(msgspec.convert(content, _File, strict=False))
@@ -100,5 +109,5 @@ def load(path: Path) -> Scenario:
         given: dict[str, Any] = {name: value for name, value in file.items() if value or value == 0}
         given |= {name: durations.parse_option(given[name]) for name in _DURATIONS if name in given}
         return dataclasses.replace(Scenario(cwd=path.absolute().parent), **given)
-    except (OSError, ValueError, ExploreError) as error:
+    except (OSError, ValueError, RecursionError, ExploreError) as error:
         raise ExploreError(f"{path}: {error}") from None

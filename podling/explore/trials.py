@@ -139,7 +139,7 @@ class Trial:
                     self._baseline.add_races(earlier, problem.differences)
                 what = problem.stuck.summary if problem.stuck else "the run differs"
                 is_exit = isinstance(problem.stuck, Exited)
-                log = f" (its log ends with: {self._run.operator.log(1)[:200]})" if is_exit else ""
+                log = f" (its log ends with: {self._run.log(1)[:200]})" if is_exit else ""
                 raise Skipped(f"{what} before the fault{log}", is_chance=True)
 
     def _excuse_uncreated(self, step: int) -> None:

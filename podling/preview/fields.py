@@ -26,6 +26,7 @@ class Field:
             return f"{self.path}: {_shown(self.old)} -> {_shown(self.new)}"
         patch = list(difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0))[2:]
         lines = [f"{line[0]} {_shown(line[1:])}" for line in patch if not line.startswith("@@")]
+        lines = lines or ["(only in hidden values)"]
         more = ["..."] if len(lines) > LINES_MAX else []
         return "\n  ".join([f"{self.path}:", *lines[:LINES_MAX], *more])
 

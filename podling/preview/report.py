@@ -38,8 +38,10 @@ class Report:
                 raise AttributeError(f"the report has its {name} only after the `with` block")
             return object.__getattribute__(self, name)
 
-    def fill(self, before: State, after: State) -> None:
-        secrecy = Secrecy(before, after)
+    def fill(self, before: State, after: State, secrecy: Secrecy | None = None) -> None:
+        """Compare two states. `secrecy` may know more Secrets than they have."""
+        secrecy = secrecy or Secrecy()
+        secrecy.learn(before, after)
         pods = PodChanges(before, after, secrecy)
         self.objects = list(objects.changes(before, after, secrecy))
         self.pods = list(pods)

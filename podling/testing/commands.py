@@ -53,6 +53,18 @@ def tail(log: Path, lines: int) -> str:
     return "\n".join(_COLORS.sub("", text).splitlines()[-lines:] if lines > 0 else ())
 
 
+def ending(log: Path, size: int = 4 * TAIL_BYTES) -> str:
+    """Return the whole lines in the last bytes of a log, without colors.
+
+    It is for the filter of Secrets, which would not recognize the rest of a line that was cut.
+    """
+    with contextlib.suppress(FileNotFoundError), log.open("rb") as file:
+        is_cut = file.seek(max(0, os.fstat(file.fileno()).st_size - size)) > 0
+        text = _COLORS.sub("", file.read(size).decode(errors="replace"))
+        return "...\n" + text.partition("\n")[2] if is_cut else text
+    return ""
+
+
 class Command:
     """A running command and its descendants, which end with `kill` or with this process."""
 

@@ -126,7 +126,7 @@ class ClusterHandle(ObjectHelpers):
             self.wait_until_quiet(quiet, timeout=timeout, namespace=namespace)
             self.clock.wait_until_idle(timeout)
 
-        return previews.recording(self.client, settle, namespace)
+        return previews.recording(self.client, self.api, settle, namespace)
 
     @abstractmethod
     def client(self) -> contextlib.AbstractAsyncContextManager[Client]:

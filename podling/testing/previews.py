@@ -5,9 +5,12 @@ import contextlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+from podling.cluster.clients.admin_client import AdminClient
 from podling.kube.client.client import Client
 from podling.preview import state
 from podling.preview.report import Report
+from podling.preview.secrecy import Secrecy
+from podling.testing import known_secrets
 
 Connect = Callable[[], contextlib.AbstractAsyncContextManager[Client]]
 
@@ -24,10 +27,16 @@ def read(connect: Connect, namespace: str = "") -> state.State:
 
 
 @contextlib.contextmanager
-def recording(connect: Connect, settle: Callable[[], None], namespace: str) -> Iterator[Report]:
+def recording(
+    connect: Connect, api: AdminClient, settle: Callable[[], None], namespace: str
+) -> Iterator[Report]:
     """Yield a report, and fill it when the block has ended and the cluster has settled."""
     settle()
+    secrecy = Secrecy()
+    secrecy.add(known_secrets.read(api))
     report, before = Report(), read(connect, namespace)
     yield report
     settle()
-    report.fill(before, read(connect, namespace))
+    after = read(connect, namespace)
+    secrecy.add(known_secrets.read(api))
+    report.fill(before, after, secrecy)

@@ -19,7 +19,7 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 from podling.ui import session
-from podling.ui.views.timeline.following import Follower, explained
+from podling.ui.views.timeline.following import Follower, Shown, explained
 
 PAGE: Final = Path(__file__).with_name("page")
 ENTRY: Final = PAGE / "views/timeline/exported.js"
@@ -32,14 +32,20 @@ _EXPORT: Final = re.compile(r"^export ((?:async )?(?:function|const|class) (\w+)
 
 
 async def write(
-    config: Kubeconfig, layout: Layout | None, path: Path, *, title: str, after: int = 0
+    config: Kubeconfig,
+    layout: Layout | None,
+    path: Path,
+    *,
+    title: str,
+    after: int = 0,
+    shown: Shown = dict,
 ) -> tuple[int, int]:
     """Export the writes after a revision, and return how many are in the file and were left out.
 
     Raises LauncherError or OSError.
     """
     async with session.opened(config, layout) as opened:
-        follower = Follower(opened, after)
+        follower = Follower(opened, after, shown=shown)
         clients = list(opened.replicas.values())
         await _read_writes(follower, clients)
         await asyncio.gather(*(_read_writers(follower, client) for client in clients))

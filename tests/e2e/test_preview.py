@@ -1,5 +1,6 @@
 """`podling preview` predicts a command's effect, only reads the cluster, and leaves nothing."""
 
+import itertools
 import json
 import os
 import select
@@ -248,3 +249,47 @@ def test_a_helm_upgrade_then_does_what_was_predicted(podling_cluster, preview):
             podling_cluster.kubectl("rollout", "status", name)
     assert len(happened.interrupted) == 4
     assert comparable(predicted) == comparable(json.loads(json.dumps(happened.to_json())))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("helm"), reason="`helm` is not on the PATH")
+def test_no_function_of_helm_discloses_a_value(podling_api, preview, tmp_path):
+    ways = "toJson", "quote", "squote", "toYaml", "indent 4", "b64enc", "urlquery", "js", "html"
+    lines = [
+        f"  k{number}: {{{{ .Values.a | {first} | {second} | quote }}}}"
+        for number, (first, second) in enumerate(itertools.product(ways, repeat=2))
+    ]
+    head = "apiVersion: v1\nmetadata: {name: a}\nkind:"
+    files = {
+        "Chart.yaml": "{apiVersion: v2, name: a, version: 0.1.0}",
+        "templates/secret.yaml": f"{head} Secret\ndata:\n  a: {{{{ .Values.a | b64enc }}}}",
+        "templates/map.yaml": "\n".join([f"{head} ConfigMap\ndata:", *lines]),
+        "values.yaml": json.dumps({"a": "QZJ&<'\"\\ä= " * 12}),
+    }
+    (tmp_path / "templates").mkdir()
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    subprocess.run(["helm", "install", "a", tmp_path], env=podling_api.environment(), check=True)
+
+    report = preview.report(podling_api, "helm", "upgrade", "a", tmp_path, "--set=a=QZJ\n\tQZJ\n")
+
+    fields = report["objects"][0]["fields"]
+    assert len(fields) == len(lines)
+    assert all("(hidden)" in each[side] for each in fields for side in ("old", "new"))
+    assert "QZJ" not in json.dumps(report)
+
+
+@pytest.mark.slow
+def test_secrets_that_are_not_stored_in_the_end_are_hidden_too(podling_api, preview):
+    podling_api.apply(config_map(name="look"))
+    script = """
+        kubectl create secret generic REFUSED --from-literal=a=QZJ-refused
+        kubectl create secret generic brief --from-literal=a=QZJ-deleted
+        kubectl patch secret brief --type=json -p'[{"op":"add","path":"/data/b","value":"QZJ-raw"}]'
+        kubectl delete secret brief
+        kubectl annotate configmap look a=QZJ-refused,QZJ-deleted
+        echo QZJ-raw; false
+    """
+    done = preview(podling_api, "--", "sh", "-c", script)
+    assert "(hidden),(hidden)" in done.stdout
+    assert "QZJ" not in done.stdout + done.stderr

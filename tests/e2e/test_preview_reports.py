@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from podling.kube.objects.errors import ApiError
 from tests.e2e.simulated_objects import config_map, pod, template, workload
 
 pytestmark = pytest.mark.e2e
@@ -172,3 +173,16 @@ async def test_a_namespace_reports_only_on_itself_and_only_afterwards(podling_ap
         with pytest.raises(AttributeError, match="only after the `with` block"):
             assert not report.interrupted
     assert [each.object.name for each in report.objects] == ["here"]
+
+
+@pytest.mark.slow
+def test_secrets_that_were_refused_or_are_in_another_namespace_are_hidden(podling_api):
+    path = "/api/v1/namespaces/kube-system/secrets"
+    stored = {"metadata": {"name": "far"}, "stringData": {"a": "stored-value"}}
+    podling_api.api.request("POST", path, stored)
+    podling_api.apply(config_map(name="look"))
+    with podling_api.preview(AT_ONCE, namespace="default") as report:
+        with pytest.raises(ApiError):
+            podling_api.api.request("POST", path, {"stringData": {"a": "refused-value", "b": 1}})
+        podling_api.apply(config_map(name="look") | {"data": {"a": "stored-value, refused-value"}})
+    assert report.objects[0].fields[0].new == "(hidden), (hidden)"

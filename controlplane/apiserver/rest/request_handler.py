@@ -41,7 +41,7 @@ from podling.controlplane.apiserver.rest.objects import ObjectRequest, RestObjec
 from podling.controlplane.apiserver.rest.responses import Responses
 from podling.controlplane.apiserver.storage import api_errors
 from podling.controlplane.apiserver.storage.interface import StorageError
-from podling.controlplane.apiserver.users import User
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
@@ -58,6 +58,8 @@ ABANDONED = json_response(
 #: Serves a request as if there were no interceptor.
 Serve = Callable[[ApiRequest, Body | None], Awaitable[ApiResponse]]
 Interceptor = Callable[[ApiRequest, Route, Body | None, Serve], Awaitable[ApiResponse]]
+#: Takes the body and the namespace of a request that writes a Secret, before it can be refused.
+SecretObserver = Callable[[bytes, str], None]
 
 
 class Paths(Protocol):
@@ -91,6 +93,7 @@ class RequestHandler:
         handlers: Handlers,
         responses: Responses,
         interceptor: Hook[Interceptor],
+        secrets: Hook[SecretObserver],
     ) -> None:
         self._auditor = responses.auditor
         self._catalogue = catalogue
@@ -106,6 +109,7 @@ class RequestHandler:
         self._responses = responses
         self._controls = handlers.controls
         self._interceptor = interceptor
+        self._secrets = secrets
         self._deadlines = Deadlines()
         self._verbs: dict[str, Callable[[ObjectRequest], Awaitable[ApiResponse]]] = {
             "get": objects.get,
@@ -121,7 +125,8 @@ class RequestHandler:
     async def handle(self, request: ApiRequest, body: Body | None = None) -> ApiResponse:
         """Handle one request. If the response has a stream, the caller still has to write it.
 
-        A `body` that is passed here is read only after the request is authorized.
+        A `body` that is passed here is read only after the request is authorized, unless a control
+        observes Secrets.
         """
         loop = asyncio.get_running_loop()
         began = loop.time()
@@ -130,9 +135,14 @@ class RequestHandler:
         record = self._auditor and self._auditor.begin(request, route, audit_id)
         response = ABANDONED
         try:
-            response = await self._answer(
-                request, route, began, record.received(body) if record else body
-            )
+            body = record.received(body) if record else body
+            if self._secrets.attached is not None and _writes_secret(request, route):
+                if body is not None:
+                    async with asyncio.timeout(REQUEST_SECONDS):
+                        request = replace(request, body=await body.read())
+                    body = None
+                self._secrets.attached(request.body, route.namespace)
+            response = await self._answer(request, route, began, body)
         except Exception as error:  # noqa: BLE001 - it becomes a Status
             response = error_response(_as_api_error(request, error))
         finally:
@@ -292,6 +302,11 @@ class RequestHandler:
             headers = {**response.headers, **warning_headers.encode(texts)}
             response = replace(response, headers=headers)
         return replace(response, negotiated=request.form.accepted.media_type)
+
+
+def _writes_secret(request: ApiRequest, route: Route) -> bool:
+    is_write = route.verb not in READING and AUTHENTICATED in request.user.groups
+    return is_write and (route.group, route.resource) == ("", "secrets")
 
 
 def _as_api_error(request: ApiRequest, error: Exception) -> ApiError:

@@ -1,12 +1,14 @@
 """`podling explore` on examples/buggy-operator."""
 
 import json
+import os
 import re
 import shlex
 import shutil
 import signal
 import subprocess
 import sys
+import uuid
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -107,3 +109,71 @@ def test_bad_input_has_a_message_and_the_status_2(arguments, message):
     assert done.returncode == 2
     assert message in done.stdout + done.stderr
     assert "Traceback" not in done.stderr
+
+
+def test_a_secret_that_the_setup_was_refused_is_not_shown(example):
+    secret = (
+        "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: QZJ-value, b: 1}}"
+    )
+    (example / "secret.yaml").write_text(f"---\n{secret}")
+    setup = "kubectl create secret generic db; echo QZJ-value; kubectl apply -f secret.yaml"
+    done = run(*EXPLORE, "--junit=out.xml", "--setup", setup, "--", "true")
+    assert "echo (hidden); kubectl apply -f secret.yaml) fails" in done.stdout
+    assert "QZJ" not in done.stdout + done.stderr + Path("out.xml").read_text()
+
+
+CARELESS = """
+import base64, json, sites
+
+def reconcile(site):
+    path = "/api/v1/namespaces/default/"
+    value = base64.b64decode(sites.request("GET", path + "secrets/db")["data"]["a"]).decode()
+    print("using", json.dumps(value), flush=True)
+    if not sites.request("GET", path + "configmaps?labelSelector=copy")["items"]:
+        copy = {"metadata": {"name": "copy", "labels": {"copy": ""}}, "data": {"a": value}}
+        sites.request("POST", path + "configmaps", copy)
+        sites.request("PUT", path + "configmaps/copy", copy | {"data": {"a": "done"}})
+
+sites.run(reconcile)
+"""
+
+
+@pytest.mark.timeout(600)
+def test_nothing_that_a_finding_leaves_has_the_value_of_a_secret(example):
+    (example / "careless.py").write_text(CARELESS)
+    value = f"QZJ&ä{uuid.UUID(int=1)}{'QZJ' * 100}"
+    step = (
+        f"kubectl create secret generic db --from-literal='a={value}'\nkubectl apply -f site.yaml"
+    )
+    options = ["--setup=kubectl apply -f manifests.yaml", "--step", step, "--env", f"A={value}"]
+    options += ["--settle=1s", "--patience=3s", "--only=1:crash:create:*", "-ojson"]
+    options += [
+        "--setup=kubectl create rolebinding all --clusterrole=cluster-admin "
+        "--group=system:serviceaccounts"
+    ]
+    options += ["--service-account=default/site-operator", "--timelines=out", "--junit=out.xml"]
+
+    done = run(PODLING, "explore", *options, "--", sys.executable, "careless.py")
+
+    assert done.returncode == 1, done.stdout + done.stderr
+    [finding] = json.loads(done.stdout)["findings"]
+    assert finding["differences"][0]["actual"] == "(hidden)"
+    assert "QZJ" not in done.stdout + done.stderr
+    for file in "out.xml", finding["logFile"], finding["timeline"]:
+        assert "(hidden)" in Path(file).read_text()
+        assert not re.search("QZJ(&|QZJ)", Path(file).read_text())
+
+
+def test_junit_goes_through_a_link_into_a_pipe(example):
+    os.mkfifo("pipe")
+    os.symlink("pipe", "link")
+    with open(os.open("pipe", os.O_RDONLY | os.O_NONBLOCK), "rb") as pipe:
+        run(*EXPLORE, "--junit=link", "--setup=false", "--", "true")
+        assert ElementTree.parse(pipe).getroot().get("errors") == "1"
+    assert Path("link").readlink().is_fifo()
+
+
+def test_results_that_cannot_be_written_are_not_findings(example):
+    done = run(*EXPLORE, "--junit=out", "--setup=rm out; mkdir out; false", "--", "true")
+    assert done.returncode == 2
+    assert "cannot write the results" in done.stderr

@@ -1,3 +1,5 @@
+import shlex
+import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -5,7 +7,7 @@ from podling.explore import formats
 from podling.explore.fields import Key
 from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
-from podling.explore.schedules import Fault, Schedule
+from podling.explore.schedules import Fault, Schedule, Write
 from podling.explore.states import Difference, Place
 from podling.explore.trials import Problem
 
@@ -45,3 +47,17 @@ def test_an_operators_log_stays_text_in_a_terminal_and_in_xml():
     suite = ElementTree.fromstring(formats.as_junit(report))
     assert [suite.get(each) for each in ("tests", "failures", "skipped")] == ["3", "1", "1"]
     assert "</failure>" in suite.find("*/failure").text
+
+
+def test_a_control_character_in_a_name_leaves_junit_well_formed():
+    write = Write("create", "clusterroles", "", "a\x01b", 1)
+    report = Report(Scenario("manager", ["make"]), [Schedule(1, Fault.CRASH, write)])
+    assert "a?b" in ElementTree.fromstring(formats.as_junit(report))[1].get("name")
+
+
+def test_the_printed_repeat_command_can_be_pasted():
+    step = "cat <<END\n  it's\r\x1b\x85\n\nEND\n"
+    report = report_of(Difference(at("Site"), "missing"))
+    report.findings[0].repeat = shlex.join(["printf", "%s", step])
+    pasted = formats.as_text(report).partition("Repeat:")[2].partition("Timeline:")[0]
+    assert subprocess.check_output(["sh", "-c", pasted]) == step.encode()

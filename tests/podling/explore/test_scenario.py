@@ -44,3 +44,17 @@ def test_a_bad_file_is_refused_with_its_name(tmp_path, text, message):
     (tmp_path / "scenario.yaml").write_text(text)
     with pytest.raises(ExploreError, match=f"scenario.yaml: .*{message}"):
         scenario.load(tmp_path / "scenario.yaml")
+
+
+def test_a_huge_file_is_refused(tmp_path):
+    with (tmp_path / "huge").open("wb") as file:
+        file.truncate(2 << 20)
+    with pytest.raises(ExploreError, match="larger than 1 MiB"):
+        scenario.load(tmp_path / "huge")
+
+
+@pytest.mark.parametrize("opening", ["[", '{"a":', "- ", "? "])
+def test_a_deeply_nested_file_is_refused(tmp_path, opening):
+    (tmp_path / "deep").write_text(opening * 5000)
+    with pytest.raises(ExploreError, match="not valid"):
+        scenario.load(tmp_path / "deep")

@@ -27,6 +27,12 @@ CONFIG_MAP = key_of(kinds.CONFIG_MAP, "default", "look")
         ("key: |\n    c2VjcmV0a2V5", "key: |\n    (hidden)"),
         ('patch: {"stringData":{"a":"never stored"}}\nto:', 'patch: {"stringData":(hidden)\nto:'),
         ('"{\\"data\\":{\\"a\\":\\"bmV3\\"}}"', '"{\\"data\\":(hidden)'),
+        (
+            "data:\n  a: bmV3\nkind: Secret\n---\ndata:\n  a: b",
+            "data:(hidden)\nkind: Secret\n---\ndata:\n  a: b",
+        ),
+        ('{\n  "data": {\n    "a": "bmV3"\n  }\n}', '{\n  "data":(hidden)\n  }\n}'),
+        ("map[stringData:map[a:never sent]]", "map[stringData:(hidden)"),
     ],
 )
 def test_output(printed, shown):
@@ -43,3 +49,25 @@ def test_a_helm_release_in_a_config_map_is_hidden():
     release = {"metadata": {"labels": {"owner": "helm"}}}
     [shown] = SECRECY.fields([Field("data.release", "H4sI1", "H4sI2")], CONFIG_MAP, release)
     assert (shown.old, shown.new) == ("(hidden)", "(hidden)")
+
+
+def test_keys_and_numbers_repeat_values_too():
+    secrecy = Secrecy()
+    secrecy.add([b"20261229"])
+    [shown] = secrecy.fields([Field("spec.20261229", 20261229, {"20261229": 1})], CONFIG_MAP, {})
+    assert shown == Field("spec.(hidden)", "(hidden)", {"(hidden)": 1})
+
+
+@pytest.mark.parametrize(
+    ("command", "shown"),
+    [
+        (
+            "create secret generic a --from-literal='b=c d' -n e",
+            "create secret generic a --from-literal=(hidden) -n e",
+        ),
+        ("create configmap a --from-literal=b=4711", None),
+        ("""patch cm a -p '{"data":{"b":"c"}}'""", None),
+    ],
+)
+def test_a_command_loses_its_literals_only_if_it_is_about_a_secret(command, shown):
+    assert SECRECY.command(command) == (shown or command)

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import itertools
-from collections.abc import AsyncGenerator, Mapping
+from collections.abc import AsyncGenerator, Callable, Mapping
 from typing import Final
 
 import orjson
@@ -34,6 +34,9 @@ NOT_OFFERED: Final = (
     "This API server has no trace of its writes. If an earlier release of Podling started it, "
     "restart it with `podling up`."
 )
+
+#: Returns an object as the timeline may show it.
+Shown = Callable[[Object], Object]
 
 
 async def records(client: Client, path: str, **query: object) -> AsyncGenerator[list[Object], None]:
@@ -73,7 +76,9 @@ def explained(error: Exception) -> str:
 class Follower:
     """Keeps a `History` current. All replicas have all writes, but each knows only its writers."""
 
-    def __init__(self, session: Session, after: int = 0, last: int = REVISIONS_MAX) -> None:
+    def __init__(
+        self, session: Session, after: int = 0, last: int = REVISIONS_MAX, shown: Shown = dict
+    ) -> None:
         """It begins after the revision `after`, and at most `last` revisions ago."""
         self.history = History()
         """It is replaced if the cluster turns out to be a new one."""
@@ -83,6 +88,7 @@ class Follower:
         self.is_current = False
         self._session = session
         self._last = last
+        self._shown = shown
         self._target = 0
         self._news = asyncio.Event()
 
@@ -146,7 +152,8 @@ class Follower:
                     self.history.after = record["after"]
                 self._target = record["revision"]
             case "write":
-                self.history.add_write(record)
+                states = {at: self._shown(record[at]) for at in ("old", "new") if record.get(at)}
+                self.history.add_write(record | states)
             case "progress":
                 self.revision = max(self.revision, record["revision"])
                 self.history.now = record["time"]

@@ -1,0 +1,26 @@
+"""Asks a cluster for the values that reports must hide. Raises ApiError or Unreachable."""
+
+import base64
+
+from podling.cluster.clients.admin_client import AdminClient
+from podling.kube import kinds
+from podling.kube.objects import errors, meta, secret_values
+
+
+def sent(api: AdminClient) -> list[bytes]:
+    """Return the values that clients have sent since the first call, even in vain.
+
+    Only in-memory clusters record them, and their forks go on with that.
+    """
+    try:
+        return list(map(base64.b64decode, api.control("GET", "sent-secrets")["values"]))
+    except errors.NotFound:
+        return []
+
+
+def read(api: AdminClient) -> list[bytes]:
+    """Return the values that were `sent`, and those that are stored in any namespace."""
+    values = sent(api)
+    for secret in api.request("GET", kinds.SECRET.path())["items"]:
+        values += secret_values.of(secret, meta.namespace(secret))
+    return values
