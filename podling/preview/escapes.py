@@ -11,7 +11,7 @@ ESCAPE = re.compile(
     | (?P<utf16>(?:\\u[0-9a-fA-F]{4})+)
     | (?P<code>\\U[0-9a-fA-F]{8}|\\u\{[0-9a-fA-F]{1,6}\})
     | (?P<entity>&\#?\w{1,8};)
-    | (?P<nothing>\\\n[ \t]*|\x1b\[[0-9;]*m)  # A continued line, or a color.
+    | (?P<nothing>\\\n(?:[ \t]+|\+*)|\x1b\[[0-9;]*m)  # A continued line, or a color.
     | \\.
     | ''
     """,
@@ -19,6 +19,11 @@ ESCAPE = re.compile(
 )
 _LETTERS = dict(zip("0abtnvfreN_LP", "\0\a\b\t\n\v\f\r\x1b\x85\xa0\u2028\u2029", strict=True))
 _LATIN_1 = {0xDC00 + byte: byte for byte in range(0x80, 0x100)}
+
+
+def may_be_in(text: str) -> bool:
+    """Return False for most texts without an escape, far sooner than `ESCAPE` would."""
+    return any(start in text for start in "\\%&\x1b'")
 
 
 def undo(escape: re.Match[str]) -> str:

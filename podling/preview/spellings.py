@@ -45,8 +45,9 @@ class Spellings:
                 self._short |= {text, base64.b64encode(value).decode()}
             return
         # A value may itself look escaped, and then it is decoded along with the text around it.
-        wholes = {*_layers(text), value.decode(errors="replace").strip(), *_dumps(value)}
-        lines = {line.strip() for layer in _layers(text) for line in layer.split("\n")}
+        layers = {*_layers(text), *_layers(text.encode("ascii", "backslashreplace").decode())}
+        wholes = {*layers, value.decode(errors="replace").strip(), *_dumps(value)}
+        lines = {line.strip() for layer in layers for line in layer.split("\n")} - wholes
         lines = {line for line in lines if len(_FILLER.sub("", line)) >= LENGTH_MIN}
         for each in wholes | lines:
             for form in each, _FILLER.sub("", each):
@@ -87,14 +88,15 @@ class Spellings:
 def _layers(text: str) -> Iterator[str]:
     for _ in range(LAYERS_MAX):
         yield text
-        text, count = escapes.ESCAPE.subn(escapes.undo, text)
-        if not count:
+        decoded = escapes.ESCAPE.sub(escapes.undo, text) if escapes.may_be_in(text) else text
+        if decoded == text:
             return
+        text = decoded
 
 
 def _in_layers(search: Search, depth: int, text: str) -> Iterator[Span]:
     yield from search(text)
-    if depth:
+    if depth and escapes.may_be_in(text):
         deeper = partial(_in_layers, search, depth - 1)
         yield from _rewritten(text, escapes.ESCAPE, escapes.undo, deeper)
 
@@ -124,9 +126,10 @@ def _rewritten(
 
 def _decodings(run: str) -> Iterator[str]:
     """Decode base 64 from each of four offsets, since other letters may stand before it."""
-    digits = "".join(run.split()).rstrip("=")
-    for offset in range(4):
-        rest = digits[offset:]
+    # In a URL, plus signs indent the lines.
+    joined = {"".join(run.split()), re.sub(r"\s[\s+]*", "", run)}
+    for digits, offset in itertools.product(joined, range(4)):
+        rest = digits[offset:].rstrip("=")
         yield escapes.as_text(base64.urlsafe_b64decode(rest + "A" * (-len(rest) % 4)))
 
 

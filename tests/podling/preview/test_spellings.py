@@ -60,7 +60,7 @@ def check(middle, ways):
     assert not re.search("QZJ|JZQ", shown)
 
 
-@pytest.mark.parametrize("middle", ["&<a b>'c\"", "\\n%41ä😀+", "\none\n  two and more\n"])
+@pytest.mark.parametrize("middle", ["&<a b>'c\"", "\\n%41Ã¤😀+", "\none\n  two and more\n"])
 def test_any_two_ways(middle):
     for ways in itertools.product(WAYS, repeat=2):
         check(middle, ways)
