@@ -4,13 +4,17 @@ from collections.abc import Iterator
 
 from podling.kube import kinds
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta
+from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import NO_EXECUTE
 from podling.preview.remarks import counted
 from podling.preview.report import Report
-from podling.preview.state import Key, State, controller_of, custom_kinds, of_kind
+from podling.preview.state import Key, State, controller_of, custom_kinds, key_of, of_kind
 
 _PROVISIONER = "volume.kubernetes.io/storage-provisioner"
+_JOBS = "kubernetes.io/job-controller"
+_CRITICAL = 2_000_000_000
+"""The priority from which a kubelet evicts other pods to admit one."""
 
 
 def not_imitated(report: Report, source: State, before: State, after: State) -> Iterator[str]:
@@ -26,6 +30,8 @@ def not_imitated(report: Report, source: State, before: State, after: State) -> 
     changed = {change.object for change in report.objects}
     for key in sorted(changed):
         yield from _about(key, after.get(key) or before[key], key in after, custom)
+    yield from _without_kubelets(report, before, after)
+    yield from _without_nodes(before, after)
     for key, autoscaler in of_kind(after, kinds.HORIZONTAL_POD_AUTOSCALER).items():
         target = autoscaler["spec"]["scaleTargetRef"]
         scaled = target["kind"], key.namespace, target["name"]
@@ -41,6 +47,9 @@ def _about(key: Key, obj: Object, remains: bool, custom: tuple[Kind, ...]) -> It
         yield f"No operator ran for {key}, so what it would do is missing."
     elif (owner := controller_of(obj)) and owner.is_a(*custom):
         yield f"No operator ran for {owner}, which controls {key}."
+    is_needed = key.is_a(kinds.SERVICE, kinds.SERVICE_ACCOUNT, kinds.PERSISTENT_VOLUME)
+    if key.is_a(kinds.NETWORK_POLICY) or (is_needed and not remains):
+        yield f"No container or probe ran, so pods that fail because of {key} are missing."
     if not remains:
         return
     if meta.is_deleting(obj) and (left := meta.finalizers(obj)):
@@ -50,6 +59,38 @@ def _about(key: Key, obj: Object, remains: bool, custom: tuple[Kind, ...]) -> It
         yield f"The provisioner {provisioner} did not run for {key}."
     if key.is_a(kinds.CRON_JOB):
         yield f"{key} started no Job."
+    if key.is_a(kinds.JOB) and obj["spec"].get("managedBy", _JOBS) != _JOBS:
+        yield f"{obj['spec']['managedBy']} did not run for {key}."
+    if key.is_a(kinds.DEVICE_TAINT_RULE, kinds.RESOURCE_SLICE) and NO_EXECUTE in str(obj["spec"]):
+        yield f"The pods that use the devices which {key} taints were not evicted."
+
+
+def _without_kubelets(report: Report, before: State, after: State) -> Iterator[str]:
+    interrupted = {key_of(kinds.POD, pod.namespace, pod.name): pod for pod in report.interrupted}
+    for key, pod in of_kind(after, kinds.POD).items():
+        old = before.get(key, {})
+        if meta.uid(old) != meta.uid(pod):
+            is_placed = pod_state.node_name(pod) and not conditions.of(pod, "PodScheduled")
+            if is_placed and pod["spec"].get("priority", 0) >= _CRITICAL:
+                yield f"No kubelet ran, which may evict other pods to admit the critical {key}."
+        elif key in interrupted:
+            if interrupted[key].action == "replaced" and not interrupted[key].fields:
+                yield f"The successor of {key} was not scheduled, and may preempt other pods."
+        elif _intent(old) != _intent(pod):
+            yield f"No kubelet applied the changes of {key}, which may end a container."
+
+
+def _intent(pod: Object) -> object:
+    """The generation shows even an image that was changed and changed back."""
+    return pod["spec"] | {"nodeName": ""}, pod["metadata"].get("generation")
+
+
+def _without_nodes(before: State, after: State) -> Iterator[str]:
+    for key, node in of_kind(after, kinds.NODE).items():
+        old = before.get(key, node)
+        has_lost_labels = not meta.labels(old).items() <= meta.labels(node).items()
+        if has_lost_labels or old.get("status") != node.get("status"):
+            yield f"No kubelet or node controller ran for {key}, and either may evict its pods."
 
 
 def _pods(state: State) -> set[str]:

@@ -3,18 +3,21 @@
 import re
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 
 from podling.kube import kinds, pod_templates
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.preview import endings
 from podling.preview.fields import Field, compare
 from podling.preview.secrecy import Secrecy
 from podling.preview.state import Key, State, controller_of, key_of, of_kind
 
 _ROLLING = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.DAEMON_SET)
 _TEMPLATED = (*_ROLLING, kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.JOB)
+_REPLACING = (kinds.DEPLOYMENT, kinds.STATEFUL_SET, kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER)
+"""These make up for a pod that ends, on whichever node."""
 _SIZES = re.compile(r"spec\.(replicas|ordinals|suspend|parallelism|completions)\b")
 _HASH = "pod-template-hash"
 _GENERATED = re.compile(r"controller-uid$|\[kube-api-access-|^spec\.nodeName$|/last-applied-conf")
@@ -54,7 +57,12 @@ class PodChanges:
         self._gone = [
             pod for uid, pod in old.items() if uid not in new and pod_state.is_active(pod)
         ]
-        stay = [pod for uid, pod in new.items() if uid in old and pod_state.is_active(pod)]
+        self._old = old
+        stay = [pod for uid, pod in new.items() if uid in old and pod_state.is_active(old[uid])]
+        ends = {meta.uid(pod): self._end_of(pod) for pod in stay}
+        self._ending = {uid: change for uid, change in ends.items() if change}
+        """What will happen to the pods that still exist, but have ended or are bound to, by UID."""
+        stay = [pod for pod in stay if pod_state.is_active(pod) and not ends[meta.uid(pod)]]
         outdated = [pod for pod in stay if self._is_outdated(pod)]
         self.held = [pod for pod in outdated if self.hold_on(pod)]
         """The pods that keep their earlier template, because their workload says so."""
@@ -65,22 +73,26 @@ class PodChanges:
 
     def __iter__(self) -> Iterator[PodChange]:
         gone, added = defaultdict(list), defaultdict(list)
-        for pod in *self._gone, *self.awaited:
+        for pod in *self._gone, *self.awaited, *(self._old[uid] for uid in self._ending):
             gone[workload_of(pod, self._before)].append(pod)
         for pod in self.added:
             added[workload_of(pod, self._after)].append(pod)
         awaited = set(map(meta.uid, self.awaited))
         for workload in sorted(gone.keys() | added.keys()):
             for old, new in _paired(gone[workload], added[workload]):
-                if old and (new or meta.uid(old) in awaited):
+                if old and (end := self._ending.get(meta.uid(old))):
+                    yield replace(end, action="replaced") if new else end
+                elif old and (new or meta.uid(old) in awaited):
                     yield self._replaced(workload, old, new)
                 else:
                     yield self._resized(workload, old, new)
         for pod in self.kept:
             key = key_of(kinds.POD, meta.namespace(pod), meta.name(pod))
-            found = compare(self._before[key]["spec"], pod["spec"], "spec")
-            if images := [each for each in found if each.path.endswith("].image")]:
-                yield self._change("restarted", pod, key, images)
+            if fields := list(endings.restarting_fields(self._before[key], pod)):
+                yield self._change("restarted", pod, key, fields)
+            elif endings.has_restarted(self._before[key], pod):
+                reason = "a container has ended"
+                yield PodChange("restarted", key.namespace, key.name, key, reason=reason)
 
     def hold_on(self, pod: Object) -> str:
         """Return the setting that keeps a rollout from replacing the pod, or the empty string."""
@@ -95,6 +107,17 @@ class PodChanges:
             if int(meta.name(pod).rpartition("-")[2]) - first < partition:
                 return f"spec.updateStrategy.rollingUpdate.partition is {partition}"
         return ""
+
+    def _end_of(self, pod: Object) -> PodChange | None:
+        states = self._before, self._after
+        workload = workload_of(pod, self._after)
+        if reason := endings.removal(pod, *states):
+            action = "deleted"
+        elif reason := endings.eviction(self._old[meta.uid(pod)], pod, *states):
+            action = "replaced" if workload.is_a(*_REPLACING) else "deleted"
+        else:
+            return None
+        return PodChange(action, meta.namespace(pod), meta.name(pod), workload, reason=reason)
 
     def _is_outdated(self, pod: Object) -> bool:
         """Whether the workload has changed, and now has another template than the pod."""

@@ -58,7 +58,9 @@ def of_layout(layout: Layout) -> Source:
         return of_kubeconfig(layout.kubeconfig)
     cluster = cluster_file.load(layout.cluster_file)
     settings = {name: getattr(cluster, name) for name in INHERITED}
-    return replace(_read(layout.kubeconfig), settings=settings)
+    note = "The node autoscaler did not run, and may add nodes, or remove some with their pods."
+    notes = (note,) if cluster.max_nodes else ()
+    return replace(_read(layout.kubeconfig), settings=settings, notes=notes)
 
 
 def of_kubeconfig(path: Path) -> Source:
@@ -77,7 +79,8 @@ def of_kubeconfig(path: Path) -> Source:
     network = str(ipaddress.ip_network(f"{address}/16", strict=False))
     settings = {"network": network, "timings": "upstream", "kubernetes_version": found[0]}
     note = "The copy has the default admission plugins, feature gates and scheduler profile."
-    return replace(source, settings=settings, notes=(note,))
+    others = "Only built-in controllers ran. Others, such as autoscalers, may end pods too."
+    return replace(source, settings=settings, notes=(note, others))
 
 
 def _read(path: Path) -> Source:

@@ -1,5 +1,7 @@
 """A preview names a limit of its copy only if that matters to the change."""
 
+import pytest
+
 from podling.kube import kinds
 from podling.preview import limits
 from podling.preview.report import Report
@@ -44,3 +46,26 @@ def test_a_deletion_waits_for_a_finalizer():
 def test_what_the_copy_did_before_the_command_is_told_apart():
     [note] = notes({}, {}, source=one(kinds.POD, {}))
     assert note.startswith("The cluster was not at rest: 1 pod came or went")
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "words"),
+    [
+        ({}, one(kinds.DEVICE_TAINT_RULE, {"taint": {"effect": "NoExecute"}}), "were not evicted"),
+        ({}, one(kinds.NETWORK_POLICY, {}), "No container or probe ran"),
+        ({}, one(kinds.JOB, {"managedBy": "example.com/queue"}), "example.com/queue did not run"),
+        (
+            {},
+            one(kinds.POD, {"containers": [], "nodeName": "a", "priority": 2 * 10**9}),
+            "to admit the critical",
+        ),
+        (one(kinds.NODE, {}, labels={"a": "b"}), one(kinds.NODE, {}), "may evict its pods"),
+        (
+            one(kinds.POD, {"containers": []}),
+            one(kinds.POD, {"containers": []}, generation=3),
+            "may end a container",
+        ),
+    ],
+)
+def test_what_may_end_a_pod_beyond_the_report_is_named(before, after, words):
+    assert words in notes(before, after)[-1]
