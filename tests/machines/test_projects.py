@@ -129,13 +129,14 @@ def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
     )
     machine("podling kubectl create job once --image=shop")
     wait_for(machine, "podling kubectl get pods | grep -c Running", "4")
-    machine("podling image watch shop:1 >log 2>&1 &")
+    machine("podling image watch shop:1 2>&1 | tee shop/copy >log 2>&1 &")
     wait_for(machine, "cat log", "shop: watching /mnt/shop")
 
     machine("touch shop/a.out")
     edit("exit 3", "exited with code 3")
     edit("echo fixed; exec sleep 600", "fixed")
     assert "a.out" not in machine("cat log")
+    assert "copy" not in machine("cat log")
     assert "once" not in machine("cat log")
 
     machine("mv shop elsewhere")
@@ -148,3 +149,14 @@ def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
     machine("mv elsewhere shop")
     wait_for(machine, "cat log", "late/app] fixed")
     edit("echo back; exec sleep 600", "back")
+
+
+def test_watch_leaves_alone_what_a_pod_writes_to_a_volume_in_the_project(machine):
+    machine("mkdir -p shop/data; podling image map shop --project shop -- sleep 600")
+    machine("podling image watch >log 2>&1 &")
+    wait_for(machine, "cat log", "shop: watching")
+    volumes = {"volumes": [{"name": "data", "hostPath": {"path": "/mnt/shop/data"}}]}
+    inside = start(machine, pod("db", volumes, volumeMounts=[{"name": "data", "mountPath": "/db"}]))
+    inside("touch /db/file")
+    wait_for(machine, "cat log", "not watching data, which is a writable volume")
+    assert "restarting" not in machine("cat log")

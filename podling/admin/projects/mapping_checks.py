@@ -50,7 +50,7 @@ def warnings(name: str, image: MappedImage, layout: Layout) -> Iterator[str]:
             yield f'"{command[0]}", the program of {path}, was not found'
     if problem := _unreadable(name, image):
         yield problem
-    if image.project and _lacks_namespaces(layout):
+    if image.project and lacks_namespaces(layout):
         yield (
             'at the isolation level "process", pods can change the project, and can read your '
             "credentials and the cluster directory; see: podling doctor"
@@ -178,7 +178,7 @@ def _find(program: str, image: MappedImage) -> str | None:
     return shutil.which(program, path=os.pathsep.join(_search_path(image)))
 
 
-def _lacks_namespaces(layout: Layout) -> bool:
+def lacks_namespaces(layout: Layout) -> bool:
     if not layout.cluster_file.exists():
         return False  # `podling up` will say that pods are not isolated.
     abilities = machine_limits.of_nodes(layout, cluster_file.load(layout.cluster_file))

@@ -7,21 +7,24 @@ from collections.abc import AsyncGenerator, Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-import watchfiles
-
-from podling.admin.projects import ignored_files
+from podling.admin.projects import own_output
+from podling.admin.projects.restart_loops import SECONDS, RestartLoops
+from podling.admin.projects.source_files import SourceFiles, Stamps
 from podling.cluster.images import ImageTable
 from podling.cluster.layout import Layout
 from podling.node.images.mapped_images import MappedImage
 from podling.node.runtime import project_files
 
-QUIET_MS = 25
+QUIET_SECONDS = 0.025
 """Changes are collected until there has been none for this long, since a save has several steps."""
-LONGEST_BATCH_MS = 300
-CHECK_MS = 250
-"""The interval at which the mappings and the places of their projects are checked."""
+BATCH_SECONDS = 0.3
+PAUSE_MIN = 0.1
+PAUSE_MAX = 5.0
+PAUSE_FACTOR = 10
+"""A pause lasts this many times as long as a scan, so that a large project takes no whole CPU."""
 
-Events = set[tuple[watchfiles.Change, str]]
+#: Returns the directories and files of this machine that pods can write.
+Writable = Callable[[], Collection[Path]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,11 +40,9 @@ class ProjectChanges:
 
     def __init__(self, layout: Layout, names: Collection[str], say: Callable[[str], None]) -> None:
         self._table = ImageTable(layout)
+        self._cluster = layout.root.resolve()
         self._names = names
         self._say = say
-        self._is_source = watchfiles.DefaultFilter()
-        # Each restart writes to these, which must not cause the next one.
-        self._own_files = [layout.root.resolve(), Path("/proc/self/fd/1").resolve()]
 
     def projects(self) -> dict[str, MappedImage]:
         return {
@@ -50,83 +51,124 @@ class ProjectChanges:
             if image.project and (not self._names or name in self._names)
         }
 
-    async def follow(self) -> AsyncGenerator[Change, None]:
+    async def follow(self, writable: Writable = tuple) -> AsyncGenerator[Change, None]:
         """Yield the changes for as long as the caller asks. Raises OSError and ImageError."""
         known: dict[str, object] | None = None
+        watched: dict[str, _Project] = {}
         while True:
             images = self.projects()
-            states = _states(images)
-            present = {name: image for name, image in images.items() if states[name]}
-            async with contextlib.aclosing(_events(present.values())) as batches:
-                async for events in batches:
-                    if _states(self.projects()) != states:
-                        break
-                    # The first batch, which may be empty, shows that the files are being watched.
-                    for name, image in images.items():
-                        if known is None or known.get(name, "new") != states[name]:
-                            self._announce(name, image)
-                            if known is not None and name in present:
-                                yield Change(name, "the mapping")
-                        if name in present and (edited := self._edited(image, events)):
-                            yield Change(name, edited)
-                    known = states
+            states = {name: _state(image) for name, image in images.items()}
+            for name, image in images.items():
+                if known is not None and known.get(name, "new") == states[name]:
+                    edited = states[name] and await watched[name].edited(writable)
+                    if edited and _state(image) == states[name]:
+                        yield Change(name, str(edited))
+                elif states[name]:
+                    watched[name] = _Project(name, image, self._cluster, self._say)
+                    if known is not None:
+                        yield Change(name, "the mapping")
+                else:
+                    gone = next(iter(project_files.missing(image)), image.project)
+                    self._say(f"{name}: {gone} was moved or deleted; restore it, or map it again")
+            known = states
+            watched = {name: each for name, each in watched.items() if states.get(name)}
+            cost = sum(each.scan_seconds for each in watched.values())
+            await asyncio.sleep(min(max(PAUSE_MIN, PAUSE_FACTOR * cost), PAUSE_MAX))
 
-    def _announce(self, name: str, image: MappedImage) -> None:
-        if gone := project_files.missing(image):
-            self._say(f"{name}: {gone[0]} was moved or deleted; restore it, or map it again")
-        else:
-            self._say(f"{name}: watching {image.project}")
 
-    def _edited(self, image: MappedImage, events: Events) -> str:
-        """Name the files of a project that have changed, or return an empty string."""
-        project = Path(image.project)
-        venvs = [Path(image.venv)] if project in Path(image.venv).parents else []
-        paths = set()
-        for change, text in events:
-            path = Path(text)
-            is_temporary = (watchfiles.Change.added, text) in events and not os.path.lexists(path)
-            if (
-                project in path.parents
-                and not is_temporary
-                and not any(map(path.is_relative_to, (*self._own_files, *venvs)))
-                and self._is_source(change, str(path.relative_to(project)))
-            ):
-                paths.add(path)
-        if not paths or not (edited := ignored_files.without_ignored(project, paths)):
+class _Project:
+    """Tells the edits in one project from the changes that the watch and the pods cause."""
+
+    def __init__(
+        self, name: str, image: MappedImage, cluster: Path, say: Callable[[str], None]
+    ) -> None:
+        self.scan_seconds = 0.0
+        self._name = name
+        self._root = Path(image.project)
+        self._say = say
+        self._said: set[str] = set()
+        self._files = SourceFiles(image, cluster, self._tell)
+        self._stamps = self._files.scan()
+        self._output = own_output.OwnOutput()
+        self._loops = RestartLoops()
+        self._now = asyncio.get_running_loop().time
+        self._tell(f"watching {self._root}")
+
+    async def edited(self, writable: Writable) -> str:
+        """Name the files that have changed since the last call, or return an empty string."""
+        before = self._stamps
+        await self._scan_until_quiet()
+        paths = self._loops.released(self._now())
+        if self._stamps != before:
+            changed = self._without_output(before)
+            paths |= self._without_those_of_pods(changed, before, writable())
+        if not paths:
             return ""
-        first = str(min(edited).relative_to(project))
-        return f"{first} and {len(edited) - 1} more" if len(edited) > 1 else first
+        self._loops.restarted = self._now()
+        first = _printable(self._relative(min(paths)))
+        return f"{first} and {len(paths) - 1} more" if len(paths) > 1 else first
 
-
-def _states(images: dict[str, MappedImage]) -> dict[str, object]:
-    """Return what identifies each mapping and its directories; None if one of those is missing."""
-    states: dict[str, object] = dict.fromkeys(images)
-    for name, image in images.items():
-        with contextlib.suppress(FileNotFoundError):
-            if not project_files.missing(image):
-                states[name] = (tuple(image), vars(image), os.stat(image.project).st_ino)
-    return states
-
-
-async def _events(images: Collection[MappedImage]) -> AsyncGenerator[Events, None]:
-    """Yield batches of file events, and an empty one whenever nothing has happened for a while.
-
-    Ends if a project is deleted, because a new directory in its place would not be watched.
-    """
-    projects = {image.project for image in images}
-    while not projects:
-        yield set()
-        await asyncio.sleep(CHECK_MS / 1000)
-    with contextlib.suppress(FileNotFoundError):
-        async for events in watchfiles.awatch(
-            *projects,
-            watch_filter=None,
-            step=QUIET_MS,
-            debounce=LONGEST_BATCH_MS,
-            rust_timeout=CHECK_MS,
-            yield_on_timeout=True,
-            ignore_permission_denied=True,
-        ):
-            yield events
-            if any((watchfiles.Change.deleted, project) in events for project in projects):
+    async def _scan_until_quiet(self) -> None:
+        """A change is always looked at twice, so that a short-lived file does not count."""
+        end = None
+        while True:
+            before = self._stamps
+            began = self._now()
+            self._stamps = self._files.scan()
+            self.scan_seconds = self._now() - began
+            if self._stamps == before or (end and self._now() > end):
                 return
+            end = end or self._now() + BATCH_SECONDS
+            await asyncio.sleep(QUIET_SECONDS)
+
+    def _without_output(self, before: Stamps) -> set[Path]:
+        paths = self._files.edited(before, self._stamps)
+        if paths:
+            paths -= own_output.piped_files()
+        for path in sorted(paths):
+            if self._output.is_in(path, before.get(str(path)), self._stamps.get(str(path))):
+                self._tell(f"not watching {self._relative(path)}, which gets this output")
+                paths.remove(path)
+        return paths
+
+    def _without_those_of_pods(
+        self, paths: set[Path], before: Stamps, writable: Collection[Path]
+    ) -> set[Path]:
+        for volume in writable:
+            inside = {path for path in paths if path.is_relative_to(volume)}
+            if inside and not self._root.is_relative_to(volume):
+                self._tell(f"not watching {self._relative(volume)}, which is a writable volume")
+                paths = paths - inside
+        if not any(map(self._root.is_relative_to, writable)):
+            return paths
+        # A pod may give its file another name each time, so new ones are judged together.
+        lasting = before.keys() & self._stamps.keys()
+        suspects = {path: path if str(path) in lasting else self._root for path in paths}
+        held = self._loops.held(set(suspects.values()), self._now())
+        for path in held:
+            self._tell(
+                f"warning: {self._relative(path)} keeps changing after restarts, and pods can "
+                f"write it; it causes no restart until it has rested for {SECONDS:g} s"
+            )
+        return {path for path in paths if suspects[path] not in held}
+
+    def _relative(self, path: Path) -> str:
+        return "the list of files" if path == self._root else os.path.relpath(path, self._root)
+
+    def _tell(self, text: str) -> None:
+        if text not in self._said:
+            self._said.add(text)
+            self._say(f"{self._name}: {_printable(text)}")
+
+
+def _printable(text: str) -> str:
+    """A file's name may have control characters, and bytes that are not UTF-8."""
+    return "".join(each if each.isprintable() else "?" for each in text)
+
+
+def _state(image: MappedImage) -> object:
+    """Return what identifies a mapping and its directories; None if one of those is missing."""
+    with contextlib.suppress(FileNotFoundError):
+        if not project_files.missing(image):
+            return tuple(image), vars(image), os.stat(image.project).st_ino
+    return None

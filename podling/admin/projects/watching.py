@@ -2,11 +2,13 @@
 
 import asyncio
 import contextlib
+import os
 import shutil
 import signal
 from collections.abc import Callable, Collection
+from pathlib import Path
 
-from podling.admin.projects import pod_restarts
+from podling.admin.projects import mapping_checks, pod_restarts
 from podling.admin.projects.pod_logs import PodLogs
 from podling.admin.projects.project_changes import Change, ProjectChanges
 from podling.aiokit import ids
@@ -82,6 +84,8 @@ class _Watch:
         self._store = ImageStore(layout.image_store)
         self._informers = InformerFactory(client, ids.system_rng())
         self._pods = self._informers.informer(kinds.POD)
+        self._volumes = self._informers.informer(kinds.PERSISTENT_VOLUME)
+        self._is_unconfined = mapping_checks.lacks_namespaces(layout)
         self._tasks = TaskSet("watch")
         self._logs = PodLogs(client, self._tasks, say)
         self._restarts = pod_restarts.PodRestarts(layout, client, grace_period)
@@ -89,10 +93,12 @@ class _Watch:
         """The restarts in progress, by the UID of the old pod."""
 
     async def run(self) -> None:
-        async with self._tasks, contextlib.aclosing(self._changes.follow()) as changes:
+        changes = self._changes.follow(self._writable)
+        async with self._tasks, contextlib.aclosing(changes):
             await self._informers.start()
             try:
                 await self._pods.wait_synced()
+                await self._volumes.wait_synced()
                 for pod in self._pods.objects():
                     self._follow_logs(meta.key(pod), EARLIER_LINES)
                 self._pods.subscribe(self._follow_logs, existing=False)
@@ -102,6 +108,23 @@ class _Watch:
                 # A bare pod that was just deleted must still be created again.
                 await asyncio.gather(*self._restarting.values())
                 await self._informers.stop()
+
+    def _writable(self) -> set[Path]:
+        """Return the paths of this machine that pods can write."""
+        sources = [each["spec"] for each in self._volumes.objects()]
+        for pod in self._pods.objects():
+            spec = pod["spec"]
+            written = {
+                mount["name"]
+                for container in (*spec.get("initContainers", ()), *spec["containers"])
+                for mount in container.get("volumeMounts", ())
+                if not mount.get("readOnly")
+            }
+            sources += [each for each in spec.get("volumes", ()) if each["name"] in written]
+        paths = {it[kind]["path"] for it in sources for kind in ("hostPath", "local") if kind in it}
+        if self._is_unconfined:
+            paths.add("/")
+        return {Path(os.path.realpath(path)) for path in paths}
 
     def _containers(self, pod: Object, names: Collection[str]) -> list[Object]:
         """Return the statuses of the pod's containers that run one of the named mappings."""
