@@ -9,7 +9,7 @@ import yaml
 from podling.admin.machines.administration import check_administers
 from podling.aiokit.clock import system_wall_clock
 from podling.cli.options import directory
-from podling.cluster.identity import credentials, user_kubeconfig
+from podling.cluster.identity import credentials, kubeconfigs, user_kubeconfig
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
@@ -56,6 +56,7 @@ def _default_name(layout: Layout) -> str:
 
 def _merge(layout: Layout, server: str, name: str) -> None:
     path = user_kubeconfig.search_path(layout, os.environ)[0]
+    kubeconfigs.ensure_key(layout)  # An earlier release may have started the cluster.
     is_current = user_kubeconfig.merge(layout, server, path, name)
     click.echo(f"added the context {name} to {path}")
     if not is_current:

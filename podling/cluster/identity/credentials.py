@@ -213,7 +213,7 @@ def _agent(machine: Machine | MachineEntry, *, registrar: bool) -> Subject:
 
 def administrator_access(layout: Layout, cluster: Cluster) -> kubeconfigs.Access:
     """Return the TLS fields of the administrator's kubeconfig."""
-    key = kubeconfigs.key_file(layout.key(ADMIN))
+    key = kubeconfigs.ensure_key(layout)
     files = layout.certificate("ca"), layout.certificate(ADMIN), key
     if cluster.machine is None:
         return kubeconfigs.Access.embedded(*(file.read_bytes() for file in files))

@@ -8,11 +8,13 @@ from pathlib import Path
 from typing import Any, Self
 
 from podling.cluster.identity import certificates
+from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.private_files import write_private
 from podling.kube.encoding import config_files, yaml_writer
 
 CLUSTER = "podling"
 USER = "podling-admin"
+KEY = f"{ADMIN}.sec1"
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,13 +38,13 @@ class Access:
         return cls({"certificate-authority": str(authority)}, user)
 
 
-def key_file(key: Path) -> Path:
-    """Return an up-to-date copy of a key for kubeconfigs to name.
+def ensure_key(layout: Layout) -> Path:
+    """Return an up-to-date copy of the administrator's key for kubeconfigs to name.
 
     The key itself stays in PKCS #8, which is the format that gRPC for Java expects.
     """
-    path = key.with_suffix(".sec1.key")
-    pem = certificates.as_sec1(key.read_bytes())
+    path = layout.key(KEY)
+    pem = certificates.as_sec1(layout.key(ADMIN).read_bytes())
     if not path.exists() or path.read_bytes() != pem:
         write_private(path, pem)
     return path
