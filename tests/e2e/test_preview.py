@@ -2,14 +2,12 @@
 
 import itertools
 import json
-import os
 import select
 import shutil
 import signal
 import socket
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 import pytest
@@ -18,50 +16,16 @@ import yaml
 from podling.cluster.images import ImageTable
 from podling.kube import kinds
 from podling.testing import previews
-from tests.e2e.shell import PODLING, Shell
+from tests.e2e.previewer import preview
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, workload
 from tests.waiting import eventually
+
+__all__ = ["preview"]
 
 pytestmark = pytest.mark.e2e
 
 CHART = Path(__file__).with_name("preview_chart")
 FAMILY = 'sleep 600 & (setsid sleep 600 &); touch "$0"; wait'
-
-
-class Previewer:
-    """Runs `podling preview`, and checks that no process or file of it remains."""
-
-    def __init__(self, temporary):
-        self.temporary = temporary
-
-    def start(self, cluster, *arguments):
-        return subprocess.Popen(
-            [PODLING, "preview", *map(str, arguments)],
-            env=cluster.environment() | {"TMPDIR": str(self.temporary)},
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-        )
-
-    def finish(self, process):
-        output, errors = process.communicate(timeout=150)
-        Shell(self.temporary).wait_until_gone()
-        assert not os.listdir(self.temporary)
-        return subprocess.CompletedProcess(process.args, process.returncode, output, errors)
-
-    def __call__(self, cluster, *arguments):
-        return self.finish(self.start(cluster, *arguments))
-
-    def report(self, cluster, *command):
-        done = self(cluster, "-o", "json", "--", *command)
-        assert done.returncode in (0, 1), done.stderr
-        return json.loads(done.stdout)
-
-
-@pytest.fixture
-def preview():
-    with tempfile.TemporaryDirectory() as temporary:
-        yield Previewer(Path(temporary))
 
 
 def versions(cluster):

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from tests.e2e.previewer import preview
 from tests.e2e.simulated_objects import pod, template, workload
-from tests.e2e.test_preview import preview
 
 __all__ = ["preview"]
 

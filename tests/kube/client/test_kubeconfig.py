@@ -10,24 +10,7 @@ import yaml
 from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import KubeconfigError
 from tests.kube.authority import Authority
-
-
-def document(cluster: dict[str, Any], user: dict[str, Any]) -> dict[str, Any]:
-    return {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": "here",
-        "contexts": [
-            {"name": "other", "context": {"cluster": "none"}},
-            {"name": "here", "context": {"cluster": "c", "user": "u", "namespace": "shop"}},
-        ],
-        "clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:6443/", **cluster}}],
-        "users": [{"name": "u", "user": user}],
-    }
-
-
-def parse(cluster: dict[str, Any], user: dict[str, Any], path: Path | str = "config"):  # type: ignore[no-untyped-def]
-    return kubeconfig.parse(yaml.safe_dump(document(cluster, user)).encode(), path)
+from tests.kube.client.kubeconfigs import document, parse, plugin
 
 
 def data(path: Path) -> str:
@@ -124,12 +107,6 @@ async def test_a_transport_uses_the_servers_it_is_given(tmp_path: Path) -> None:
     config = parse({"server": "http://127.0.0.1:1"}, {})
     assert kubeconfig.transport(config).endpoint == "http://127.0.0.1:1"
     assert kubeconfig.transport(config, ["http://a", "http://b"]).endpoint == "http://a"
-
-
-def plugin(script: str, **fields: Any) -> dict[str, Any]:
-    """A user who signs in by a program."""
-    version = "client.authentication.k8s.io/v1"
-    return {"exec": {"apiVersion": version, "command": "sh", "args": ["-c", script], **fields}}
 
 
 def test_a_program_hands_out_credentials() -> None:

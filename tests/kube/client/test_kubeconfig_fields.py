@@ -12,7 +12,7 @@ from podling.kube.client import kubeconfig
 from podling.kube.client.kubeconfig import KubeconfigError
 from podling.kube.client.transport import HttpRequest, TransportError
 from tests.kube.authority import Authority
-from tests.kube.client.test_kubeconfig import parse, plugin
+from tests.kube.client.kubeconfigs import parse, plugin
 
 EXTENSION = {"name": "client.authentication.k8s.io/exec", "extension": {"audience": "a"}}
 TOKEN = """echo '{"status": {"token": "t"}}'"""

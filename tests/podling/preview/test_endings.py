@@ -5,7 +5,7 @@ import pytest
 from podling.kube import kinds
 from podling.preview.report import Report
 from podling.preview.state import key_of
-from tests.podling.preview.test_limits import one
+from tests.podling.preview.states import one
 
 TAINT = {"key": "a", "effect": "NoExecute"}
 

@@ -5,12 +5,7 @@ import pytest
 from podling.kube import kinds
 from podling.preview import limits
 from podling.preview.report import Report
-from podling.preview.state import key_of
-
-
-def one(kind, spec, **metadata):
-    metadata = {"namespace": "default", "name": "web", "uid": kind.kind, **metadata}
-    return {key_of(kind, "default", "web"): {"metadata": metadata, "spec": spec}}
+from tests.podling.preview.states import one
 
 
 def notes(before, after, source=None):
