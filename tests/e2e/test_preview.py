@@ -1,14 +1,13 @@
 """`podling preview` predicts a command's effect, only reads the cluster, and leaves nothing."""
 
+import itertools
 import json
-import os
 import select
 import shutil
 import signal
 import socket
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 import pytest
@@ -17,50 +16,16 @@ import yaml
 from podling.cluster.images import ImageTable
 from podling.kube import kinds
 from podling.testing import previews
-from tests.e2e.shell import PODLING, Shell
+from tests.e2e.previewer import preview
 from tests.e2e.simulated_objects import CRD, GREETING, config_map, workload
 from tests.waiting import eventually
+
+__all__ = ["preview"]
 
 pytestmark = pytest.mark.e2e
 
 CHART = Path(__file__).with_name("preview_chart")
 FAMILY = 'sleep 600 & (setsid sleep 600 &); touch "$0"; wait'
-
-
-class Previewer:
-    """Runs `podling preview`, and checks that no process or file of it remains."""
-
-    def __init__(self, temporary):
-        self.temporary = temporary
-
-    def start(self, cluster, *arguments):
-        return subprocess.Popen(
-            [PODLING, "preview", *map(str, arguments)],
-            env=cluster.environment() | {"TMPDIR": str(self.temporary)},
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-        )
-
-    def finish(self, process):
-        output, errors = process.communicate(timeout=150)
-        Shell(self.temporary).wait_until_gone()
-        assert not os.listdir(self.temporary)
-        return subprocess.CompletedProcess(process.args, process.returncode, output, errors)
-
-    def __call__(self, cluster, *arguments):
-        return self.finish(self.start(cluster, *arguments))
-
-    def report(self, cluster, *command):
-        done = self(cluster, "-o", "json", "--", *command)
-        assert done.returncode in (0, 1), done.stderr
-        return json.loads(done.stdout)
-
-
-@pytest.fixture
-def preview():
-    with tempfile.TemporaryDirectory() as temporary:
-        yield Previewer(Path(temporary))
 
 
 def versions(cluster):
@@ -248,3 +213,47 @@ def test_a_helm_upgrade_then_does_what_was_predicted(podling_cluster, preview):
             podling_cluster.kubectl("rollout", "status", name)
     assert len(happened.interrupted) == 4
     assert comparable(predicted) == comparable(json.loads(json.dumps(happened.to_json())))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("helm"), reason="`helm` is not on the PATH")
+def test_no_function_of_helm_discloses_a_value(podling_api, preview, tmp_path):
+    ways = "toJson", "quote", "squote", "toYaml", "indent 4", "b64enc", "urlquery", "js", "html"
+    lines = [
+        f"  k{number}: {{{{ .Values.a | {first} | {second} | quote }}}}"
+        for number, (first, second) in enumerate(itertools.product(ways, repeat=2))
+    ]
+    head = "apiVersion: v1\nmetadata: {name: a}\nkind:"
+    files = {
+        "Chart.yaml": "{apiVersion: v2, name: a, version: 0.1.0}",
+        "templates/secret.yaml": f"{head} Secret\ndata:\n  a: {{{{ .Values.a | b64enc }}}}",
+        "templates/map.yaml": "\n".join([f"{head} ConfigMap\ndata:", *lines]),
+        "values.yaml": json.dumps({"a": "QZJ&<'\"\\ä= " * 12}),
+    }
+    (tmp_path / "templates").mkdir()
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    subprocess.run(["helm", "install", "a", tmp_path], env=podling_api.environment(), check=True)
+
+    report = preview.report(podling_api, "helm", "upgrade", "a", tmp_path, "--set=a=QZJ\n\tQZJ\n")
+
+    fields = report["objects"][0]["fields"]
+    assert len(fields) == len(lines)
+    assert all("(hidden)" in each[side] for each in fields for side in ("old", "new"))
+    assert "QZJ" not in json.dumps(report)
+
+
+@pytest.mark.slow
+def test_secrets_that_are_not_stored_in_the_end_are_hidden_too(podling_api, preview):
+    podling_api.apply(config_map(name="look"))
+    script = """
+        kubectl create secret generic REFUSED --from-literal=a=QZJ-refused
+        kubectl create secret generic brief --from-literal=a=QZJ-deleted
+        kubectl patch secret brief --type=json -p'[{"op":"add","path":"/data/b","value":"QZJ-raw"}]'
+        kubectl delete secret brief
+        kubectl annotate configmap look a=QZJ-refused,QZJ-deleted
+        echo QZJ-raw; false
+    """
+    done = preview(podling_api, "--", "sh", "-c", script)
+    assert "(hidden),(hidden)" in done.stdout
+    assert "QZJ" not in done.stdout + done.stderr
