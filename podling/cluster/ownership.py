@@ -39,6 +39,8 @@ def is_cluster(root: Path) -> bool:
         return True
     if re.match(rb'{"version": \d+, "uids": \[\[.*"gids": \[\[', _head(root / "user-ids.json")):
         return True  # It stays for as long as files of its IDs do.
+    if _is_empty_file(root / "restoring") and all((root / name).is_dir() for name in FOLDERS):
+        return True  # A power cut has interrupted a restore, whose mark alone is flushed.
     # A user may have copied one of these to a project.
     signs = (
         _has_own_settings(root),
@@ -88,7 +90,7 @@ def _is_leftover(root: Path, path: Path) -> bool:
         case ("cluster.yaml",):
             return _has_own_settings(root)
         case ("kubeconfig",):  # Scripts create it in advance, to set its mode.
-            return path.is_file() and not path.lstat().st_size
+            return _is_empty_file(path)
         case ("images", _):  # `podling runtime` fills the store without a cluster.
             return (root / "images/.fetching").exists()
         case ("data", "volumes") if path.is_dir():  # from `down --purge --keep-volumes`
@@ -112,6 +114,10 @@ def _has_own_authority(root: Path) -> bool:
         encoded = _head(root / "pki/ca.crt").split(b"-----")[2]
         return b"podling-ca" in binascii.a2b_base64(encoded)
     return False
+
+
+def _is_empty_file(path: Path) -> bool:
+    return path.is_file() and not path.lstat().st_size
 
 
 def _head(path: Path) -> bytes:
