@@ -4,7 +4,7 @@ CI runs the first tier as an ordinary user, and this one as root, in at most 25 
 every test that the last run of the first tier skipped, those of `AGAIN_AS_ROOT`, and `CHOSEN`.
 
 An entry there is a file, for all its slow tests, or a file with the beginning of a test's name.
-They run in this order: the longest first, and those with the shortest deadlines after the busy
+Files run in this order: the longest first, and those with the shortest deadlines after the busy
 minutes of the conformance suite. A test joins only if it is steady on a busy machine.
 """
 
@@ -51,6 +51,7 @@ machines/test_projects.py::credentials_and_the_cluster_stay_hidden_if_the_projec
 machines/test_projects.py::the_keys_of_other_clusters_are_hidden_wherever_they_are[1235]
 podling/cluster/user_ids/test_subordinate_ids.py
 podling/launcher/forking/test_warm_server.py::no_module_keeps
+podling/admin/projects/test_project_changes.py::a_pipeline_is_followed_to_its_files
 machines/test_rootless_network.py::the_user_reaches_workloads
 machines/test_images_and_stand_ins.py::an_existing_cluster_keeps
 machines/test_images_and_stand_ins.py::without_namespaces
@@ -63,6 +64,7 @@ macos/test_commands.py::simulations
 macos/test_commands.py::kind_creates_nothing
 macos/test_fixtures.py
 e2e/test_kind.py
+machines/test_subnets.py::traffic_and_policies_work_in_the_subnets[0]
 e2e/test_kubernetes_version.py
 machines/test_kubernetes_version.py
 machines/test_action.py::later_steps
@@ -81,14 +83,18 @@ faults/test_full_disk.py
 faults/test_partitions.py::cuts_of_one_direction
 e2e/test_store_membership.py::members_join_and_leave_while_others_write
 e2e/test_store_tls.py::members_and_clients_show_certificates
+controlplane/store/etcd/test_rpc_lease.py
 e2e/test_replica_failure.py::everything_killed_at_once
 
 # The explorer, previews, lagging watches, and the guard of the developer's cluster
 podling/explore/test_command.py::without_it_the_other_two_bugs_are_found
 podling/explore/test_command.py::an_interruption_leaves_no_process
+podling/explore/test_command.py::nothing_that_a_finding_leaves_has_the_value_of_a_secret
 podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted
 e2e/test_preview.py::the_copy_connects_to_nothing
+e2e/test_preview.py::secrets_that_are_not_stored_in_the_end_are_hidden_too
+e2e/test_preview_endings.py::it_interrupts[node]
 e2e/test_default_cluster.py::no_library_reaches
 e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 
@@ -99,6 +105,8 @@ docs/test_guides.py::learning
 
 # The API server on a real cluster
 e2e/test_aggregation.py::workers_follow_the_length_of_their_queue
+e2e/test_grpc_watch.py
+controlplane/apiserver/frontends/grpc/test_server.py::a_client_may_ping_every_second
 e2e/test_sign_in.py::the_cluster_keeps_its_users
 e2e/test_secrets.py::a_cluster_without_its_key_runs_on_and_recovers
 e2e/test_api_faults.py::three_replicas_obey_and_count_together
@@ -166,4 +174,8 @@ class SecondTier:
             if not found:
                 raise pytest.UsageError(f"no slow test matches {entry} in tests/second_tier.py")
             chosen += found
-        items[:] = chosen + [item for item in fast if item.nodeid.startswith(self._again)]
+        chosen += [item for item in fast if item.nodeid.startswith(self._again)]
+        # The tests of a file keep their order, because the last may use up a shared cluster.
+        files = list(dict.fromkeys(item.path for item in chosen))
+        kept = set(chosen)
+        items[:] = sorted(filter(kept.__contains__, items), key=lambda item: files.index(item.path))
