@@ -55,3 +55,12 @@ def test_the_runtime_takes_no_file_for_its_socket(podling, tmp_path):
     said = Shell(tmp_path / "r")("runtime", "--listen", f"unix://{tmp_path}/notes", fails=True)
     assert (tmp_path / "notes").read_text() == "mine"
     assert "is not a socket" in said
+
+
+def test_the_kubeconfig_of_the_cluster_stays_a_link_when_it_is_repaired(podling, tmp_path):
+    link = Layout(podling.root).kubeconfig
+    link.unlink()
+    link.symlink_to(tmp_path / "config")
+    podling("up")
+    assert link.is_symlink()
+    assert "client-key" in (tmp_path / "config").read_text()

@@ -2,11 +2,13 @@
 
 import base64
 import copy
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from podling.aiokit import output_files
 from podling.cluster.identity import certificates
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.private_files import write_private
@@ -69,7 +71,7 @@ def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
 
 def write(path: Path, server: str, access: Access) -> None:
     """Write a new kubeconfig that only its owner can read."""
-    write_private(path, yaml_writer.dumps(content({CLUSTER: server}, access)))
+    _save(path, content({CLUSTER: server}, access))
 
 
 def update(path: Path, access: Access) -> bool:
@@ -87,8 +89,17 @@ def update(path: Path, access: Access) -> bool:
     except (OSError, config_files.FileError, LookupError, TypeError, AttributeError):
         return False
     if wanted != found:
-        write_private(path, yaml_writer.dumps(wanted))
+        _save(path, wanted)
     return True
+
+
+def _save(path: Path, config: object) -> None:
+    text = yaml_writer.dumps(config)
+    if not os.path.lexists(path):
+        write_private(path, text)  # A flush would slow every new cluster.
+        return
+    with output_files.writing(path) as file:
+        file.write(text)
 
 
 def _replace(config: Any, section: str, name: str, fields: Mapping[str, str]) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 
 from podling.aiokit import output_files, user_paths
 from podling.cluster.errors import LauncherError
-from podling.cluster.identity.kubeconfigs import Access
+from podling.cluster.identity.kubeconfigs import KEY, Access
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.waiting import wait_for
 from podling.kube.encoding import config_files, yaml_writer
@@ -35,7 +35,7 @@ def merge(layout: Layout, server: str, path: Path, name: str) -> bool:
 
     It becomes current only if no other context is. Raises LauncherError.
     """
-    access = Access.files(layout.certificate("ca"), layout.certificate(ADMIN), layout.key(ADMIN))
+    access = Access.files(layout.certificate("ca"), layout.certificate(ADMIN), layout.key(KEY))
     entries = {
         "cluster": {"server": server, **access.cluster},
         "user": dict(access.user),
@@ -105,7 +105,7 @@ def _own_names(layout: Layout, config: dict[str, Any]) -> dict[str, list[str]]:
         return [e["name"] for e in _entries(config, section) if e[section].get(key) in values]
 
     clusters = having("cluster", "certificate-authority", [str(layout.certificate("ca"))])
-    users = having("user", "client-key", [str(layout.key(ADMIN))])
+    users = having("user", "client-key", [str(layout.key(KEY)), str(layout.key(ADMIN))])
     marked = having("cluster", "extensions", [_mark(layout)])
     clusters, users = clusters + marked, users + marked
     return {"cluster": clusters, "user": users, "context": having("context", "cluster", clusters)}
