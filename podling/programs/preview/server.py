@@ -46,6 +46,9 @@ async def serve(
     server.core.hooks.webhooks.attach(partial(stand_ins.respond, server.core, note))
     server.clock.move_to(source.clock_offset)
     await _load(server, source.objects)
+    services = of_kind(source.objects, kinds.SERVICE).values()
+    node_ports = NodePorts(server.core.storage, server.rng, api.core.node_ports)
+    await node_ports.add(set().union(*map(ports_of, services)))
     kubelets = stand_ins.Kubelets(server.core, source.objects, server.rng, note)
     return await server.run([kubelets, *whole.components])
 
@@ -94,5 +97,3 @@ async def _load(server: MemoryServer, source: State) -> None:
     for key, obj in source.items():
         stored = (by_name[key.group, key.kind] + meta.key(obj)).encode()
         await core.storage.put(stored, encoded.dump(obj), expected_revision=0)
-    services = of_kind(source, kinds.SERVICE).values()
-    await NodePorts(core.storage, server.rng).add(set().union(*map(ports_of, services)))

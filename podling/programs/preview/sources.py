@@ -23,6 +23,9 @@ from podling.preview import state
 
 INHERITED = (
     "network",
+    "service_subnet",
+    "service_node_port_range",
+    "kind_add_ons",
     "timings",
     "controllers",
     "scheduler_config",
