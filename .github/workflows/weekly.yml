@@ -57,4 +57,9 @@ jobs:
         with:
           go-version: "1.26"
           cache: false # Root builds the programs, in a cache of its own.
-      - run: sudo env "PATH=$PATH" scripts/test-foreign ${{ matrix.suite }}
+      - if: matrix.suite == 'clients'
+        uses: actions/setup-node@v6
+        with:
+          node-version: "24"
+      # The runner has Maven, JDK 17 and Rust, whose toolchain root would not find by itself.
+      - run: sudo env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" scripts/test-foreign ${{ matrix.suite }}
