@@ -19,6 +19,9 @@ _LOAD_WORD, _AND, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x54, 0x15, 0x06
 _LOAD_BYTE = 0x30
 _KEEP, _DROP = 0xFFFFFFFF, 0
 _Step = tuple[int, int, int, int]
+_SO_ATTACH_REUSEPORT_CBPF = 51
+_MULTIPLY, _SHIFT_RIGHT, _MODULO = 0x24, 0x74, 0x94
+_GOLDEN_RATIO = 0x9E3779B1
 _IP_HEADER = 0xFFF00000
 _SOURCE_ADDRESS = _IP_HEADER + 12
 """Socket filter offset of the IPv4 source address: SKF_NET_OFF (linux/filter.h) plus 12."""
@@ -100,13 +103,50 @@ def _by_source(sources: Sequence[IPv4Network], inside: int, outside: int) -> lis
     return [*steps, (_RETURN, 0, 0, outside)]
 
 
-def _set_filter(own: socket.socket, steps: Sequence[_Step]) -> bool:
+def steer(
+    member: socket.socket, by_source: Sequence[tuple[IPv4Network, int]], others: Sequence[int]
+) -> None:
+    """Choose which socket of an SO_REUSEPORT group gets each client. Raises OSError.
+
+    Sockets are numbered from 0 in the order in which they began to listen. A client that is in no
+    network of `by_source` gets one of `others`, and always the same for the same source port.
+    """
+    steps = []
+    for network, number in by_source:
+        steps += _by_source([network], number, 0)[:-1]
+    ports = _IP_HEADER + (20 if member.family == socket.AF_INET else 40)
+    steps += [
+        (_LOAD_WORD, 0, 0, ports),
+        (_SHIFT_RIGHT, 0, 0, 16),
+        (_MULTIPLY, 0, 0, _GOLDEN_RATIO),  # Linux gives clients only even ports.
+        (_SHIFT_RIGHT, 0, 0, 16),
+        (_MODULO, 0, 0, len(others)),
+    ]
+    for remainder, number in enumerate(others):
+        steps += [(_JUMP_IF_EQUAL, 0, 1, remainder), (_RETURN, 0, 0, number)]
+    member.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    _attach(member, _SO_ATTACH_REUSEPORT_CBPF, [*steps, (_RETURN, 0, 0, others[0])])
+
+
+def can_steer() -> bool:
+    """Return whether `steer` works. gVisor accepts every program, even none, and runs none."""
+    with socket.socket() as trial, contextlib.suppress(OSError):
+        steer(trial, (), [0])
+        try:
+            _attach(trial, _SO_ATTACH_REUSEPORT_CBPF, [])
+        except OSError:
+            return True
+    return False
+
+
+def _attach(own: socket.socket, option: int, steps: Sequence[_Step]) -> None:
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in steps))
-    program = struct.pack("HP", len(steps), ctypes.addressof(code))
+    own.setsockopt(socket.SOL_SOCKET, option, struct.pack("HP", len(steps), ctypes.addressof(code)))
+
+
+def _set_filter(own: socket.socket, steps: Sequence[_Step]) -> bool:
     try:
-        own.setsockopt(
-            socket.SOL_SOCKET, _SO_ATTACH_FILTER if steps else _SO_DETACH_FILTER, program
-        )
+        _attach(own, _SO_ATTACH_FILTER if steps else _SO_DETACH_FILTER, steps)
     except OSError:
         return False
     return True

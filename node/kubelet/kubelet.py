@@ -442,6 +442,7 @@ class Kubelet:
             duration=self._config.lease_duration,
             interval=self._config.lease_renew_interval,
             offset=self._config.lease_renew_offset,
+            on_result=self._parts.on_heartbeat,
         )
 
     def _node_status(self) -> NodeStatus:

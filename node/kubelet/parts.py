@@ -39,6 +39,8 @@ class KubeletParts:
     mount. Without one, those watches take turns on a few connections of the main client."""
     traffic: Callable[[float], object] | None = None
     """Given the event loop's time, returns what the node's API serves as `/traffic`."""
+    on_heartbeat: Callable[[bool], None] = lambda _: None
+    """Is told whether each attempt to renew the node's Lease has succeeded."""
     messages: type[TerminationMessages] = TerminationMessages
 
 

@@ -88,7 +88,7 @@ class LoopbackNetwork:
         self.node_address = node_address
         self._pool = AddressPool()
         self.host_ports = HostPorts(node_address, self.source_socket)
-        self.on_range: Callable[[], None] = lambda: None
+        self.range_watchers: list[Callable[[], None]] = []
         """Called whenever the node's pod CIDR has been set."""
         self.configure(cidrs)
 
@@ -108,7 +108,8 @@ class LoopbackNetwork:
     def configure(self, cidrs: Sequence[str]) -> None:
         if cidrs and cidrs[0]:
             self._use_range(parse_range(cidrs[0], self._within))
-            self.on_range()
+            for watcher in self.range_watchers:
+                watcher()
 
     async def restore(
         self, sandbox_id: str, held: Sequence[str], ports: Sequence[HostPort]

@@ -394,7 +394,13 @@ class LocalCluster:
         return True
 
     def _stop_orphans(self, cluster: Cluster) -> None:
-        """Stop the processes that a new fork server could not adopt, for lack of pidfds."""
+        """Stop the processes that a new fork server could not adopt.
+
+        Without pidfds that is all of them. The agents of nodes that share a machine are always
+        among them, because only their fork server knew the order of their sockets.
+        """
+        if cluster.machine is None:
+            self.stop([node.name for node in cluster.nodes if self.pid(node.name)])
         orphans = [] if pidfds.are_supported() else list(filter(self.pid, cluster.process_names))
         if orphans and cluster.in_memory:
             raise ClusterError(

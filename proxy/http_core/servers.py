@@ -59,6 +59,11 @@ class Servers:
         if self._sweeping is None:
             self._sweeping = self._tasks.keep(self._sweep, name="sweep")
 
+    def drain(self) -> None:
+        """Have every client open a new connection for its next request."""
+        for connection in list(self.connections):
+            connection.drain()
+
     async def close(self) -> None:
         """End all connections and requests. Close the ports before calling this."""
         for connection in list(self.connections):

@@ -25,6 +25,8 @@ class NodeContext:
     rng: Random
     on_death: OnDeath | None = None
     traffic: TrafficCounts = field(default_factory=TrafficCounts)
+    on_lost_contact: list[Callable[[], None]] = field(default_factory=list)
+    """Are called when the node has lost the API, and new clients go to nodes that have not."""
 
     def referents(self, changed: Callable[[], None]) -> Referents:
         return Referents(self.watches, self.rng, changed)

@@ -68,6 +68,7 @@ class NodeProxy:
         self.forwarding.observers.append(self.metrics.observe)
         counting.count(self.forwarding, context.traffic)
         self._servers = Servers(self.forwarding)
+        context.on_lost_contact.append(self._servers.drain)
         self._published: dict[str, Mapping[Frontend, Published]] = {}
         self._ports: dict[Frontend, tuple[Port, Frontend]] = {}
         """Each open port, with the address at which it really listens."""

@@ -42,6 +42,9 @@ class ProxySockets(Protocol):
     async def release(self, frontend: Frontend) -> None:
         """Report that this proxy has closed its socket for the frontend."""
 
+    async def keep_internal(self, frontends: Collection[Frontend]) -> None:
+        """Name all frontends at which this proxy has no endpoints for external clients."""
+
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         """Return a socket whose connections `endpoint` sees as coming from `client`; None if
         impossible.
@@ -109,6 +112,7 @@ class Listeners:
         for frontend, route in table.items():
             if route.problem:
                 self._report(frontend, route, "AddressRefused", route.problem)
+        await self._sockets.keep_internal([at for at, route in wanted.items() if route.only_for])
         for frontend, listener in list(self._open.items()):
             if frontend in wanted:
                 listener.reroute(wanted[frontend])

@@ -42,7 +42,7 @@ class ProxyNode(NamedTuple):
     address: str
     """The address on which the node's node ports listen."""
     own_machine: bool = False
-    """Whether the node has its own machine. If not, any proxy may accept any node's connections."""
+    """Whether the node has its own machine. If not, it shares clients outside pods with others."""
     reserved_ports: tuple[int, ...] = ()
     """The ports at `address` that Podling's own servers use."""
     reserved_networks: tuple[Network, ...] = ()
@@ -264,7 +264,7 @@ def by_service(slices: Iterable[list[PortEndpoints]]) -> Slices:
 
 def needs_nodes(services: Iterable[Service], slices: Slices, node: ProxyNode) -> bool:
     """Whether `build` needs the locations of the nodes."""
-    if not node.own_machine and any(service.internally_local for service in services):
+    if not node.own_machine and any(each.internally_local or each.local for each in services):
         return True
     return any(port.hints for ports in slices.values() for port in ports)
 
@@ -330,6 +330,7 @@ class _Routes:
         self._service = service
         self._node = node
         self._nodes = nodes
+        self._location = nodes.get(node.name, Location())
         behind = [found for found in slices.get(service.key, ()) if found.port == port.name]
         self._ready = {one: where for found in behind for one, where in found.ready.items()}
         self._draining = {one: where for found in behind for one, where in found.draining.items()}
@@ -360,15 +361,16 @@ class _Routes:
         if not self._service.local:
             return self._by_node(self._near) if shared and self._hints else self._near(node.name)
         local = replace(self._on(node.name), local=True)
-        if shared and not node.own_machine:
-            # The nodes with endpoints accept from one socket, so every client reaches them all.
-            return local
         # The machine connects to one of its own addresses from that same address, or from
         # localhost.
         itself = map(ip_network, dict.fromkeys((node.address, frontend.address, "127.0.0.1")))
+        internal = (*node.reserved_networks, *itself)
+        if shared and not node.own_machine:
+            # The machine stands for a load balancer, whose clients go to the nodes with endpoints.
+            internal = (ip_network(node.address), *self._location.networks)
         near = self._near(node.name)
         by_client = (
-            *((inside, near) for inside in (*node.reserved_networks, *itself)),
+            *((inside, near) for inside in internal),
             *((outside, local) for outside in ANYWHERE),
         )
         return replace(self._all, local=True, by_client=by_client)
@@ -376,7 +378,7 @@ class _Routes:
     def _by_node(self, route_of: Callable[[str], Route]) -> Route:
         """Return a route that gives each client the route of its node.
 
-        Nodes that share a machine accept from one socket, so only the client's address tells its
+        On a shared machine a node also gets other clients, so the client's address tells its
         node. A client of no node reaches all endpoints.
         """
         if self._node.own_machine:

@@ -34,6 +34,7 @@ class NodeLease:
         duration: float,
         interval: float,
         offset: float,
+        on_result: Callable[[bool], None] = lambda _: None,
     ) -> None:
         """`duration`, `interval` and `offset` are the Lease's length, renewal period and phase, in
         seconds.
@@ -44,6 +45,7 @@ class NodeLease:
         self._duration = duration
         self._interval = interval
         self._offset = offset
+        self._on_result = on_result
         self._lease: Object | None = None
         self._tasks = TaskSet("node-lease")
 
@@ -65,6 +67,7 @@ class NodeLease:
                 why = str(error) or "no API server answered in time"
                 log.warning("cannot renew the lease of node %s: %s", self._node_name, why)
                 self._lease = None
+            self._on_result(self._lease is not None)
             now = loop.time() - self._offset
             await asyncio.sleep(next_beat(now, self._interval) - now)
 

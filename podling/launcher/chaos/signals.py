@@ -1,5 +1,6 @@
 """Kills, pauses, resumes and starts the processes of a target."""
 
+import contextlib
 import os
 import signal
 from collections.abc import Callable, Collection, Iterable
@@ -32,6 +33,7 @@ class Signals:
         """Send SIGKILL, and wait until the processes are dead. A node's pods die with it."""
         self._signal(hit, signal.SIGKILL)
         wait_for(lambda: not self.runs(hit), DEAD_SECONDS, lambda: f"{hit.description} to die")
+        self._steer_clients(hit)
         if hit.node and not hit.containers:
             try:
                 leftovers.kill_leftovers(self._layout.shim_state(hit.node))
@@ -46,6 +48,7 @@ class Signals:
             DEAD_SECONDS,
             lambda: f"{hit.description} to stop",
         )
+        self._steer_clients(hit)
         return pids
 
     def resume(self, hit: Target) -> bool:
@@ -67,6 +70,12 @@ class Signals:
                 except ForkServerError:
                     if self._launcher.pid(name) is None:  # Else somebody was quicker.
                         raise
+
+    def _steer_clients(self, hit: Target) -> None:
+        """The fork server notices a lost node by itself, but perhaps not before the next client."""
+        if hit.node and not hit.containers:
+            with contextlib.suppress(ForkServerError):
+                ForkClient(self._layout).check_nodes()
 
     def _signal(self, hit: Target, number: signal.Signals) -> list[int]:
         """Signal the target, and return the pids that were reached."""

@@ -35,24 +35,17 @@ class ForkClient:
 
     def start(self, name: str) -> int:
         """Have the `ForkServer` fork the process of that name, and return its PID."""
-        answer, _ = self._request({"op": "start", "name": name})
+        answer = self._request({"op": "start", "name": name})
         return int(answer["pid"])
 
     def ensure_credentials(self) -> list[str]:
         """Have missing certificates and keys written, and return messages for the user."""
-        answer, _ = self._request({"op": "credentials"})
+        answer = self._request({"op": "credentials"})
         return list(answer["messages"])
 
-    def listen(self, address: str, port: int) -> socket.socket:
-        """Get the TCP listener of a Service address, which all processes that request it share."""
-        _, descriptors = self._request({"op": "listen", "address": address, "port": port})
-        if not descriptors:
-            raise ForkServerError(f"no listener for {address}:{port} came with the answer")
-        return socket.socket(fileno=descriptors[0])
-
-    def release(self, address: str, port: int) -> None:
-        """Give up the listener of a Service address that this process no longer serves."""
-        self._request({"op": "release", "address": address, "port": port})
+    def check_nodes(self) -> None:
+        """Return once new clients of Services avoid the nodes that are paused or dead by now."""
+        self._request({"op": "check-nodes"}, PING_TIMEOUT)
 
     def keep_warm(self, address: str) -> None:
         """Have a warm server started at `address`, so that this user's next cluster starts
@@ -72,7 +65,7 @@ class ForkClient:
 
     def restarting(self) -> list[str]:
         """The processes that have crashed and will be started again."""
-        answer, _ = self._request({"op": "ping"}, PING_TIMEOUT)
+        answer = self._request({"op": "ping"}, PING_TIMEOUT)
         return list(answer.get("restarting", ()))
 
     def answers(self) -> bool:
@@ -83,9 +76,7 @@ class ForkClient:
             return False
         return True
 
-    def _request(
-        self, request: dict[str, Any], timeout: float = TIMEOUT
-    ) -> tuple[dict[str, Any], list[int]]:
+    def _request(self, request: dict[str, Any], timeout: float = TIMEOUT) -> dict[str, Any]:
         if request["op"] != "ping":  # Every version must be able to find any other.
             request = request | {"protocol": PROTOCOL}
         try:
@@ -93,7 +84,7 @@ class ForkClient:
                 connection.settimeout(timeout)
                 connection.connect(path)
                 connection.sendall(json.dumps(request).encode() + b"\n")
-                data, descriptors, _, _ = socket.recv_fds(connection, ANSWER_MAX, 1)
+                data = connection.recv(ANSWER_MAX)
         except OSError as error:
             raise ForkServerError(
                 f"the fork server does not answer ({error}); start it with: podling up"
@@ -101,7 +92,7 @@ class ForkClient:
         answer: dict[str, Any] = json.loads(data or b'{"error": "no answer"}')
         if "error" in answer:
             raise ForkServerError(answer["error"])
-        return answer, descriptors
+        return answer
 
 
 def start_fork_server(

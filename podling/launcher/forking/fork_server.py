@@ -8,13 +8,14 @@ It never starts an event loop, a thread or a gRPC channel, because none of them 
 restarts a process that crashed (`restarts`); one that was killed stays down until a client requests
 its start.
 
-Protocol: one request a connection, a line of JSON each way; `listen` answers with a descriptor,
-of which the fork server keeps a copy for the next client, until all its clients have sent
-`release` or have ended. A client in another network sends an unbound socket with its request.
+Protocol: one request a connection, a line of JSON each way. Requests with a `node` come from its
+agent (`shared_listeners`), which sends two unbound sockets along with `listen`.
 
     {"op": "start", "name": "replica-1"}                  {"pid": 4711}
-    {"op": "listen", "address": "127.23.0.9", "port": 80} {} and a listening socket
-    {"op": "release", "address": "127.23.0.9", "port": 80} {}
+    {"op": "listen", "node": "node-1", "at": [...]}       {} and a listening socket
+    {"op": "release", "node": "node-1", "at": [...]}      {}
+    {"op": "report", "node": "node-1", "contact": 2, ...} {}
+    {"op": "check-nodes"}                                 {}
     {"op": "credentials"}                                 {"messages": ["..."]}
     {"op": "keep-warm", "address": "..."}                 {}  see `warm_server`
     {"op": "ping"}                                        {"protocol": 2, "restarting": ["node-1"]}
@@ -32,30 +33,28 @@ import select
 import selectors
 import signal
 import socket
-import struct
 import sys
 from collections.abc import Collection
 from typing import Any, Protocol
 
-from podling.aiokit import logs, portable
+from podling.aiokit import components, logs, portable
 from podling.aiokit.clock import Stopwatch, system_stopwatch
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import LAUNCHER, Layout
 from podling.cluster.private_files import try_lock
 from podling.launcher.forking import process_lock, running_code
-from podling.launcher.forking.lent_listeners import ApiListener, LentListeners
+from podling.launcher.forking.api_listener import ApiListener
+from podling.launcher.forking.lent_listeners import LentListeners
 from podling.launcher.forking.restarts import Restarts
 
 log = logging.getLogger(__name__)
 
 NAME = "forkserver"
 PROTOCOL = 2
-REQUEST_MAX = 64 * 1024
+REQUEST_MAX = 1 << 20
 REQUEST_SECONDS = 5.0
 BACKLOG = 1024
-DESCRIPTORS = 1024
-"""A child closes the inherited descriptors below this number."""
 
 
 class Processes(Protocol):
@@ -113,8 +112,8 @@ class ForkServer:
         self._api_listener = ApiListener(listener)
         """Open only while an API server runs, so that clients are refused instead of left waiting.
         """
-        self._lent = LentListeners()
-        """The listeners that were handed out by `listen`."""
+        self._selector = selectors.PollSelector()
+        self._lent = LentListeners(self._selector)
         self._api_servers = api_servers
         self._tether = tether
         self._processes = processes
@@ -141,7 +140,7 @@ class ForkServer:
         signal.set_wakeup_fd(wake_write)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.signal(signal.SIGTERM, lambda *_: self._request_exit())
-        with socket.socket(socket.AF_UNIX) as server, selectors.PollSelector() as selector:
+        with socket.socket(socket.AF_UNIX) as server, self._selector as selector:
             self._adopt()
             self._api_listener.set_open(self._is_api_served())
             server.bind(str(path))
@@ -159,6 +158,9 @@ class ForkServer:
                         self._accept(server)
                     elif key.fileobj == wake_read:
                         os.read(wake_read, 4096)
+                        self._check_nodes()
+                    elif key.data is not None:
+                        key.data()
                     elif key.fd in self._adopted:
                         selector.unregister(key.fd)
                         self._adopted_ended(key.fd)
@@ -182,9 +184,9 @@ class ForkServer:
                     self._adopted[pidfd_open(holder.pid)] = (path.stem, holder)
 
     def _adopted_ended(self, descriptor: int) -> None:
-        name, holder = self._adopted.pop(descriptor)
+        name, _ = self._adopted.pop(descriptor)
         os.close(descriptor)
-        self._ended(holder.pid, name)
+        self._ended(name)
 
     def _kill_all(self) -> None:
         """Kill all processes and wait for them, because the holder of the tether has exited."""
@@ -209,10 +211,8 @@ class ForkServer:
             # Requests are served one at a time, so a silent client would block all others.
             connection.settimeout(REQUEST_SECONDS)
             try:
-                start, descriptors, _, _ = socket.recv_fds(connection, REQUEST_MAX, 1)
-                unbound = None
-                if descriptors:
-                    unbound = received.enter_context(socket.socket(fileno=descriptors[0]))
+                start, descriptors, _, _ = socket.recv_fds(connection, 4096, 2)
+                unbound = [received.enter_context(socket.socket(fileno=n)) for n in descriptors]
                 request = json.loads(_read_line(connection, start))
                 _check_protocol(request)
                 if request["op"] == "credentials":
@@ -233,7 +233,7 @@ class ForkServer:
                     socket.send_fds(connection, [data], [descriptor])
 
     def _handle(
-        self, request: dict[str, Any], client: socket.socket, unbound: socket.socket | None
+        self, request: dict[str, Any], client: socket.socket, unbound: list[socket.socket]
     ) -> tuple[dict[str, Any], int | None]:
         """Return the response to `client`, and the descriptor to send with it."""
         match request["op"]:
@@ -241,11 +241,10 @@ class ForkServer:
                 return {"pid": self._start(str(request["name"]))}, None
             case "ping":
                 return {"protocol": PROTOCOL, "restarting": self._restarts.pending}, None
-            case "listen":
-                address, port = str(request["address"]), int(request["port"])
-                return {}, self._lent.lend(address, port, _peer(client), unbound).fileno()
-            case "release":
-                self._lent.release(str(request["address"]), int(request["port"]), _peer(client))
+            case "listen" | "release" | "report":
+                return {}, self._serve_node(request, client, unbound)
+            case "check-nodes":
+                self._check_nodes()
                 return {}, None
             case "exit":
                 self._exit = True
@@ -255,6 +254,29 @@ class ForkServer:
                 return {}, None
             case unknown:
                 raise ValueError(f"the fork server knows no operation {unknown!r}")
+
+    def _serve_node(
+        self, request: dict[str, Any], client: socket.socket, unbound: list[socket.socket]
+    ) -> int | None:
+        node = str(request["node"])
+        if request["op"] == "release":
+            self._lent.release(node, tuple(request["at"]))
+        elif _has_gone(client):
+            log.info("ignoring a late request of %s, which may have ended", node)
+        elif request["op"] == "report":
+            self._lent.report(node, request)
+        else:
+            components.allow_many_files()
+            return self._lent.lend(node, tuple(request["at"]), unbound).fileno()
+        return None
+
+    def _check_nodes(self) -> None:
+        """Find the node agents that are paused or dying. SIGCHLD announces stops and resumes."""
+        agents = {name: pid for pid, name in self._children.items() if name in self._lent.nodes}
+        states = portable.process_states(list(agents.values())) if agents else {}
+        self._lent.set_halted(
+            {name for name, pid in agents.items() if states.get(pid) == "T" or not self._runs(name)}
+        )
 
     def _ensure_credentials(self, connection: socket.socket) -> None:
         """Fork a child that writes the credentials and responds, while this process goes on
@@ -319,6 +341,7 @@ class ForkServer:
             lock = process_lock.take(self._layout.lock(name))
         except process_lock.AlreadyRunning as error:
             raise ValueError(str(error)) from None
+        self._lent.ended(name)  # Its predecessor may not have been reaped yet.
         listener = self._api_listener.fileno() if name in self._api_servers else None
         try:
             process_lock.reserve(lock)
@@ -375,11 +398,12 @@ class ForkServer:
                 log.info("%s (pid %d) ended: %s", name, pid, code)
                 if name not in self._children.values():  # Its successor may run already.
                     self._restarts.ended(name, code, self._clock())
-                self._ended(pid, name)
+                self._ended(name)
 
-    def _ended(self, pid: int, name: str) -> None:
+    def _ended(self, name: str) -> None:
         self._api_listener.set_open(self._is_api_served())
-        self._lent.ended(pid)
+        if name not in self._children.values():
+            self._lent.ended(name)
         self._processes.ended(name)
 
     def _is_api_served(self) -> bool:
@@ -418,18 +442,16 @@ def redirect_output(layout: Layout, name: str) -> None:
 def _close_all_but(*kept: int) -> None:
     """In a child: close the inherited descriptors, except the standard streams and `kept`."""
     first = 3
-    for descriptor in (*sorted(kept), DESCRIPTORS):
+    highest = max(map(int, os.listdir("/proc/self/fd" if sys.platform == "linux" else "/dev/fd")))
+    for descriptor in (*sorted(kept), highest + 1):
         os.closerange(first, descriptor)
         first = descriptor + 1
 
 
-def _peer(connection: socket.socket) -> int:
-    """The pid of the client (unix(7), SO_PEERCRED)."""
-    if not hasattr(socket, "SO_PEERCRED"):
-        raise ValueError("only real nodes borrow listeners, and they need Linux")
-    credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
-    pid: int = struct.unpack("3i", credentials)[0]
-    return pid
+def _has_gone(client: socket.socket) -> bool:
+    poll = select.poll()
+    poll.register(client, select.POLLHUP)
+    return bool(poll.poll(0))
 
 
 def _read_line(connection: socket.socket, start: bytes) -> bytes:

@@ -1,87 +1,162 @@
-"""The listening sockets that the fork server holds for other processes.
+"""The sockets of Services and Ingresses, which the fork server lends to the nodes of a machine.
 
-The kernel accepts connections on a listening socket even if no process is there to serve them. So
-each of these listens only while such a process is alive: a client is then refused at once instead
-of waiting for its timeout.
+Each node gets its own socket for a frontend. They form one SO_REUSEPORT group, in which the kernel
+picks the socket that `steering` has planned for a client, so no traffic passes the fork server.
 """
 
-import os
+import contextlib
+import logging
+import selectors
 import socket
+import struct
+from collections.abc import Sequence
+from dataclasses import replace
+from ipaddress import IPv4Network
+from typing import Any
 
-from podling.aiokit.addresses import BACKLOG, listen
+from podling.aiokit import addresses
+from podling.launcher.forking import steering
+from podling.launcher.forking.steering import AWAY, LOST, Frontend, Node, Plan
+
+log = logging.getLogger(__name__)
+
+_IP_MINTTL = 21
+_UNREACHABLE_TTL = 255
+"""A listener that demands this TTL ignores every SYN. Unlike a socket filter, it needs no root."""
 
 
-class ApiListener:
-    """The listening socket that all API servers inherit. It can refuse connections for a while.
+class _Group:
+    """The sockets of one frontend.
 
-    Meanwhile it stays bound, so no other program can take its address. This works only if it was
-    bound to a specific port, not to port 0. Where a socket cannot stop listening, as on macOS, it
-    is replaced by an unbound one instead.
+    The kernel numbers them in the order in which they began to listen, and renumbers them when one
+    is closed. So `_sockets` has that order, and none is closed before all are. The first belongs to
+    no node and gets the clients that nobody serves. It is in the selector while the plan is stale.
     """
 
-    def __init__(self, listener: socket.socket) -> None:
-        self._socket = listener
-        self._address = listener.getsockname()
-        self._open = True
+    def __init__(
+        self, frontend: Frontend, unbound: socket.socket, selector: selectors.BaseSelector
+    ) -> None:
+        self.borrowers: set[str] = set()
+        self._frontend = frontend
+        self._selector = selector
+        self._plan = Plan()
+        unbound.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, _UNREACHABLE_TTL)
+        # A socket that has a program already cannot join the group of another cluster.
+        addresses.steer(unbound, (), [0])
+        self._unserved = addresses.listen(*frontend, shared=True, unbound=unbound)
+        self._sockets: dict[str | None, socket.socket] = {None: self._unserved}
 
-    def fileno(self) -> int:
-        return self._socket.fileno()
+    def lend(self, node: str, unbound: socket.socket) -> socket.socket:
+        if node not in self._sockets:
+            self._sockets[node] = addresses.listen(*self._frontend, shared=True, unbound=unbound)
+        self.borrowers.add(node)
+        return self._sockets[node]
 
-    def set_open(self, wanted: bool) -> None:
-        """Have the kernel accept connections, or refuse them."""
-        if wanted == self._open:
+    def follow(self, plan: Plan) -> None:
+        if plan == self._plan:
             return
-        # Without SO_REUSEADDR no other socket can take the address while this one is closed.
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, wanted)
-        if wanted:
-            if not self._socket.getsockname()[1]:
-                self._socket.bind(self._address)
-            self._socket.listen(BACKLOG)
-        else:
-            self._stop_listening()
-        self._open = wanted
+        numbers = {node: number for number, node in enumerate(self._sockets)}
+        by_source = [(network, numbers[node]) for network, node in plan.by_source]
+        addresses.steer(self._unserved, by_source, [numbers[node] for node in plan.others] or [0])
+        if plan.is_stale and not self._plan.is_stale:
+            self._unserved.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 0)
+            self._selector.register(self._unserved, selectors.EVENT_READ, self.turn_away)
+        elif self._plan.is_stale and not plan.is_stale:
+            self._unserved.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, _UNREACHABLE_TTL)
+            self._selector.unregister(self._unserved)
+            self.turn_away()
+        self._plan = plan
 
-    def _stop_listening(self) -> None:
-        try:
-            # Linux: back to being bound only, for all processes that have this socket.
-            self._socket.shutdown(socket.SHUT_RD)
-        except OSError:
-            with socket.socket(self._socket.family) as unbound:
-                unbound.setblocking(False)
-                os.dup2(unbound.fileno(), self.fileno(), inheritable=False)
+    def turn_away(self, node: str | None = None) -> None:
+        """Reset the connections, or discard the datagrams, that wait in a node's socket."""
+        listener = self._sockets[node]
+        with contextlib.suppress(OSError):  # Nothing is left.
+            for _ in range(addresses.BACKLOG + 1):
+                if listener.type == socket.SOCK_DGRAM:
+                    listener.recv(1)
+                    continue
+                with listener.accept()[0] as client:
+                    client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+    def close(self) -> None:
+        if self._plan.is_stale:
+            self._selector.unregister(self._unserved)
+        for listener in self._sockets.values():
+            with listener, contextlib.suppress(OSError):
+                listener.shutdown(socket.SHUT_RD)  # A new child may not have closed its copy yet.
 
 
 class LentListeners:
-    """Listeners of Services, each shared by the processes that requested it."""
+    """The groups of all frontends. One exists only while it has a borrower, so that the clients of
+    a Service without endpoints are refused. The owner of `selector` calls each ready key's data.
+    """
 
-    def __init__(self) -> None:
-        self._listeners: dict[tuple[str, int], socket.socket] = {}
-        self._borrowers: dict[tuple[str, int], set[int]] = {}
+    def __init__(self, selector: selectors.BaseSelector) -> None:
+        self._selector = selector
+        self._groups: dict[Frontend, _Group] = {}
+        self.nodes: dict[str, Node] = {}
+        """A node stays here after its agent has ended, because its pods may still run."""
+        self._halted: set[str] = set()
 
     def lend(
-        self, address: str, port: int, borrower: int, unbound: socket.socket | None = None
+        self, node: str, frontend: Frontend, unbound: Sequence[socket.socket]
     ) -> socket.socket:
-        """Return the shared listener of an address for the process `borrower`. Raises OSError.
+        """Return the node's socket for a frontend. Raises OSError.
 
-        A new listener is a copy of `unbound` if that is given, and so is in the same network.
+        New sockets are copies of the two in `unbound`, and so are in the node's network namespace.
         """
-        listener = self._listeners.get((address, port))
-        if listener is None:
-            # Shared, as the proxies keep their listener when a fork server is replaced.
-            listener = listen(address, port, "TCP", shared=True, unbound=unbound)
-            self._listeners[address, port] = listener
-        self._borrowers.setdefault((address, port), set()).add(borrower)
-        return listener
+        first, second = unbound
+        self.nodes.setdefault(node, Node())
+        if frontend not in self._groups:
+            self._groups[frontend] = _Group(frontend, first, self._selector)
+        try:
+            return self._groups[frontend].lend(node, second)
+        finally:
+            self._steer(frontend)
 
-    def release(self, address: str, port: int, borrower: int) -> None:
-        """Close the listener, unless another process has borrowed it too."""
-        borrowers = self._borrowers.get((address, port), set())
-        if borrowers == {borrower}:
-            del self._borrowers[address, port]
-            self._listeners.pop((address, port)).close()
-        borrowers.discard(borrower)
+    def release(self, node: str, frontend: Frontend) -> None:
+        group = self._groups.get(frontend)
+        if group is not None and node in group.borrowers:
+            group.borrowers.remove(node)
+            self._steer(frontend)
+            group.turn_away(node)
 
-    def ended(self, pid: int) -> None:
-        """Release all listeners of a process that has exited."""
-        for address, port in list(self._borrowers):
-            self.release(address, port, pid)
+    def report(self, node: str, said: dict[str, Any]) -> None:
+        """Take a node's report. A new agent names no networks until it has learned its pod CIDR."""
+        networks = tuple(map(IPv4Network, said["networks"]))
+        self.nodes[node] = Node(
+            networks or self.nodes.get(node, Node()).networks,
+            int(said["contact"]),
+            frozenset(map(tuple, said["internal"])),
+        )
+        self._steer(*self._groups)
+
+    def set_halted(self, nodes: set[str]) -> None:
+        """Name the nodes whose agents are paused or dying, and so cannot say that they are away."""
+        if nodes != self._halted:
+            for node in nodes - self._halted:
+                self.nodes[node] = replace(self.nodes[node], contact=LOST)
+            self._halted = nodes
+            self._steer(*self._groups)
+
+    def ended(self, process: str) -> None:
+        """Release all sockets of a process that has exited."""
+        if process in self.nodes:
+            self.nodes[process] = Node(self.nodes[process].networks)
+            self._halted.discard(process)
+            for frontend in list(self._groups):
+                self.release(process, frontend)
+            self._steer(*self._groups)
+
+    def _steer(self, *frontends: Frontend) -> None:
+        away = {node: replace(self.nodes[node], contact=AWAY) for node in self._halted}
+        nodes = self.nodes | away
+        for frontend in frontends:
+            group = self._groups[frontend]
+            if not group.borrowers:
+                self._groups.pop(frontend).close()
+                continue
+            try:
+                group.follow(steering.plan(frontend, group.borrowers, nodes))
+            except OSError as error:
+                log.error("cannot steer the clients of %s: %s", frontend, error)

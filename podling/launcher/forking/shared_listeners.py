@@ -1,9 +1,7 @@
-"""Service listeners that the fork server shares among the proxies of all nodes on this machine.
+"""Gets a node's sockets for Services and Ingresses, whose addresses all nodes of a machine share.
 
-A cluster IP is an address of this machine, so each of its ports can be bound only once. All proxies
-accept from that one socket, so killing or pausing one of them does not affect new connections. For
-UDP each proxy has its own socket (SO_REUSEPORT), because all datagrams of a flow must reach the
-same proxy.
+The fork server makes them, so that each client reaches the right node (`lent_listeners`). Without
+its help a node makes its own, and the kernel divides the clients among the nodes at random.
 """
 
 import asyncio
@@ -12,12 +10,13 @@ import json
 import mmap
 import os
 import socket
+from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import Any
 
 from podling.aiokit import addresses
+from podling.aiokit.low_ports import listening_port
 from podling.aiokit.relay.destinations import PortMap, SourceSockets
-from podling.node import rootless
+from podling.launcher.forking.steering import LOST
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
 from podling.proxy.services.routing_table import Frontend
 
@@ -31,9 +30,13 @@ class SharedListeners:
     protocol.
     """
 
-    def __init__(self, path: Path, sources: SourceSockets) -> None:
+    def __init__(self, path: Path, sources: SourceSockets, node: str | None) -> None:
+        """`node` is the name of this node, or None if it has the machine to itself."""
         self._path = path
         self._sources = sources
+        self._node = node if addresses.can_steer() else None
+        self._report: dict[str, object] = {"contact": LOST, "networks": (), "internal": []}
+        self._in_order = asyncio.Lock()
         self.ports: PortMap = {}
         self.affinities = Affinities(_shared_memory(path.with_name("affinities"), AFFINITY_BYTES))
 
@@ -44,46 +47,59 @@ class SharedListeners:
         """Return the listening socket for `frontend`. Raises OSError with the errno of the failed
         bind.
         """
-        if frontend.protocol == "UDP":
+        kind = addresses.family_of(frontend.address), addresses.SOCKET_TYPES[frontend.protocol]
+        with socket.socket(*kind) as first, socket.socket(*kind) as second:
+            descriptors = await self._request("listen", {"at": frontend}, first, second)
+        if not descriptors:
             return addresses.listen(*frontend, shared=True)
-        try:
-            answer, descriptors = await self._request("listen", frontend)
-        except (FileNotFoundError, ConnectionRefusedError):  # There is no fork server.
-            return addresses.listen(*frontend, shared=True)
-        if "error" in answer:
-            raise OSError(answer.get("errno", 0), answer["error"])
         listener = socket.socket(fileno=descriptors[0])
         listener.setblocking(False)
         return listener
 
     async def release(self, frontend: Frontend) -> None:
-        if frontend.protocol == "TCP":
-            with contextlib.suppress(OSError):
-                await self._request("release", frontend)
+        with contextlib.suppress(OSError):
+            await self._request("release", {"at": frontend})
+
+    async def keep_internal(self, frontends: Iterable[Frontend]) -> None:
+        internal = sorted(each._replace(port=listening_port(each.port)) for each in frontends)
+        if internal != self._report["internal"]:
+            await self._amend_report(internal=internal)
+
+    async def report(self, contact: int, networks: Sequence[str]) -> None:
+        """Tell the fork server these fields of a `steering.Node`."""
+        await self._amend_report(contact=contact, networks=networks)
+
+    async def _amend_report(self, **fields: object) -> None:
+        self._report |= fields
+        with contextlib.suppress(OSError):
+            await self._request("report", self._report)
 
     async def _request(
-        self, operation: str, frontend: Frontend
-    ) -> tuple[dict[str, Any], list[int]]:
-        request = {"op": operation, "address": frontend.address, "port": frontend.port}
+        self, operation: str, fields: dict[str, object], *unbound: socket.socket
+    ) -> list[int]:
+        """Return the descriptors of the response, or none without a fork server. Raises OSError."""
+        if self._node is None:
+            return []
+        line = json.dumps({"op": operation, "node": self._node, **fields}).encode() + b"\n"
         loop = asyncio.get_running_loop()
         with socket.socket(socket.AF_UNIX) as connection:
             connection.setblocking(False)
-            async with asyncio.timeout(TIMEOUT):
-                await loop.sock_connect(connection, str(self._path))
-                _send(connection, json.dumps(request).encode() + b"\n", frontend)
+            async with self._in_order, asyncio.timeout(TIMEOUT):
+                try:
+                    # Nothing is awaited before the request is sent, because the fork server would
+                    # keep the other nodes waiting if this one were paused meanwhile.
+                    connection.connect(str(self._path))
+                except (FileNotFoundError, ConnectionRefusedError):
+                    return []
+                sent = socket.send_fds(connection, [line], [each.fileno() for each in unbound])
+                if rest := line[sent:]:
+                    await loop.sock_sendall(connection, rest)
                 await _readable(connection)
             data, descriptors, _, _ = socket.recv_fds(connection, ANSWER_MAX, 1)
-        answer: dict[str, Any] = json.loads(data or b'{"error": "the fork server gave no answer"}')
-        return answer, descriptors
-
-
-def _send(connection: socket.socket, line: bytes, frontend: Frontend) -> None:
-    """Send a request, which is too short to block a new connection."""
-    if rootless.is_active():  # The fork server may be in another network than this process.
-        with socket.socket(addresses.family_of(frontend.address)) as unbound:
-            socket.send_fds(connection, [line], [unbound.fileno()])
-    else:
-        connection.sendall(line)
+        answer = json.loads(data or b'{"error": "the fork server gave no answer"}')
+        if "error" in answer:
+            raise OSError(answer.get("errno", 0), answer["error"])
+        return descriptors
 
 
 def _shared_memory(path: Path, size: int) -> memoryview:

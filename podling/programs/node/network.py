@@ -36,6 +36,7 @@ from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
 from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.sockets import pod_addresses
+from podling.programs.node.api_contact import ApiContact
 from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
@@ -92,6 +93,12 @@ class NodeNetwork:
         context = PolicyContext(layout, cluster, node, self.pods, informers, self.directory, events)
         self._context = context
         self.guard = NodePolicies(context, on_death)
+        self._sockets = SharedListeners(
+            layout.socket(fork_client.NAME),
+            self.pods.source_socket,
+            None if cluster.machine else node.name,
+        )
+        self.contact = ApiContact(self._sockets, self.pods, [one.name for one in cluster.replicas])
 
     def components(
         self,
@@ -104,7 +111,7 @@ class NodeNetwork:
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
-        sockets = SharedListeners(self._layout.socket(fork_client.NAME), self.pods.source_socket)
+        sockets = self._sockets
         backend = self._backend(informers) if cluster.machine else None
         if isinstance(backend, Links):
             sockets.ports = backend.moved_ports
@@ -116,12 +123,16 @@ class NodeNetwork:
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
         rng, guard, traffic = ids.system_rng(), self.guard, self.traffic
-        context = NodeContext(proxy_node, informers, watches, events, rng, on_death, traffic)
+        context = NodeContext(
+            proxy_node, informers, watches, events, rng, on_death, traffic, self.contact.on_lost
+        )
         if (mesh := self._mesh(context, sockets, metrics)) is not None:
             yield mesh
         callers = Callers(guard, guard.ready, self.pods.pod_source_socket, mesh, faults, traffic)
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
+        if cluster.machine is None:
+            yield self.contact
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
         if cluster.publish:
             from podling.programs.node.publisher import Publisher

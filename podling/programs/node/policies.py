@@ -100,18 +100,23 @@ class NodePolicies:
             await self._policies.wait_synced()
             await self._services.wait_synced()
         self._decided.set()
+        self._context.network.range_watchers.append(self._range_changed)
         while True:
             if self.active:
-                self._context.network.on_range = self._parts.get().enforcer.changed
                 running = self._tasks.spawn(self._parts.get().run(self._in_force), name="enforce")
                 await self._until(active=False)
                 self._guard = AllowAll()
                 running.cancel()
                 await asyncio.wait([running])
-            self._context.network.on_range = self._remove_rules
             self._remove_rules()
             self.ready.set()
             await self._until(active=True)
+
+    def _range_changed(self) -> None:
+        if self.active:
+            self._parts.get().enforcer.changed()
+        else:
+            self._remove_rules()
 
     def _service_changed(self, key: str) -> None:
         if key == names.MARKER:

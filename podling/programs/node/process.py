@@ -77,7 +77,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
     number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
     timeout = PROFILES[cluster.timings].node_request_timeout
-    faults = FaultWatch(layout, node.name)
+    faults: FaultWatch = FaultWatch(
+        layout, node.name, lambda: network.contact.links_changed(faults.links)
+    )
     http = HttpTransportConfig(links=faults.links)
     transport = tls.replicas_transport(layout, cluster, node.name, number, http)
     client = Client(transport, user_agent=agent, request_timeout=timeout)
@@ -101,7 +103,10 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         stop.fail,
         metrics,
         KubeletParts(
-            network_gate=network.guard, watch_client=watches, traffic=network.traffic.read
+            network_gate=network.guard,
+            watch_client=watches,
+            traffic=network.traffic.read,
+            on_heartbeat=network.contact.heartbeat,
         ),
     )
     parts: list[Component] = [

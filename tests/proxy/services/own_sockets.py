@@ -21,5 +21,8 @@ class OwnSockets:
     async def release(self, frontend: Frontend) -> None:
         """Closing the socket was all there is to do."""
 
+    async def keep_internal(self, frontends) -> None:
+        """There is no other proxy that could take the external clients."""
+
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         return addresses.local_source_socket(kind, client, endpoint)

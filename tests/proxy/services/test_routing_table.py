@@ -131,10 +131,12 @@ def test_the_external_traffic_policy_is_not_for_pods_and_the_node_itself(
         assert len(route.for_client(outside).ready) == local
 
 
-def test_a_node_without_endpoints_leaves_a_shared_socket_to_the_others() -> None:
+def test_a_node_without_endpoints_serves_only_its_own_clients_on_a_shared_machine() -> None:
     made, found = balanced("Local")
     table = build([made], [found], NODE._replace(name="c", own_machine=False))
-    assert {at.address for at, to in table.items() if to.endpoints} == {WEB.address, NODE.address}
+    (route,) = (route for route in table.values() if route.chosen_by == "status")
+    assert len(route.for_client(NODE.address).ready) == 2
+    assert list(map(str, route.only_for)) == [f"{NODE.address}/32"]
 
 
 def test_an_external_ip_cannot_take_over_a_cluster_ip() -> None:

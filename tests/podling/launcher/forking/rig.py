@@ -18,11 +18,11 @@ OWN = "127.1.0.3"
 LENT = "127.1.0.4"
 """Where nodes listen, at the port of the API."""
 PROGRAM = """
-import os, signal, socket, sys, pathlib
+import asyncio, os, signal, socket, sys, pathlib
 from podling.cluster.errors import LauncherError
 from podling.launcher.forking import process_lock
-from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.forking.fork_server import ForkServer
+from podling.launcher.forking.shared_listeners import Frontend, SharedListeners
 from podling.cluster.layout import Layout
 
 layout = Layout.at(pathlib.Path(sys.argv[1]))
@@ -36,7 +36,8 @@ class Processes:
         if name == "crashing":
             raise RuntimeError("on purpose")
         if name.startswith("node-"):
-            lent = ForkClient(layout).listen(*listening_of_nodes)
+            sockets = SharedListeners(layout.socket("forkserver"), None, name)
+            lent = asyncio.run(sockets.listen(Frontend(*listening_of_nodes)))
             (layout.root / f"{name}.listens").touch()
             signal.pause()
         assert self.loaded_in != os.getpid()

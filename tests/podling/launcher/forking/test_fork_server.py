@@ -11,7 +11,7 @@ from podling.cluster.waiting import wait_for
 from podling.launcher.forking import fork_client, process_lock
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.launcher.forking.fork_server import PROTOCOL
-from tests.podling.launcher.forking.rig import LENT, OWN, fork_server, kill
+from tests.podling.launcher.forking.rig import LENT, fork_server, kill
 
 
 def is_refused(address: tuple[str, int]) -> bool:
@@ -97,6 +97,7 @@ def test_a_lent_listener_is_closed_with_the_last_process_that_has_it(
         client.start(name)
         wait_for((layout.root / f"{name}.listens").exists, 30, lambda: "it to have the listener")
     kill(layout, "node-1")
+    client.check_nodes()
     assert not is_refused(lent)
     kill(layout, "node-2")
     wait_for(lambda: is_refused(lent), 30, lambda: "a refusal")
@@ -177,21 +178,6 @@ def test_any_failure_of_that_child_is_reported_and_leaves_the_server_alone(layou
     with pytest.raises(ForkServerError, match="nobody expected this"):
         ForkClient(layout).ensure_credentials()
     assert ForkClient(layout).answers()
-
-
-def test_every_process_that_asks_for_a_listener_gets_the_same_one(
-    layout: Layout, address: tuple[str, int]
-) -> None:
-    client = ForkClient(layout)
-    with socket.create_server((OWN, 0)) as free:
-        port = free.getsockname()[1]
-    with client.listen(OWN, port) as one, client.listen(OWN, port) as other:
-        one.close()
-        with socket.create_connection((OWN, port), timeout=30):
-            other.accept()[0].close()
-    client.release(OWN, port)
-    with pytest.raises(ConnectionRefusedError):
-        socket.create_connection((OWN, port), timeout=30)
 
 
 def test_nonsense_is_answered_with_an_error(layout: Layout, address: tuple[str, int]) -> None:

@@ -1,0 +1,69 @@
+"""Decides which node serves each client of an address that all nodes of a machine have. Pure.
+
+A node's own pods are served by that node or not at all, as if it had a machine of its own. Other
+clients go to the nodes that are in the best contact with the API, as behind a load balancer.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from ipaddress import IPv4Network, ip_address
+
+AWAY = -1
+"""The contact of a node that serves nobody, because its agent is ending, paused or dead."""
+LOST = 0
+"""The contact of a node that cannot reach the API."""
+
+#: An address, a port, and "TCP" or "UDP".
+Frontend = tuple[str, int, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Node:
+    """What a node has reported about itself."""
+
+    networks: tuple[IPv4Network, ...] = ()
+    """Its own address, and its pod CIDR."""
+    contact: int = LOST
+    """How current its view of the API is likely to be. Higher is better."""
+    internal: frozenset[Frontend] = frozenset()
+    """The frontends at which it has endpoints only for its own pods."""
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """Who serves the clients of one frontend. A client that nobody serves gets no response."""
+
+    by_source: tuple[tuple[IPv4Network, str | None], ...] = ()
+    """The node for the clients in each network, or None. The first match wins."""
+    others: tuple[str, ...] = ()
+    """The nodes among which all other clients are divided."""
+    is_stale: bool = False
+    """Whether only nodes without contact still listen. Clients that nobody serves are then reset,
+    which is the closest to a refusal that an open port allows.
+    """
+
+
+def plan(frontend: Frontend, listening: Collection[str], nodes: Mapping[str, Node]) -> Plan:
+    """Return the plan for a frontend at which the nodes in `listening` have endpoints."""
+    serving = {name: nodes[name] for name in sorted(listening) if nodes[name].contact != AWAY}
+    address = ip_address(frontend[0])
+    for name in listening:
+        if any(address in network for network in nodes[name].networks):  # It is a node port.
+            return Plan(others=(name,) if name in serving else ())
+
+    has_contact = any(node.contact > LOST for node in nodes.values())
+    trusted = [name for name, node in serving.items() if node.contact > LOST or not has_contact]
+    offers = {name: nodes[name].contact for name in trusted if frontend not in nodes[name].internal}
+    best = max(offers.values(), default=LOST)
+    # Serving nodes come first, because one of them may have the pod CIDR of a removed node.
+    by_source = (
+        (network, name if name in serving else None)
+        for name, node in {**serving, **nodes}.items()
+        for network in node.networks
+        if address.version == network.version
+    )
+    return Plan(
+        by_source=tuple(by_source),
+        others=tuple(name for name, contact in offers.items() if contact == best),
+        is_stale=has_contact and not trusted,
+    )
