@@ -155,9 +155,7 @@ class RestAssembly:
     def _metrics_text(self) -> bytes:
         self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)
         self.metrics.in_flight.labels("mutating").set(self.in_flight.writes)
-        self.metrics.watches.labels("WATCH").set(self.cache.watch_count())
-        self.metrics.cache_revision.set(self.cache.revision)
-        return self.metrics.text()
+        return self.metrics.text(self.cache, self.catalogue)
 
     def _issuer_documents(self) -> IssuerDocuments | None:
         config, tokens = self.config.authentication.service_accounts, self.authentication.tokens

@@ -18,6 +18,8 @@ from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import ADVICE
 
 _REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
+_VERBS = {"POST": "create", "PUT": "update", "APPLY": "patch"}
+"""The verbs of RBAC, where the metric has another."""
 _REFUSALS = ("400", "403", "422")
 _HINTS = ADVICE | {
     "failed calling webhook": "To have webhooks call the operator, name its webhook port.",
@@ -62,7 +64,8 @@ def _refused(cluster: ClusterFork) -> Counter[tuple[str, str, str]]:
     for labels, count in _REQUESTS.findall(cluster.api.request("GET", "/metrics")):
         label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
         if label["code"] in _REFUSALS and label["resource"]:
-            counts[label["verb"], label["resource"], label["code"]] += int(float(count))
+            verb = _VERBS.get(label["verb"], label["verb"].lower())
+            counts[verb, label["resource"], label["code"]] += int(float(count))
     return counts
 
 

@@ -155,7 +155,7 @@ class RequestHandler:
             response = error_response(_as_api_error(request, error))
             response = await self._responses.finish(request, route, response, audit_id)
         known = route.is_resource and serving.find(self._catalogue, route) is not None
-        self._responses.observe(route, known, response.status, loop.time() - began)
+        self._responses.observe(request, route, known, response.status, loop.time() - began)
         return response
 
     @contextmanager

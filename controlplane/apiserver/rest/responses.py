@@ -38,7 +38,7 @@ _INDENTED_FOR = ("curl", "Wget", "Mozilla/5.0")
 """The user agents that get indented JSON, because people read their output."""
 
 
-Observer = Callable[[Route, bool, int, float], None]
+Observer = Callable[[ApiRequest, Route, bool, int, float], None]
 """Called for each request with its route, whether its resource is served, the status code, and the
 seconds until the response began.
 """

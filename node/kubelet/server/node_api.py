@@ -36,6 +36,7 @@ from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
 from podling.node.kubelet.planning.runtime_status import PodRuntime
+from podling.node.kubelet.planning.static_pod import is_static
 from podling.node.kubelet.server.stream_handlers import StreamHandlers
 from podling.node.kubelet.server.token_access import TokenAccess
 from podling.node.kubelet.stats.stats_provider import StatsProvider
@@ -90,7 +91,8 @@ class NodeApi:
         desired = Gauge(
             "kubelet_desired_pods", "Pods bound to this node.", ("static",), registry=self._registry
         )
-        desired.labels("").set_function(lambda: len(pods()))
+        desired.labels("").set_function(lambda: sum(not is_static(pod) for pod in pods()))
+        desired.labels("true").set_function(lambda: sum(map(is_static, pods())))
         self.port = config.port
         """The port that the node API listens on, once started."""
 

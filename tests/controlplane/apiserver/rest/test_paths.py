@@ -1,6 +1,7 @@
 """Health, version, discovery, OpenAPI and metrics, through the REST function."""
 
 import pytest
+from prometheus_client.parser import text_string_to_metric_families
 
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
@@ -68,17 +69,42 @@ async def test_documents_are_not_sent_twice(api: Api) -> None:
         assert (again.status, again.body) == (304, b"")
 
 
-async def test_metrics_count_requests_without_a_series_for_each_nonsense(api: Api) -> None:
+async def test_metrics_have_upstreams_labels_and_no_series_for_each_nonsense(api: Api) -> None:
     await api.create(CONFIG_MAPS, config_map("a"))
-    for number in range(3):
-        await api.get(f"/api/v1/nonsense{number}")
     watch = await api.watch(f"{CONFIG_MAPS}?resourceVersion=1")
     await watch.brief(1)
+    one = f"{CONFIG_MAPS}/a"
+    for path in (one, CONFIG_MAPS, "/api/v1/configmaps", "/api/v1/nonsense", "/nonsense"):
+        await api.get(path)
+    await api.ask("PUT", f"{one}?dryRun=All", config_map("a"))
+    await api.ask("PUT", f"{one}?dryRun=nonsense", config_map("a"))
+    for content_type in ("application/merge-patch+json", "application/apply-patch+yaml"):
+        await api.ask("PATCH", f"{one}?fieldManager=m", config_map("a"), content_type=content_type)
+    await api.ask("DELETE", CONFIG_MAPS)
+    await api.get("/api/v1/namespaces/default/pods/none/log")
     text = (await api.get("/metrics")).body.decode()
-    series = 'verb="create",version="v1"'
-    assert any(series in line and 'resource="configmaps"' in line for line in text.splitlines())
+    samples = [each for family in text_string_to_metric_families(text) for each in family.samples]
+
+    def series(name, *labels, **matching):
+        return {
+            " ".join(each.labels[label] for label in labels).strip()
+            for each in samples
+            if each.name == name and each.value and matching.items() <= each.labels.items()
+        }
+
+    own = {"group": "", "version": "v1", "resource": "configmaps", "component": "apiserver"}
+    requests = series("apiserver_request_total", "verb", "scope", "dry_run", **own)
+    assert requests == {
+        *("GET resource", "LIST namespace", "LIST cluster", "WATCH namespace", "POST resource"),
+        *("PUT resource All", "PUT resource invalid", "PATCH resource", "APPLY resource"),
+        "DELETE namespace",
+    }
+    durations = "apiserver_request_duration_seconds_bucket"
+    assert series(durations, "verb", "scope", "dry_run", le="60", **own) == requests
+    assert series("apiserver_request_total", "verb", "code", subresource="log") == {"CONNECT 404"}
+    assert series("apiserver_longrunning_requests", "verb", "scope", **own) == {"WATCH namespace"}
+    assert "batch jobs" in series("apiserver_watch_cache_resource_version", "group", "resource")
     assert "nonsense" not in text
-    assert 'apiserver_longrunning_requests{verb="WATCH"} 1.0' in text
 
 
 @pytest.mark.parametrize(
