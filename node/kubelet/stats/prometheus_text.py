@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import parse_time
 from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.registration.node_object import Machine
 from podling.node.kubelet.stats.summary import NANO
 
 _ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
@@ -68,10 +69,14 @@ def cadvisor(
     )
 
 
-def machine(cores: int, memory: int) -> str:
-    """cAdvisor's metrics of the machine; `memory` in bytes."""
-    text = _family("machine_cpu_cores", "gauge", "Logical CPU cores.", [f" {cores}"])
-    return text + _family("machine_memory_bytes", "gauge", "Installed memory.", [f" {memory}"])
+def machine(facts: Machine) -> str:
+    """cAdvisor's metrics of the machine."""
+    ids = facts.boot_id, facts.machine_id, facts.machine_id
+    labels = _labels(("boot_id", "machine_id", "system_uuid"), ids)
+    text = _family("machine_cpu_cores", "gauge", "Logical CPU cores.", [f"{labels} {facts.cpus}"])
+    return text + _family(
+        "machine_memory_bytes", "gauge", "Installed memory.", [f"{labels} {facts.memory}"]
+    )
 
 
 def kubelet(node: str, pods: int, containers: Mapping[str, int], claims: Iterable[Object]) -> str:

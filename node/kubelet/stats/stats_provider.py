@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import os
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -21,6 +20,7 @@ from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError
 from podling.node.kubelet.planning.runtime_status import PodRuntime
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
+from podling.node.kubelet.registration.machine import read as read_machine
 from podling.node.kubelet.stats import machine_stats, prometheus_text, summary
 from podling.node.kubelet.volumes.kubelet_directory import CSI_VOLUMES
 from podling.node.kubelet.volumes.pod_threads import PodThreads
@@ -73,7 +73,7 @@ class StatsProvider:
         """Return /metrics/cadvisor. Without runtime metrics it has only CPU time and working
         set.
         """
-        machine = prometheus_text.machine(os.cpu_count() or 1, machine_stats.total_memory())
+        machine = prometheus_text.machine(read_machine(self._config.root_directory))
         try:
             return prometheus_text.cadvisor(*await self._tools.runtime.metrics()) + machine
         except RuntimeCallError as error:
