@@ -27,7 +27,7 @@ AVOID_SECONDS = 30.0
 class Affinities:
     """The session affinity table, a hash table in `memory` that maps each client to its endpoint.
 
-    The proxies of one machine accept from the same sockets, so they map the same memory. They need
+    The proxies of one machine have some clients in common, so they map the same memory. They need
     no lock: a half-written entry matches no endpoint, and counts as missing.
     """
 
