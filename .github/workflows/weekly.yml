@@ -44,7 +44,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, porcupine, schemathesis, clients]
+        suite: [helm, operator, kubectl, critest, prometheus, gateway, csi, cyclonus, porcupine, schemathesis, clients, patroni]
     steps:
       - uses: actions/checkout@v5
         with:
