@@ -85,15 +85,18 @@ def test_the_fork_server_is_replaced_without_a_loss(podling: Shell) -> None:
 
 
 @pytest.mark.slow
-def test_the_fork_server_and_all_replicas_are_replaced_while_a_node_lives(podling: Shell) -> None:
+def test_the_fork_server_and_all_replicas_are_replaced_while_a_shim_lives(podling: Shell) -> None:
     podling("up", "--replicas", "1", "--nodes", "1")
-    node = podling.status()["nodes"][0]["pid"]
+    locks = [Layout(podling.root).lock(name) for name in ("node-1", "node-1-shim")]
+    before = list(map(process_lock.holder, locks))
     for name in ("forkserver", "replica-1"):
         os.kill(
             json.loads((podling.root / "run" / f"{name}.lock").read_text())["pid"], signal.SIGKILL
         )
     podling("up")
-    assert podling.status()["nodes"][0]["pid"] == node
+    agent, shim = map(process_lock.holder, locks)
+    assert shim in before
+    assert agent not in before, "it needs sockets from the new fork server"
 
 
 @pytest.mark.slow
