@@ -140,7 +140,8 @@ def _set_up_and_exec(
         # Before the user changes: the way to the directory may be closed to the new one.
         os.chdir(plan.spec.cwd)
         if calls is not None:
-            _send_seccomp_listener(calls)
+            with contextlib.suppress(OSError):  # Then its socket calls are not redirected.
+                seccomp.hand_over(calls)
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)
@@ -178,14 +179,6 @@ def _isolate(plan: ChildPlan, kept: list[int]) -> None:
         # namespaces of other pods open.
         linux.close_all_but([*kept, *plan.namespaces.sandbox.namespaces.values()])
         plan.namespaces.enter_root()
-
-
-def _send_seccomp_listener(calls: socket.socket) -> None:
-    """Send the shim a seccomp listener for socket calls; if unsupported, they go unredirected."""
-    with contextlib.suppress(OSError):
-        listener = seccomp.watch()
-        socket.send_fds(calls, [b"l"], [listener])
-        os.close(listener)
 
 
 def _reset_signals() -> None:

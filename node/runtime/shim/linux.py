@@ -317,6 +317,11 @@ def write_memory(pid: int, address: int, data: bytes) -> None:
     _copy_memory(_PROCESS_VM_WRITEV, pid, address, buffer, len(data))
 
 
+def disconnect(descriptor: int) -> None:
+    """Connect a socket to the family AF_UNSPEC, which Python cannot express."""
+    _check(_libc.connect(descriptor, bytes(16), 16), "connect")
+
+
 def syscall(number: int, *arguments: int | bytes) -> int:
     """Make any system call that returns a number; bytes arguments are passed as pointers."""
     passed = [each if isinstance(each, bytes) else ctypes.c_long(each) for each in arguments]

@@ -24,6 +24,7 @@ from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.node.runtime.shim.server import ShimServer
 from podling.node.runtime.shim.shim import Shim, ShimLimits
 from podling.node.runtime.shim.sockets import socket_keeper
+from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
 
 log = logging.getLogger(__name__)
 
@@ -47,6 +48,7 @@ class ShimConfig:
     node_files: NodeFiles = field(default_factory=NodeFiles)
     """The node's files that are hidden from containers, if mount namespaces are available."""
     limits: ShimLimits = field(default_factory=ShimLimits)
+    cuts: PodCuts = field(default_factory=PodCuts)
     wall_clock: WallClock = system_wall_clock
     ids: IdSource = random_uuid
 
@@ -105,7 +107,7 @@ async def _serve(
     server = ShimServer(config.socket_path, found.to_json() | cgroup | sockets)
     shim = Shim(
         config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,
-        server.tell_ended, config.node_files,
+        server.tell_ended, config.node_files, config.cuts,
     )  # fmt: skip
     shim.open(remembered)
     try:

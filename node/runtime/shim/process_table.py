@@ -139,6 +139,17 @@ def disposition(pid: int, number: int) -> Literal["default", "blocked", "handled
     return "blocked" if found else "default"
 
 
+def has_pending_signal(thread: int) -> bool:
+    """Return whether a signal waits that a thread does not block, or the thread is gone."""
+    try:
+        status = Path(f"/proc/{thread}/status").read_bytes()
+    except OSError:
+        return True
+    masks = re.findall(rb"^(?:SigPnd|ShdPnd|SigBlk):\s(\w+)", status, re.MULTILINE)
+    own, shared, blocked = (int(mask, 16) for mask in masks)
+    return bool((own | shared) & ~blocked)
+
+
 def in_mount_namespace(pid: int, namespace: int) -> bool:
     """Return whether a live process is in the mount namespace behind the descriptor `namespace`."""
     try:

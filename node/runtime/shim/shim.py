@@ -15,6 +15,7 @@ import termios
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
+from weakref import WeakValueDictionary
 
 from podling.aiokit.clock import WallClock
 from podling.node.runtime.shim import child, process_table
@@ -35,6 +36,8 @@ from podling.node.runtime.shim.protocol import (
     ShimError,
 )
 from podling.node.runtime.shim.reaper import Reaper
+from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
+from podling.node.runtime.shim.sockets.pod_sockets import PodSockets
 from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
 from podling.node.runtime.shim.stdio import standard_streams
 from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink, Throttle
@@ -87,6 +90,7 @@ class Shim:
         wall_clock: WallClock,
         on_ended: OnEnded,
         node_files: NodeFiles,
+        cuts: PodCuts,
     ) -> None:
         """`way` is how mount namespaces are created; `on_ended` is called once for each exit."""
         self._limits = limits
@@ -97,6 +101,9 @@ class Shim:
         self._wall_clock = wall_clock
         self._on_ended = on_ended
         self._node_files = node_files
+        self._cuts = cuts
+        self._keepers: WeakValueDictionary[str, SocketKeeper] = WeakValueDictionary()
+        """The keeper of each pod address that a process has."""
         self._boot_id = process_table.boot_id()
         self._records: dict[str, ProcessRecord] = {}
         self._running: dict[str, Supervised] = {}
@@ -173,7 +180,7 @@ class Shim:
         )  # fmt: skip
         self._records[process_id] = record
         self._files.save(record)
-        record.message = await _release_child(forked.child, plan.spec, self._files)
+        record.message = await _release_child(forked.child, self._keeper(plan.spec))
         self._starting.discard(process_id)
         record.ran = not record.message
         record.started_at = self._now()
@@ -229,7 +236,7 @@ class Shim:
         timed_out = False
         try:
             async with asyncio.timeout(spec.timeout or None):
-                failure = await _release_child(forked.child, plan.spec, self._files)
+                failure = await _release_child(forked.child, self._keeper(plan.spec))
                 await process.ended.wait()
         except TimeoutError:
             timed_out = True
@@ -349,6 +356,14 @@ class Shim:
         )  # fmt: skip
         return self._child_plan(record.id, spec, record.pid)
 
+    def _keeper(self, spec: ProcessSpec) -> SocketKeeper | None:
+        if not spec.address:
+            return None
+        sockets = PodSockets(IPv4Address(spec.address), host_network=spec.host_network)
+        rules = None if spec.host_network else self._files.rules
+        keeper = SocketKeeper(sockets, self._files.listeners, rules, self._cuts)
+        return self._keepers.setdefault(spec.address, keeper)
+
     def _open_log(self, path: str) -> LogFile | None:
         if not path:
             return None
@@ -411,7 +426,7 @@ def _same_file(one: str, other: str) -> bool:
     return len(places) == 1
 
 
-async def _release_child(made: child.Child, spec: ProcessSpec, files: ProcessFiles) -> str:
+async def _release_child(made: child.Child, keeper: SocketKeeper | None) -> str:
     """Let a child exec, and return its error message, or "" if its command runs."""
     try:
         os.write(made.go, b"g")
@@ -420,13 +435,11 @@ async def _release_child(made: child.Child, spec: ProcessSpec, files: ProcessFil
     finally:
         os.close(made.go)
     failure = child.failure(await _read_all(made.status))
-    if made.calls is not None:
+    if made.calls is not None and keeper is not None:
         with made.calls:
             _, listeners, _, _ = socket.recv_fds(made.calls, 1, 1, socket.MSG_DONTWAIT)
         for listener in listeners:
-            pod = IPv4Address(spec.address)
-            rules = None if spec.host_network else files.rules
-            SocketKeeper(listener, pod, files.listeners, rules, host_network=spec.host_network)
+            keeper.serve(listener)
     return failure
 
 

@@ -15,6 +15,7 @@ from ipaddress import ip_address
 from podling.aiokit.addresses import family_of
 from podling.aiokit.low_ports import actual_port
 from podling.node.network.kernel.namespaces import Namespace
+from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL
 
 CONNECT_SECONDS = 10.0
 _LISTENING = "0A"
@@ -41,8 +42,10 @@ class PodPorts:
                 with contextlib.suppress(OSError):
                     return await self._connect_inside(localhost, int(port))
             try:
-                actual = actual_port(self.address, int(port))
-                return await asyncio.open_connection(self.address, actual)
+                connection = socket.socket()
+                # As upstream, prefer the server on localhost if the pod has two on this port.
+                connection.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, LOCALHOST_TTL)
+                return await _open(connection, self.address, actual_port(self.address, int(port)))
             except ConnectionRefusedError:
                 own = loopback_address(self._processes(), int(port))
                 if own is None:
@@ -58,10 +61,16 @@ class PodPorts:
                 raise OSError("the container has not entered the pod's namespace yet")
             with namespace.entered():
                 connection = socket.socket(family_of(address))
-        with connection:
-            connection.setblocking(False)
-            await asyncio.get_running_loop().sock_connect(connection, (address, port))
-            return await asyncio.open_connection(sock=connection.dup())
+        return await _open(connection, address, port)
+
+
+async def _open(
+    connection: socket.socket, address: str, port: int
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    with connection:
+        connection.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(connection, (address, port))
+        return await asyncio.open_connection(sock=connection.dup())
 
 
 def loopback_address(processes: Iterable[int], port: int) -> str | None:

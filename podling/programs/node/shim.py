@@ -6,7 +6,6 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit.clock import system_wall_clock
-from podling.aiokit.links import HERE
 from podling.cluster.layout import Layout
 from podling.cluster.state.clock_file import FileClock
 from podling.cluster.state.cluster_file import SHIM_SUFFIX, Cluster
@@ -14,7 +13,6 @@ from podling.controls.fault_watch import FaultWatch
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
 from podling.node.runtime.shim.process_files import migrate_launcher_state
-from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
 
 
 def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> int:
@@ -27,11 +25,10 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
         wall_clock=system_wall_clock if cluster.machine else FileClock(layout, system_wall_clock),
     )
     migrate_launcher_state(config.state_dir)
-    cuts = PodCuts()
 
     def cut_pods() -> None:
-        cidrs = [(cidr, owner) for cidr, owner in faults.networks.items() if "/" in cidr]
-        cuts.replace([IPv4Network(c) for c, owner in cidrs if faults.links.is_cut(owner, HERE)])
+        if IPv4Network(cluster.network).is_loopback:  # A private network is cut in its router.
+            config.cuts.replace(faults.links, faults.networks)
 
     faults = FaultWatch(layout, name, cut_pods)
     return run_shim(config, faults.follow)

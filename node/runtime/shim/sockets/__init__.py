@@ -1,5 +1,6 @@
-"""Redirects `bind` and `connect` to the pod's address where pods share the loopback device.
+"""Redirects the socket calls of pods that share the machine's network.
 
-`outgoing` applies the node's packet rules to those pods. `pod_cuts` filters the sockets of any pod
-for `podling chaos cut`.
+`seccomp` intercepts the calls, and `socket_keeper` handles them. `pod_sockets` decides where a
+socket is bound and what it calls, and `datagrams` sends and receives in a pod's place. `outgoing`
+applies the node's packet rules, and `pod_cuts` carries out `podling chaos cut`.
 """

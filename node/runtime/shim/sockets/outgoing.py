@@ -1,4 +1,4 @@
-"""Decides whether the packet rules let a pod's `connect` or `sendto` go ahead. Pure.
+"""Decides whether the packet rules let a pod's connection or datagram go ahead. Pure.
 
 The pod that is called has no filter of its own, so both ends are judged here.
 """

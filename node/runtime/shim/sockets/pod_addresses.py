@@ -7,23 +7,24 @@ Every pod has its own address on the machine, but programs bind all addresses, o
 | bind 0.0.0.0:80, [::]:80    | the pod's address, port 80, so several pods can use a port  |
 | bind 127.0.0.1:80           | the same, so that localhost is the pod's own                |
 | bind [::]:80, IPv6 only     | some port of [::1]; only its IPv4 socket matters            |
-| connect 127.0.0.1:80, ::1   | the pod's address, port 80                                  |
+| connect 127.0.0.1:80, ::1   | the pod's address, port 80, with 127.0.0.1 as the source    |
 | connect within the cluster  | the pod's address as the connection's source                |
 | connect x.y.253.1:80        | the machine's 127.0.0.1:80; this is host.podling.internal   |
-
-A bind to port 0 of all addresses is left alone, since the program may want to call outside.
 """
 
+import functools
 import socket
 import struct
 from dataclasses import dataclass
-from ipaddress import IPv4Address, IPv6Address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
-ANY: Final = frozenset({IPv4Address("0.0.0.0"), IPv6Address("::"), IPv6Address("::ffff:0.0.0.0")})
-LOCALHOST: Final = frozenset(
-    {IPv4Address("127.0.0.1"), IPv6Address("::1"), IPv6Address("::ffff:127.0.0.1")}
-)
+ANY_IPV4: Final = IPv4Address("0.0.0.0")
+LOCALHOST_IPV4: Final = IPv4Address("127.0.0.1")
+LOCALHOST_IPV6: Final = IPv6Address("::1")
+ANY: Final = frozenset({ANY_IPV4, IPv6Address("::"), IPv6Address("::ffff:0.0.0.0")})
+LOCALHOST: Final = frozenset({LOCALHOST_IPV4, LOCALHOST_IPV6, IPv6Address("::ffff:127.0.0.1")})
+ITSELF: Final = ANY | LOCALHOST
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +42,11 @@ class Address:
         """Return this address with another IPv4 address, mapped into IPv6 if that is its family."""
         mapped = ip if isinstance(self.ip, IPv4Address) else IPv6Address(f"::ffff:{ip}")
         return Address(mapped, self.port)
+
+
+@functools.lru_cache(1024)
+def from_text(host: str, port: int) -> Address:
+    return Address(ip_address(host), port)
 
 
 def parse(sockaddr: bytes) -> Address | None:
@@ -66,21 +72,27 @@ def pack(address: Address, original: bytes) -> bytes:
     )
 
 
+def to_sockaddr(address: Address, scope_id: int = 0) -> bytes:
+    if address.ip.version == 4:
+        return pack(address, struct.pack("=H14x", socket.AF_INET))
+    return pack(address, struct.pack("=H22xI", socket.AF_INET6, scope_id))
+
+
 def to_bind(address: Address, pod: IPv4Address, *, only_ipv6: bool) -> Address | None:
     """Return the address to bind instead, or None to leave the call unchanged."""
     if address.ipv4 == pod:
         return address  # The shim may bind a port below 1024 that the container may not.
-    if address.ip not in (ANY | LOCALHOST if address.port else LOCALHOST):
+    if address.ip not in ITSELF:
         return None
-    beside_ipv4 = only_ipv6 or (address.port and address.ip == IPv6Address("::1"))
+    beside_ipv4 = only_ipv6 or (address.port and address.ip == LOCALHOST_IPV6)
     if isinstance(address.ip, IPv6Address) and beside_ipv4:
-        return Address(IPv6Address("::1"), 0)
+        return Address(LOCALHOST_IPV6, 0)
     return address.with_ipv4(pod)
 
 
 def to_connect(address: Address, pod: IPv4Address) -> Address | None:
     """Return the address to connect or send to instead, or None to leave the call unchanged."""
-    return address.with_ipv4(pod) if address.ip in ANY | LOCALHOST and address.port else None
+    return address.with_ipv4(pod) if address.ip in ITSELF and address.port else None
 
 
 def machine_address(within: IPv4Address) -> IPv4Address:

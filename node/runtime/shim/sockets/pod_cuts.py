@@ -1,77 +1,95 @@
-"""Makes the kernel drop what a node's pods receive from some networks, for `podling chaos cut`.
+"""Carries out `podling chaos cut` between pods on the loopback network, without root.
 
-The shim attaches a socket filter to each TCP and UDP socket of its descendants, whatever their
-network namespace. Accepted sockets inherit it from their listener, and other new sockets get it at
-the next scan. The filters cannot outlive the shim, because its pods do not.
-
-Recent kernels let only root filter TCP sockets. Then nothing is filtered, not even UDP.
+The kernel drops what a socket receives across a cut, so TCP goes on once that is healed. A UDP
+socket gets a filter. Only root may filter a TCP socket, so that demands a time to live that no
+packet has. `socket_keeper` stops new connections and datagrams at once, and a scan finds the other
+sockets of the shim's descendants. Nothing of this can outlive the shim, because its pods do not.
 """
 
 import asyncio
 import contextlib
-import os
 import socket
-from collections.abc import Iterator, Sequence
-from ipaddress import IPv4Network
+from collections.abc import Iterable
+from ipaddress import IPv4Address, IPv4Network
 
 from podling.aiokit import addresses
-from podling.aiokit.pidfds import copy_descriptor
-from podling.node.runtime.shim import process_table
+from podling.aiokit.links import HERE, INTACT, Links
+from podling.node.runtime.shim.sockets import duplicates
+from podling.node.runtime.shim.sockets.duplicates import Duplicate
+from podling.node.runtime.shim.sockets.pod_addresses import ANY, Address
 
 SCAN_SECONDS = 0.25
+_IP_MINTTL = 21
+_SYN_SENT = b"\2"
 
 
 def is_possible() -> bool:
-    """Return whether the kernel lets this user filter TCP sockets."""
-    with socket.socket() as trial:
-        return addresses.drop_from(trial, [IPv4Network("127.0.0.1")])
+    """Return whether the kernel can make a TCP socket drop what it receives."""
+    with socket.socket() as trial, contextlib.suppress(OSError):
+        trial.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 255)
+        return True
+    return False
 
 
 class PodCuts:
-    """Keeps the filters of this process's descendants up to date. It is idle without networks."""
+    """Keeps the pods' sockets in step with the cuts. It is idle without faults."""
 
     def __init__(self) -> None:
-        self._networks: Sequence[IPv4Network] = ()
-        self._done: set[str] = set()
-        """The sockets that have the current filter, by their names in /proc."""
+        self._links = INTACT
+        self._networks: list[IPv4Network] = []
+        self._done: set[int] = set()
+        """The inodes of the sockets that are up to date."""
+        self._dropping: set[int] = set()
+        """The inodes of the sockets that have to be restored."""
         self._timer: asyncio.TimerHandle | None = None
 
-    def replace(self, networks: Sequence[IPv4Network]) -> None:
-        """Drop packets from these networks only."""
-        if list(networks) != list(self._networks) and is_possible():
-            self._networks, self._done = networks, set()
+    def replace(self, links: Links, ends: Iterable[str]) -> None:
+        """Apply the current cuts. `ends` has the addresses and CIDRs that they can name."""
+        self._links = links
+        self._networks = [IPv4Network(end) for end in ends if ":" not in end]
+        self._done = set()
+        if links.rules is not None or self._dropping:
             self._scan()
+
+    def stops(self, pod: IPv4Address, destination: Address) -> bool:
+        """Whether what a pod sends to `destination` is lost."""
+        return self._links.rules is not None and self._links.is_cut(str(pod), str(destination.ipv4))
+
+    def hold(self, own: Duplicate, pod: IPv4Address, destination: Address) -> None:
+        """Keep a TCP socket from completing its connection, if either direction is cut."""
+        if self._links.rules is not None:
+            ends = str(destination.ipv4), str(pod)
+            self._drop_all(own, self._links.is_cut(*ends) or self.stops(pod, destination))
 
     def _scan(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
         done = set()
-        for name, pid, descriptor in _sockets():
-            with contextlib.suppress(OSError):  # It was closed meanwhile.
-                if name not in self._done:
-                    self._filter(pid, descriptor)
-                done.add(name)
+        for inode, pid, descriptor in duplicates.of_descendants():
+            if inode not in self._done:
+                with contextlib.suppress(OSError), Duplicate.of(pid, descriptor) as own:
+                    if not own.local.port:
+                        continue
+                    self._update(own)
+            done.add(inode)
         self._done = done
-        if self._networks:
+        self._dropping &= done
+        if self._links.rules is not None:
             self._timer = asyncio.get_running_loop().call_later(SCAN_SECONDS, self._scan)
 
-    def _filter(self, pid: int, descriptor: int) -> None:
-        copy = copy_descriptor(pid, descriptor)
-        try:
-            own = socket.socket(fileno=copy)
-        except OSError:
-            os.close(copy)
-            raise
-        with own:
-            if own.family in (socket.AF_INET, socket.AF_INET6) and own.type != socket.SOCK_RAW:
-                addresses.drop_from(own, self._networks)
+    def _update(self, own: Duplicate) -> None:
+        local = HERE if own.local.ip in ANY else str(own.local.ipv4)
+        if own.is_udp:
+            lost = [each for each in self._networks if self._links.is_cut(str(each[0]), local)]
+            if lost or own.inode in self._dropping:
+                addresses.drop_from(own, lost)
+                self._dropping.add(own.inode)
+        elif (peer := own.peer) is not None:
+            is_new = own.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) == _SYN_SENT
+            is_unheard = is_new and self._links.is_cut(local, str(peer.ipv4))
+            self._drop_all(own, is_unheard or self._links.is_cut(str(peer.ipv4), local))
 
-
-def _sockets() -> Iterator[tuple[str, int, int]]:
-    """Yield the name, a process and its descriptor for each socket of this one's descendants."""
-    for pid in process_table.descendants(os.getpid()):
-        with contextlib.suppress(OSError):
-            for descriptor in os.listdir(f"/proc/{pid}/fd"):
-                with contextlib.suppress(OSError):
-                    if (name := os.readlink(f"/proc/{pid}/fd/{descriptor}")).startswith("socket:"):
-                        yield name, pid, int(descriptor)
+    def _drop_all(self, own: Duplicate, is_cut: bool) -> None:
+        if is_cut or own.inode in self._dropping:
+            own.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 255 if is_cut else 0)
+            self._dropping.add(own.inode)

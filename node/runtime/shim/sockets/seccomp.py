@@ -1,16 +1,18 @@
 """Intercepts a process's socket calls with seccomp_unotify(2), for another process to handle.
 
-The child calls `watch`. The shim calls `receive`, and then `proceed` or `answer`. The constants are
+The child calls `hand_over`. The shim calls `receive`, and then `answer`. The constants are
 from linux/seccomp.h, linux/audit.h and asm/unistd.h.
 """
 
+import contextlib
 import ctypes
 import errno
 import fcntl
 import os
+import socket
 import struct
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import asdict, dataclass
+from typing import Final, NamedTuple
 
 from podling.node.runtime.shim import linux
 
@@ -18,7 +20,10 @@ _SET_MODE_FILTER = 1
 _NEW_LISTENER, _WAIT_KILLABLE = 1 << 3, 1 << 5
 _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
-_CONTINUE = 1
+_ID_VALID, _SET_FLAGS = 0x40082102, 0x40082104
+_CONTINUE = _SYNC_WAKE_UP = 1
+_UNWATCHED = 0x40000000
+"""MSG_CMSG_CLOEXEC, which means nothing to `sendmsg`, and exempts that of `hand_over`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,32 +36,48 @@ class Numbers:
     connect: int
     sendto: int
     listen: int
+    sendmsg: int
+    sendmmsg: int
+    recvfrom: int
+    recvmsg: int
+    recvmmsg: int
 
 
 NUMBERS: Final = {
-    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50),
-    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201),
+    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50, 46, 307, 45, 47, 299),
+    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201, 211, 269, 207, 212, 243),
 }.get(os.uname().machine)
 """The numbers for this machine; None if its architecture is not supported."""
+_NAMES: Final = {number: name for name, number in asdict(NUMBERS).items()} if NUMBERS else {}
 
 
-@dataclass(frozen=True, slots=True)
-class Call:
+class Call(NamedTuple):
     """One intercepted system call that waits for a decision."""
 
+    listener: int
     id: int
     pid: int
     """The ID of the calling thread."""
     name: str
-    """The name of the call: bind, listen, connect or sendto."""
-    descriptor: int
-    pointer: int
-    """The address of the call's `struct sockaddr` of size `length`; for listen, the backlog."""
-    length: int
+    arguments: list[int]
+
+    @property
+    def descriptor(self) -> int:
+        return self.arguments[0]
+
+
+def hand_over(channel: socket.socket) -> None:
+    """Begin to `watch`, and send the listener over a Unix socket. Raises OSError."""
+    listener = watch()
+    with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
+        fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
+    rights = socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", listener)
+    channel.sendmsg([b"l"], [rights], _UNWATCHED)
+    os.close(listener)
 
 
 def watch() -> int:
-    """Intercept `bind`, `listen`, `connect` and `sendto` in this process and its children.
+    """Intercept the socket calls that may have an address, in this process and its children.
 
     Returns the listener descriptor; once its last copy closes, those calls fail with ENOSYS.
     Without root, this also sets no_new_privs. Raises OSError.
@@ -87,26 +108,23 @@ def receive(listener: int) -> Call | None:
             return None
         raise
     call_id, pid, _, number, _, _, *arguments = struct.unpack("=QIIiIQ6Q", notification)
-    assert NUMBERS is not None
-    if number == NUMBERS.sendto:
-        return Call(call_id, pid, "sendto", arguments[0], *arguments[4:])
-    name = {NUMBERS.bind: "bind", NUMBERS.listen: "listen"}.get(number, "connect")
-    return Call(call_id, pid, name, *arguments[:3])
+    return Call(listener, call_id, pid, _NAMES[number], arguments)
 
 
-def proceed(listener: int, call: Call) -> None:
-    """Let the kernel execute the intercepted system call unchanged."""
-    _send(listener, struct.pack("=QqiI", call.id, 0, 0, _CONTINUE))
-
-
-def answer(listener: int, call: Call, error: int) -> None:
-    """Complete a call that was carried out on the process's behalf; `error` is its errno, or 0."""
-    _send(listener, struct.pack("=QqiI", call.id, 0, -error, 0))
-
-
-def _send(listener: int, response: bytes) -> None:
+def is_waiting(call: Call) -> bool:
+    """Whether the caller still waits, so that its PID and memory are still its own."""
     try:
-        fcntl.ioctl(listener, _SEND, response)
+        fcntl.ioctl(call.listener, _ID_VALID, struct.pack("=Q", call.id))
+    except OSError:
+        return False
+    return True
+
+
+def answer(call: Call, result: int | None) -> None:
+    """Complete a call with a result or a negative errno. With None, the kernel executes it."""
+    fields = (0, 0, _CONTINUE) if result is None else (max(result, 0), min(result, 0), 0)
+    try:
+        fcntl.ioctl(call.listener, _SEND, struct.pack("=QqiI", call.id, *fields))
     except OSError as error:
         if error.errno != errno.ENOENT:  # its process was killed
             raise
@@ -115,20 +133,16 @@ def _send(listener: int, response: bytes) -> None:
 def _program(numbers: Numbers) -> bytes:
     """A classic BPF program over `struct seccomp_data`: (code, jump if true, if false, value)."""
     load, equal, leave = 0x20, 0x15, 0x06
-    return b"".join(
-        struct.pack("=HBBI", *instruction)
-        for instruction in (
-            (load, 0, 0, 4),  # the architecture
-            (equal, 0, 8, numbers.audit),
-            (load, 0, 0, 0),  # the call's number
-            (equal, 7, 0, numbers.listen),
-            (equal, 6, 0, numbers.bind),
-            (equal, 5, 0, numbers.connect),
-            (equal, 0, 3, numbers.sendto),
-            (load, 0, 0, 56),  # the length of its address: `send` has none, and does not wait
-            (equal, 2, 0, 16),
-            (equal, 1, 0, 28),
-            (leave, 0, 0, _ALLOW),
-            (leave, 0, 0, _NOTIFY),
-        )
-    )
+    allow, notify = (leave, 0, 0, _ALLOW), (leave, 0, 0, _NOTIFY)
+    # `send` and `recv` are these calls with a null address, which is the fifth argument.
+    if_address = [(load, 0, 0, 48), (equal, 0, 3, 0), (load, 0, 0, 52), (equal, 0, 1, 0), allow]
+    conditions = {
+        numbers.sendto: if_address,
+        numbers.recvfrom: if_address,
+        numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow],
+    }
+    steps = [(load, 0, 0, 4), (equal, 1, 0, numbers.audit), allow, (load, 0, 0, 0)]
+    for number in sorted(_NAMES.keys() - {numbers.audit, numbers.seccomp}):
+        condition = conditions.get(number, [])
+        steps += [(equal, 0, len(condition) + 1, number), *condition, notify]
+    return b"".join(struct.pack("=HBBI", *step) for step in (*steps, allow))

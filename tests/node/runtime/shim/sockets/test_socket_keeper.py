@@ -12,7 +12,7 @@ WITHOUT_PIDFD_GETFD = """
 import asyncio, ctypes, ipaddress, os, pathlib, socket, struct, sys
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.sockets import seccomp, socket_keeper
+from podling.node.runtime.shim.sockets import pod_cuts, pod_sockets, seccomp, socket_keeper
 
 rows = (0x20, 0, 0, 0), (0x15, 0, 1, 438), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)
 program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *row) for row in rows))
@@ -21,7 +21,7 @@ linux.syscall(seccomp.NUMBERS.seccomp, 1, 0, struct.pack("HP", 4, ctypes.address
 assert socket_keeper.is_possible()
 ours, theirs = socket.socketpair()
 if os.fork() == 0:
-    socket.send_fds(theirs, [b"!"], [seccomp.watch()])
+    seccomp.hand_over(theirs)
     port = int(sys.argv[1])
     server = socket.create_server(("", port))
     beside = socket.create_server(("::", port), family=socket.AF_INET6)
@@ -32,7 +32,8 @@ if os.fork() == 0:
 async def keep():
     (listener,) = socket.recv_fds(ours, 1, 1)[1]
     pod, records = ipaddress.IPv4Address("127.1.70.9"), ListenRecords(pathlib.Path(sys.argv[2]))
-    socket_keeper.SocketKeeper(listener, pod, records, host_network=False)
+    sockets = pod_sockets.PodSockets(pod, host_network=False)
+    socket_keeper.SocketKeeper(sockets, records, None, pod_cuts.PodCuts()).serve(listener)
     await asyncio.to_thread(os.wait)
 
 asyncio.run(keep())

@@ -1,0 +1,133 @@
+"""Duplicates of the pods' sockets, through which the shim changes them. Functions raise OSError.
+
+A duplicate is closed promptly, because it would keep a socket open that the pod has closed.
+"""
+
+import contextlib
+import errno
+import os
+import socket
+from collections.abc import Iterator
+from ipaddress import IPv4Address, IPv6Address
+
+from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT
+from podling.aiokit.pidfds import copy_descriptor
+from podling.node.runtime.shim import linux, process_table
+from podling.node.runtime.shim.sockets import pod_addresses
+from podling.node.runtime.shim.sockets.pod_addresses import LOCALHOST_IPV4, LOCALHOST_IPV6, Address
+
+_SO_PEERNAME = 28
+
+
+class Duplicate(socket.socket):
+    """An IPv4 or IPv6 socket of another process."""
+
+    @classmethod
+    def of(cls, thread: int, descriptor: int) -> "Duplicate":
+        """Raises PermissionError if the process cannot be inspected."""
+        try:
+            copy = copy_descriptor(thread, descriptor)
+        except OSError:  # Only the first thread has the ID of its process.
+            copy = copy_descriptor(process_table.process_of(thread), descriptor)
+        try:
+            own = cls(fileno=copy)
+        except OSError:
+            os.close(copy)
+            raise
+        is_ip = own.family in (socket.AF_INET, socket.AF_INET6) and own.type != socket.SOCK_RAW
+        if not is_ip:
+            own.close()
+            raise OSError(errno.EPROTONOSUPPORT, "not an IP socket with ports")
+        return own
+
+    @property
+    def is_udp(self) -> bool:
+        return self.type == socket.SOCK_DGRAM
+
+    @property
+    def is_listening(self) -> bool:
+        return bool(self.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))
+
+    @property
+    def only_ipv6(self) -> bool:
+        return self.family == socket.AF_INET6 and bool(
+            self.getsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY)
+        )
+
+    @property
+    def inode(self) -> int:
+        return os.fstat(self.fileno()).st_ino
+
+    @property
+    def local(self) -> Address:
+        return pod_addresses.from_text(*self.getsockname()[:2])
+
+    @property
+    def peer(self) -> Address | None:
+        """The other end, even of a connection that is still being made."""
+        size = 16 if self.family == socket.AF_INET else 28
+        try:
+            return pod_addresses.parse(self.getsockopt(socket.SOL_SOCKET, _SO_PEERNAME, size))
+        except OSError:
+            return None
+
+    def name(self, address: Address) -> tuple[str, int]:
+        """Return an address as the methods of this socket take it."""
+        if self.family == socket.AF_INET6 and address.ip.version == 4:
+            return "::" if address.ip.is_unspecified else f"::ffff:{address.ip}", address.port
+        return str(address.ip), address.port
+
+    def move(self, ip: IPv4Address | IPv6Address, *, to_listen: bool = False) -> None:
+        """Bind to another address if possible, and keep the port.
+
+        Linux releases a port that it chose itself when the socket is disconnected. It keeps one
+        that was asked for by number, so a bound socket can be moved only once.
+        """
+        port = self.local.port
+        with contextlib.suppress(OSError):
+            if port:
+                self._release_port(to_listen)
+            self.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, not self.is_udp)
+            try:
+                self.bind(self.name(Address(ip, port)))
+            except OSError:  # The port is taken there.
+                self.bind(self.name(Address(ip, 0)))
+
+    def _release_port(self, to_listen: bool) -> None:
+        """Begin and end what the socket is for. Some kernels give a TCP socket only one role."""
+        if self.is_udp:
+            linux.disconnect(self.fileno())
+        elif self.peer is not None or self.is_listening:
+            raise OSError(errno.EISCONN, "the socket is in use")
+        elif to_listen:
+            self.listen(0)
+            self.shutdown(socket.SHUT_RD)
+        else:  # Nobody listens on port 0.
+            localhost = LOCALHOST_IPV6 if self.only_ipv6 else LOCALHOST_IPV4
+            self.start_connecting(Address(localhost, 0))
+            linux.disconnect(self.fileno())
+            self.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+
+    def start_connecting(self, address: Address) -> int | None:
+        """Return the errno of a `connect`, or None if the caller's own call must wait for it.
+
+        That call then ignores its address, because a connection is already under way.
+        """
+        if self.is_udp or not os.get_blocking(self.fileno()):
+            return self.connect_ex(self.name(address))
+        os.set_blocking(self.fileno(), False)
+        try:
+            error = self.connect_ex(self.name(address))
+        finally:
+            os.set_blocking(self.fileno(), True)
+        return None if error in (errno.EINPROGRESS, errno.EALREADY) else error
+
+
+def of_descendants() -> Iterator[tuple[int, int, int]]:
+    """Yield the inode, a process and its descriptor for each socket of this one's descendants."""
+    for pid in process_table.descendants(os.getpid()):
+        with contextlib.suppress(OSError):
+            for descriptor in os.listdir(f"/proc/{pid}/fd"):
+                with contextlib.suppress(OSError):
+                    if (name := os.readlink(f"/proc/{pid}/fd/{descriptor}")).startswith("socket:"):
+                        yield int(name[8:-1]), pid, int(descriptor)

@@ -1,0 +1,217 @@
+"""Binds the sockets of a pod, and chooses the real ends of what they call.
+
+A socket with any port of all addresses may be a server, or a client of another host, which a
+loopback address cannot call. With TCP it stays as it is until `listen` or `connect` tells. With UDP
+it would receive at once, so it has the pod's address until it first sends to another host.
+"""
+
+import errno
+import socket
+from ipaddress import IPv4Address
+from typing import NamedTuple
+
+from podling.aiokit.addresses import is_local
+from podling.aiokit.low_ports import actual_port
+from podling.node.runtime.shim.sockets import pod_addresses
+from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL, BoundPorts
+from podling.node.runtime.shim.sockets.duplicates import Duplicate
+from podling.node.runtime.shim.sockets.pod_addresses import (
+    ANY,
+    ANY_IPV4,
+    ITSELF,
+    LOCALHOST,
+    LOCALHOST_IPV4,
+    Address,
+)
+
+_UNUSED = IPv4Address("127.0.253.1")
+
+
+class Route(NamedTuple):
+    """How a datagram travels."""
+
+    destination: Address
+    replier: Address
+    """The address from which a reply will really come."""
+    source: IPv4Address | None = None
+    """The source address, unless it is the socket's own."""
+
+
+class PodSockets:
+    """The addresses of one pod's sockets. Methods raise OSError."""
+
+    def __init__(self, pod: IPv4Address, *, host_network: bool) -> None:
+        """With `host_network`, `pod` is the node's address and localhost stays the machine's."""
+        self.pod = pod
+        self._machine = pod_addresses.machine_address(pod)
+        self._host_network = host_network
+        self._bound = BoundPorts()
+        self._ipv4_ports: set[int] = set()
+        self._connected: dict[int, tuple[int, IPv4Address]] = {}
+        """By their ports, the peer's port and own address of UDP sockets connected to localhost."""
+
+    def is_server(self, own: Duplicate) -> bool:
+        """Whether the program chose the socket's address or port."""
+        return self._bound.scope(own) is not None
+
+    def bind(self, own: Duplicate, wanted: Address) -> bool:
+        """Bind a socket, or return False to leave that to the kernel."""
+        found = self._to_bind(wanted, only_ipv6=own.only_ipv6)
+        if found is None:
+            return False
+        if wanted.ip in ANY and not wanted.port:
+            if not own.is_udp or own.local.port:
+                return False
+            own.move(found.ip)
+            return bool(own.local.port)
+        if found.ipv4 is None:
+            own.bind(own.name(found))
+        elif wanted.ip in LOCALHOST:
+            self._bound.bind(own, found, "localhost")
+        else:
+            self._bound.bind(own, found, "any" if wanted.ip in ANY else "pod")
+        if own.is_udp:
+            self._connected.pop(own.local.port, None)
+        return True
+
+    def listen(self, own: Duplicate, backlog: int) -> None:
+        is_new = not own.is_listening
+        if not own.is_udp and own.local.ip in ANY:
+            own.move(pod_addresses.LOCALHOST_IPV6 if own.only_ipv6 else self.pod, to_listen=True)
+        own.listen(backlog)
+        if is_new:
+            self._bound.steer(own)
+
+    def prepare_connection(self, own: Duplicate, wanted: Address) -> Address:
+        """Give a socket its source address, and return the address to connect it to."""
+        found, local = self._to_connect(wanted), own.local
+        if wanted.ip in ITSELF and found.ipv4 == self.pod:
+            return self._prepare_localhost(own, wanted, found)
+        if not self._is_in_cluster(found):
+            self._let_out(own, found)
+        elif local.ip in (ANY if self._host_network else ITSELF) or not local.port:
+            own.move(self.pod)
+        return found
+
+    def prepare_datagram(self, own: Duplicate, wanted: Address) -> Route:
+        """Bind a UDP socket as a datagram to `wanted` needs it, and return the route."""
+        found = self._to_send(wanted)
+        is_inside = self._is_in_cluster(found)
+        if (is_inside or self._is_loopback(found)) and not own.local.port:
+            own.move(self.pod)
+        if wanted.ip in ITSELF and (caller := self._connected_caller(own, wanted)):
+            return Route(caller, caller)
+        if not is_inside:
+            if own.peer is None:
+                self._let_out(own, found)
+            return Route(found, found)
+        is_wide = own.local.ip in ANY
+        if wanted.ip not in ITSELF:
+            return Route(found, found, self.pod if is_wide else None)
+        return Route(found, found if is_wide else found.with_ipv4(LOCALHOST_IPV4), LOCALHOST_IPV4)
+
+    def guess(self, call: str, wanted: Address) -> Address:
+        """Choose the address of a call whose socket cannot be inspected.
+
+        An IPv6 socket is assumed to be IPv6-only if an IPv4 socket was bound to its port before.
+        """
+        if not wanted.port and wanted.ip in ANY:
+            return wanted
+        if call == "bind":
+            if wanted.ip.version == 4:
+                self._ipv4_ports.add(wanted.port)
+            return self._to_bind(wanted, only_ipv6=wanted.port in self._ipv4_ports) or wanted
+        if wanted.ipv4 == self._machine:  # The caller's next call would be one to localhost.
+            return wanted
+        return self._to_connect(wanted) if call == "connect" else self._to_send(wanted)
+
+    def _to_bind(self, wanted: Address, *, only_ipv6: bool) -> Address | None:
+        if self._host_network and wanted.ip in LOCALHOST:
+            return None
+        found = pod_addresses.to_bind(wanted, self.pod, only_ipv6=only_ipv6)
+        return found and _shifted(found)
+
+    def _to_connect(self, wanted: Address) -> Address:
+        found = pod_addresses.to_connect(wanted, self.pod)
+        if found is None:
+            return self._elsewhere(wanted)
+        found = _shifted(found)
+        # getaddrinfo(3) connects to 0.0.0.0, for a server that is about to bind.
+        if self._host_network or wanted.ip in ANY:
+            kinds = socket.SOCK_STREAM, socket.SOCK_DGRAM
+            if not any(self._has(found.port, kind) for kind in kinds):
+                return wanted
+        if self._host_network and _is_bound(LOCALHOST_IPV4, wanted.port, socket.SOCK_STREAM):
+            return wanted
+        return found
+
+    def _to_send(self, wanted: Address) -> Address:
+        found = pod_addresses.to_connect(wanted, self.pod)
+        if found is None:
+            return self._elsewhere(wanted)
+        found = _shifted(found)
+        # Otherwise it may be the reply to a client on the machine's localhost.
+        return found if self._has(found.port, socket.SOCK_DGRAM) else wanted
+
+    def _elsewhere(self, wanted: Address) -> Address:
+        is_machine = wanted.ipv4 == self._machine
+        return wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _shifted(wanted)
+
+    def _has(self, port: int, kind: int) -> bool:
+        """Whether a port is bound on the pod's address, and not merely on all addresses."""
+        return _is_bound(self.pod, port, kind) and not _is_bound(_UNUSED, port, kind)
+
+    def _prepare_localhost(self, own: Duplicate, wanted: Address, found: Address) -> Address:
+        if own.is_udp and (caller := self._connected_caller(own, wanted)):
+            return caller
+        own.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, LOCALHOST_TTL)
+        if self._bound.scope(own) != "pod":
+            own.move(LOCALHOST_IPV4)
+        if own.is_udp and (local := own.local).ipv4 in (self.pod, LOCALHOST_IPV4):
+            self._connected[local.port] = found.port, local.ipv4 or self.pod
+        return found
+
+    def _connected_caller(self, own: Duplicate, wanted: Address) -> Address | None:
+        """Return the real address of a localhost port whose socket is connected to `own`.
+
+        That socket takes datagrams only from the pod's address.
+        """
+        if wanted.port not in self._connected:
+            return None
+        port, ip = self._connected[wanted.port]
+        is_caller = port == own.local.port and _is_bound(ip, wanted.port, socket.SOCK_DGRAM)
+        return wanted.with_ipv4(ip) if is_caller else None
+
+    def _let_out(self, own: Duplicate, destination: Address) -> None:
+        """Undo the shim's choice of a UDP socket's address, if that cannot reach `destination`."""
+        if not own.is_udp or self._is_loopback(destination) or self.is_server(own):
+            return
+        if own.local.ipv4 == self.pod or (own.local.ip in LOCALHOST and not self._host_network):
+            own.move(ANY_IPV4)
+
+    def _is_loopback(self, destination: Address) -> bool:
+        address = destination.ipv4
+        return address is not None and address.is_loopback and not self._host_network
+
+    def _is_in_cluster(self, destination: Address) -> bool:
+        if pod_addresses.needs_source(destination, self.pod):
+            return True
+        # In a private network, Services may have a subnet of their own, which is local.
+        address = destination.ipv4
+        if address is None or self._host_network or self.pod.is_loopback or address.is_loopback:
+            return False
+        return not address.is_unspecified and not address.is_multicast and is_local(str(address))
+
+
+def _is_bound(address: IPv4Address, port: int, kind: int) -> bool:
+    with socket.socket(type=kind) as trial:
+        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
+        try:
+            trial.bind((str(address), port))
+        except OSError as error:
+            return error.errno == errno.EADDRINUSE
+    return False
+
+
+def _shifted(address: Address) -> Address:
+    return Address(address.ip, actual_port(str(address.ipv4), address.port))

@@ -1,0 +1,217 @@
+"""A program that makes a table of socket calls, and prints what it saw of each as JSON.
+
+Its arguments are the pod's address, and another address of the machine that stands for any host.
+"""
+
+import ctypes
+import errno
+import itertools
+import json
+import signal
+import socket
+import struct
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from functools import partial
+from select import select
+from typing import Any
+
+TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
+ANY, LOCALHOST = "0.0.0.0", "127.0.0.1"
+SECONDS = 20
+LOW, HIGH = itertools.count(100), itertools.count(2000)
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def new(kind: int, host: str | None = None, port: int = 0, *, ipv6: bool = False) -> socket.socket:
+    made = socket.socket(socket.AF_INET6 if ipv6 or ":" in (host or "") else socket.AF_INET, kind)
+    made.settimeout(SECONDS)
+    if host is not None:
+        made.bind((host, port))
+    return made
+
+
+def server(kind: int, host: str | None, port: int = 0) -> socket.socket:
+    made = new(kind, host, port)
+    if kind == TCP:
+        made.listen()
+    return made
+
+
+def stream(bound: str | None, port: int, source: str | None, called: str) -> object:
+    listener, client = server(TCP, bound, port), new(TCP, source, ipv6=":" in called)
+    chosen = client.getsockname()[1]
+    client.connect((called, port or listener.getsockname()[1]))
+    peer = listener.accept()[1]
+    return peer[0], chosen in (0, peer[1])
+
+
+def exchange(bound: str, port: int, source: str | None, called: str, how: str) -> object:
+    listener, client = server(UDP, bound, port), new(UDP, source, ipv6=":" in called)
+    address = called, port or listener.getsockname()[1]
+    if how == "connect":
+        client.connect(address)
+        client.send(b"question")
+    elif how == "sendmsg":
+        client.sendmsg([b"ques", b"tion"], [], socket.MSG_NOSIGNAL, address)
+    else:
+        client.sendto(b"question", address)
+    data, peer = listener.recvfrom(100)
+    listener.sendmsg([data], [], 0, peer)
+    reply: Any = client.recvmsg(100) if how == "sendmsg" else client.recvfrom(100)
+    return peer[0], reply[0], reply[-1][0], reply[-1][1] == address[1]
+
+
+def reached(servers: dict[str, socket.socket], kind: int, host: str, port: int) -> str:
+    client = new(kind)
+    if kind == TCP:
+        client.connect((host, port))
+    else:
+        client.sendto(b"!", (host, port))
+    (ready,) = select(list(servers.values()), [], [], SECONDS)[0]
+    _ = ready.accept() if kind == TCP else ready.recv(1)
+    return next(name for name in servers if servers[name] is ready)
+
+
+def both(kind: int, hosts: tuple[str, str], port: int) -> object:
+    servers = {host: server(kind, host, port) for host in hosts}
+    seen: list[object] = [reached(servers, kind, host, port) for host in hosts * 8]
+    return seen + [outcome(partial(server, kind, host, port)) for host in (*hosts, ANY)]
+
+
+def restarted(kind: int, hosts: tuple[str, str], port: int) -> object:
+    servers = {host: server(kind, host, port) for host in hosts}
+    servers[hosts[0]].close()
+    servers[hosts[0]] = server(kind, hosts[0], port)
+    return [reached(servers, kind, host, port) for host in hosts * 8]
+
+
+def sockaddr(host: str, port: int) -> Any:
+    packed = struct.pack("=H2s4s8x", socket.AF_INET, port.to_bytes(2), socket.inet_aton(host))
+    return ctypes.create_string_buffer(packed, 16)
+
+
+def address_used_twice(port: int) -> object:
+    listener, address = server(TCP, ANY, port), sockaddr(LOCALHOST, port)
+    clients = socket.socket(), socket.socket()
+    results = [LIBC.connect(client.fileno(), address, 16) for client in clients]
+    return results, [listener.accept()[1][0] for _ in clients], address.raw
+
+
+def batch(host: str, port: int) -> object:
+    listener, client = server(UDP, ANY, port), socket.socket(type=UDP)
+    name, data = sockaddr(host, port), ctypes.create_string_buffer(b"abc", 3)
+    vector = ctypes.create_string_buffer(struct.pack("PN", ctypes.addressof(data), 3))
+    header = struct.pack("PIPN32x", ctypes.addressof(name), 16, ctypes.addressof(vector), 1)
+    headers = ctypes.create_string_buffer(header * 2)
+    sent = LIBC.sendmmsg(client.fileno(), headers, 2, 0)
+    first, (second, peer) = listener.recv(9), listener.recvfrom(9)
+    listener.sendto(b"xy", peer)
+    received = LIBC.recvmmsg(client.fileno(), headers, 1, 0, None)
+    return (
+        sent,
+        first,
+        second,
+        received,
+        name.raw == sockaddr(host, port).raw,
+        data.raw,
+        headers.raw[56::64],
+    )
+
+
+def ways_to_receive(host: str, port: int) -> object:
+    listener, client = server(UDP, ANY, port), socket.socket(type=UDP)
+    client.setsockopt(socket.IPPROTO_IP, socket.IP_RECVTOS, 1)
+    client.sendto(b"", (host, port))
+    threading.Timer(0.1, listener.sendto, (b"late", listener.recvfrom(1)[1])).start()
+    seen: list[object] = [client.recvfrom(9, socket.MSG_PEEK), client.recvmsg(2, 100)]
+    seen.append(outcome(partial(client.recvfrom, 9, socket.MSG_DONTWAIT)))
+    seen.append(outcome(partial(client.sendto, bytes(70_000), (host, port))))
+    signal.signal(signal.SIGALRM, signal.default_int_handler)
+    try:
+        signal.setitimer(signal.ITIMER_REAL, 0.1)
+        client.recvfrom(9)
+    except KeyboardInterrupt:
+        seen.append("interrupted")
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("qq", 0, 1000))
+    return seen, outcome(partial(client.recvfrom, 9))
+
+
+def pair(ports: tuple[int, int]) -> object:
+    one, other = (new(UDP, LOCALHOST, port) for port in ports)
+    names = [(LOCALHOST, each.getsockname()[1]) for each in (one, other)]
+    one.connect(names[1])
+    other.sendto(b"a", names[0])
+    other.connect(names[0])
+    other.send(b"b")
+    one.send(b"c")
+    return one.recv(1), one.recv(1), other.recvfrom(1)[1] == names[0]
+
+
+def in_turn(source: str | None, *hosts: str) -> object:
+    client, peers = new(UDP, source), []
+    for host in hosts:
+        listener = server(UDP, host)
+        address = host, listener.getsockname()[1]
+        client.sendto(b"!", address)
+        peers.append(listener.recvfrom(1)[1])
+        listener.sendto(b"!", peers[-1])
+        assert client.recvfrom(1)[1] == address
+    return [host for host, _ in peers], len({port for _, port in peers})
+
+
+def fast_open(port: int) -> object:
+    listener, client = server(TCP, ANY, port), socket.socket()
+    client.sendto(b"!", socket.MSG_FASTOPEN, (LOCALHOST, port))
+    accepted, peer = listener.accept()
+    return accepted.recv(1), peer[0]
+
+
+def bound_to(kind: int, host: str | None) -> object:
+    return server(kind, host).getsockname()[0]
+
+
+def refused(port: int) -> None:
+    socket.socket().connect((LOCALHOST, port))
+
+
+def table(pod: str, outside: str) -> Iterator["partial[object]"]:
+    ends = [(ANY, LOCALHOST), (ANY, pod), (ANY, ANY), (LOCALHOST, LOCALHOST), (pod, pod)]
+    ends += [("::", LOCALHOST), ("::", f"::ffff:{LOCALHOST}"), ("::", f"::ffff:{pod}")]
+    for (bound, called), ports in itertools.product(ends, (LOW, HIGH, itertools.repeat(0))):
+        for source in (None, "::" if ":" in called else ANY, called):
+            yield partial(stream, bound, next(ports), source, called)
+            for how in ("sendto", "sendmsg", "connect"):
+                yield partial(exchange, bound, next(ports), source, called, how)
+    for kind, hosts in itertools.product((TCP, UDP), ((pod, LOCALHOST), (LOCALHOST, pod))):
+        yield partial(both, kind, hosts, next(LOW))
+        yield partial(restarted, kind, hosts, next(HIGH))
+    for host in (pod, LOCALHOST):
+        yield partial(stream, None, 0, None, host)
+        yield partial(batch, host, next(LOW))
+        yield partial(ways_to_receive, host, next(LOW))
+    for source in (None, ANY):
+        yield partial(stream, outside, 0, source, outside)
+        yield partial(exchange, outside, 0, source, outside, "connect")
+        yield partial(in_turn, source, pod, LOCALHOST, outside, pod, LOCALHOST)
+    yield from (partial(pair, ports) for ports in ((0, 0), (next(HIGH), next(HIGH))))
+    yield from (partial(each, next(LOW)) for each in (address_used_twice, fast_open, refused))
+    yield from (partial(bound_to, TCP, host) for host in (None, ANY, "::", LOCALHOST))
+    yield partial(bound_to, UDP, ANY)
+    yield partial(stream, LOCALHOST, 0, None, pod)
+    yield partial(stream, pod, 0, None, LOCALHOST)
+    yield partial(stream, "::", 0, None, "::1")
+
+
+def outcome(call: Callable[[], object]) -> str:
+    try:
+        return str(call())
+    except OSError as error:
+        return errno.errorcode.get(error.errno or 0, "timeout")
+
+
+if __name__ == "__main__":
+    rows = table(*sys.argv[1:])
+    found = {" ".join([row.func.__name__, *map(str, row.args)]): outcome(row) for row in rows}
+    sys.stdout.write(json.dumps(found))

@@ -1,0 +1,78 @@
+"""The same socket calls in a real network namespace, and in a pod without one."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.node.runtime.shim.sockets import socket_calls
+
+pytestmark = pytest.mark.slow
+
+#: Runs Python in a new network namespace, with the pod's address as the first argument. A loopback
+#: address gets a keeper that may not bind low ports. 192.0.2.1 is an address of that namespace.
+IN_NAMESPACE = """
+import asyncio, fcntl, ipaddress, os, pathlib, socket, struct, sys
+from podling.node.listen_records import ListenRecords
+from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.sockets import pod_cuts, pod_sockets, seccomp, socket_keeper
+
+folder, program, pod = sys.argv[1:]
+try:
+    linux.unshare_user(0, 0)
+    linux.unshare(0x40000000)  # CLONE_NEWNET
+    with socket.socket() as control, socket.socket(socket.AF_INET6) as ipv6:
+        fcntl.ioctl(control, 0x8914, struct.pack("16sH22x", b"lo", 1))  # SIOCSIFFLAGS
+        for name, address in ((b"lo:1", "10.1.70.2"), (b"lo:2", "192.0.2.1")):
+            request = struct.pack("16sHH4s16x", name, socket.AF_INET, 0, socket.inet_aton(address))
+            fcntl.ioctl(control, 0x8916, request)  # SIOCSIFADDR
+        ipv6.bind(("::1", 0))
+except OSError:
+    sys.exit(77)
+command = [sys.executable, program, pod, "192.0.2.1"]
+if not pod.startswith("127."):
+    os.execv(sys.executable, command)
+linux.remove_capabilities([10, 12, 13])  # NET_BIND_SERVICE, NET_ADMIN, NET_RAW
+ours, theirs = socket.socketpair()
+if os.fork() == 0:
+    seccomp.hand_over(theirs)
+    os.execv(sys.executable, command)
+theirs.close()
+
+async def keep():
+    sockets = pod_sockets.PodSockets(ipaddress.IPv4Address(pod), host_network=False)
+    records = ListenRecords(pathlib.Path(folder))
+    keeper = socket_keeper.SocketKeeper(sockets, records, None, pod_cuts.PodCuts())
+    keeper.serve(socket.recv_fds(ours, 1, 1)[1][0])
+    await asyncio.to_thread(os.wait)
+
+asyncio.run(keep())
+"""
+#: Each of these is in the manual.
+DIFFERENT = {
+    "bound_to 1 None": "POD",
+    "bound_to 1 0.0.0.0": "POD",
+    "bound_to 1 ::": "::ffff:POD",
+    "bound_to 1 127.0.0.1": "POD",
+    "bound_to 2 0.0.0.0": "POD",
+    "stream 127.0.0.1 0 None POD": "('POD', True)",
+    "stream POD 0 None 127.0.0.1": "('127.0.0.1', True)",
+    "stream :: 0 None ::1": "('::ffff:127.0.0.1', True)",
+}
+
+
+def outcomes(folder: Path, pod: str) -> dict[str, str]:
+    command = [sys.executable, "-c", IN_NAMESPACE, str(folder), socket_calls.__file__, pod]
+    ran = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+    if ran.returncode == 77:
+        pytest.skip("needs a network namespace with IPv6")
+    assert not ran.stderr
+    return dict(json.loads(ran.stdout.replace(pod, "POD")))
+
+
+def test_socket_calls_end_as_in_a_network_namespace(tmp_path: Path) -> None:
+    real, redirected = outcomes(tmp_path, "10.1.70.2"), outcomes(tmp_path, "127.1.70.2")
+    assert "timeout" not in real.values()
+    assert {row: seen for row, seen in redirected.items() if seen != real[row]} == DIFFERENT
