@@ -26,7 +26,7 @@ PIPE_BYTES = 65536
 PARTLY, NOT_AT_ALL = "NetworkPolicyBestEffort", "NetworkPolicyNotEnforced"
 BEST_EFFORT = (
     "This pod has no network namespace, so its NetworkPolicies are applied to socket calls and in "
-    "the proxies, and are not a security boundary. A program gets past them with sendmsg, io_uring "
+    "the proxies, and are not a security boundary. A program gets past them with io_uring "
     "or a raw socket, and the machine's own processes are not filtered."
 )
 ONLY_PROXIES = (
