@@ -14,6 +14,11 @@ from podling.node.runtime.shim import protocol
 ASK_SECONDS = 1.0
 LOW_PORT = 80
 SHIFTED_PORTS = "outside of pods, Service ports below 1024 are 10000 higher (80 is 10080)"
+SHARED_NETWORK = (
+    "pods share the machine's loopback network, so they have no interface of their own, and their "
+    "ports are taken for the machine's servers on 0.0.0.0 (a cluster that is created with "
+    "--network CIDR has network namespaces)"
+)
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
 SWITCH_IDS = "podling down; podling up --user-ids subordinate"
 LIMITED = {"cpu": "CPU", "memory": "memory", "pids": "process"}
@@ -32,6 +37,8 @@ class Abilities:
     """Whether the nodes may listen on ports below 1024."""
     ids_problem: str = ""
     """With the way `user`, why subordinate IDs cannot be used; empty if they could."""
+    loopback: bool = False
+    """Whether the cluster's pods have loopback addresses."""
 
     @property
     def unenforced(self) -> str:
@@ -49,7 +56,8 @@ def of_nodes(layout: Layout, cluster: Cluster) -> Abilities | None:
             controllers = frozenset(found.get("cgroup_controllers", "").split())
             way = found["mount_namespace"]
             low_ports = may_bind_low_ports() or cluster.has_private_network
-            return Abilities(way, controllers, low_ports, ids_problem() if way == "user" else "")
+            problem = ids_problem() if way == "user" else ""
+            return Abilities(way, controllers, low_ports, problem, not cluster.has_private_network)
     return None
 
 
@@ -87,6 +95,8 @@ def limits(abilities: Abilities | None) -> list[str]:
         found.append(f"pods have one user ID, so images cannot switch users ({detail})")
     if abilities.unenforced:
         found.append(f"cgroups do not enforce the {abilities.unenforced} limits of pods")
+    if abilities.loopback:
+        found.append(SHARED_NETWORK)
     if not abilities.low_ports:
         found.append(SHIFTED_PORTS)
     return found

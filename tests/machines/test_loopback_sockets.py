@@ -66,7 +66,7 @@ def start(machine: Machine, name: str, node: str, *program: str) -> str:
 @pytest.mark.parametrize("lan", [USER], indirect=True)
 def test_replies_come_from_low_ports_and_a_cut_is_silence(lan: Lan) -> None:
     machine = lan[1]
-    machine("podling up --replicas 1 --nodes 2")
+    assert "loopback network" in machine("podling up --replicas 1 --nodes 2")
     echo = start(machine, "echo", "node-1", SERVER)
     machine("podling kubectl expose pod echo --port 70 --protocol UDP")
     until(machine, f"podling kubectl exec echo -- python -c {shlex.quote(ASK)}", "True")
