@@ -9,7 +9,7 @@ sockets of the shim's descendants. Nothing of this can outlive the shim, because
 import asyncio
 import contextlib
 import socket
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Address, IPv4Network
 
 from podling.aiokit import addresses
@@ -53,11 +53,13 @@ class PodCuts:
 
     def stops(self, pod: IPv4Address, destination: Address) -> bool:
         """Whether what a pod sends to `destination` is lost."""
-        return self._links.rules is not None and self._links.is_cut(str(pod), str(destination.ipv4))
+        if self._links.rules is None or destination.ipv4 is None:
+            return False
+        return self._links.is_cut(str(pod), str(destination.ipv4))
 
     def hold(self, own: Duplicate, pod: IPv4Address, destination: Address) -> None:
         """Keep a TCP socket from completing its connection, if either direction is cut."""
-        if self._links.rules is not None:
+        if self._links.rules is not None and destination.ipv4 is not None:
             ends = str(destination.ipv4), str(pod)
             self._drop_all(own, self._links.is_cut(*ends) or self.stops(pod, destination))
 
@@ -78,9 +80,11 @@ class PodCuts:
             self._timer = asyncio.get_running_loop().call_later(SCAN_SECONDS, self._scan)
 
     def _update(self, own: Duplicate) -> None:
+        if own.local.ipv4 is None and own.local.ip not in ANY:
+            return
         local = HERE if own.local.ip in ANY else str(own.local.ipv4)
         if own.is_udp:
-            lost = [each for each in self._networks if self._links.is_cut(str(each[0]), local)]
+            lost = list(self._cut_off_from(local))
             if lost or own.inode in self._dropping:
                 addresses.drop_from(own, lost)
                 self._dropping.add(own.inode)
@@ -88,6 +92,14 @@ class PodCuts:
             is_new = own.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1) == _SYN_SENT
             is_unheard = is_new and self._links.is_cut(local, str(peer.ipv4))
             self._drop_all(own, is_unheard or self._links.is_cut(str(peer.ipv4), local))
+
+    def _cut_off_from(self, local: str) -> Iterator[IPv4Network]:
+        itself = IPv4Network(local or "0.0.0.0")
+        for network in self._networks:
+            if self._links.is_cut(str(network[0]), local):
+                yield from (
+                    network.address_exclude(itself) if itself.subnet_of(network) else [network]
+                )
 
     def _drop_all(self, own: Duplicate, is_cut: bool) -> None:
         if is_cut or own.inode in self._dropping:

@@ -60,7 +60,7 @@ class PodSockets:
         if found is None:
             return False
         if wanted.ip in ANY and not wanted.port:
-            if not own.is_udp or own.local.port:
+            if not own.is_udp or own.local.port or (self._host_network and own.only_ipv6):
                 return False
             own.move(found.ip)
             return bool(own.local.port)
@@ -167,8 +167,8 @@ class PodSockets:
         own.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, LOCALHOST_TTL)
         if self._bound.scope(own) != "pod":
             own.move(LOCALHOST_IPV4)
-        if own.is_udp and (local := own.local).ipv4 in (self.pod, LOCALHOST_IPV4):
-            self._connected[local.port] = found.port, local.ipv4 or self.pod
+        if own.is_udp and (source := own.local.ipv4) in (self.pod, LOCALHOST_IPV4):
+            self._connected[own.local.port] = found.port, source
         return found
 
     def _connected_caller(self, own: Duplicate, wanted: Address) -> Address | None:

@@ -10,6 +10,7 @@ import pytest
 from podling.node.runtime.shim.protocol import ExecSpec
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.node.runtime.shim.sockets.pod_addresses import Address
+from podling.node.runtime.streaming.pod_ports import PodPorts
 from tests.node.runtime.launched import PATH, Watcher, spec
 from tests.ports import free_ports
 from tests.waiting import until
@@ -121,6 +122,24 @@ async def test_localhost_is_the_pod_s_own_and_others_see_its_address(
     assert await said("a", "localhost") == "a 127.0.0.1"
     assert await said("b", "127.0.0.1") == "b 127.0.0.1"
     assert await said("a", "127.1.70.3") == "b 127.1.70.2"
+
+
+@pytest.mark.slow
+async def test_a_sidecar_of_another_user_takes_over_only_the_pod_s_address(
+    watcher: Watcher, port: int
+) -> None:
+    for name, host, user in (("main", "127.0.0.1", None), ("sidecar", str(POD), 4321)):
+        argv = ("python3", "-c", SERVER, host, str(port), "AF_INET", name)
+        await watcher.client.start_process(name, spec(*argv, address=str(POD), user=user))
+        await until(lambda n=name: ask(str(POD), port).startswith(n), f"{name} to answer")  # type: ignore[misc]
+    client = ("python3", "-c", CLIENT, "127.0.0.1", str(port))
+    result = await watcher.client.exec("sidecar", ExecSpec(client, {"PATH": PATH}, "/"))
+    assert result.stdout == b"main 127.0.0.1"
+    for _ in range(8):
+        assert ask(str(POD), port).startswith("sidecar")
+        forwarded, writer = await PodPorts(str(POD), list).connect(str(port))
+        assert (await forwarded.read()).startswith(b"main")
+        writer.close()
 
 
 @pytest.mark.slow
