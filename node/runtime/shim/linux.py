@@ -262,6 +262,11 @@ def set_read_only(tree: int, *, recursive: bool) -> None:
     _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, MS_RDONLY, 0)
 
 
+def forbid_devices(tree: int) -> None:
+    """Keep the device files in the mount behind the descriptor `tree` from being opened."""
+    _set_mount_attributes(tree, 0, MS_NODEV, 0)
+
+
 def set_propagation(tree: int, propagation: int, *, recursive: bool = True) -> None:
     """Set MS_PRIVATE, MS_SLAVE or MS_SHARED on the mounts of a tree."""
     _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, 0, propagation)

@@ -115,7 +115,7 @@ class Root:
     masked_paths: tuple[str, ...] = ()
     read_only_paths: tuple[str, ...] = ()
     writable_paths: tuple[str, ...] = ()
-    """Directories to which `read_only` does not apply."""
+    """The image's VOLUME directories, to which `read_only` does not apply."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,13 @@ from pathlib import Path
 
 from podling.aiokit.file_trees import is_mount_point
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.isolation import credentials, kernel_files, mount_plan, overlays
+from podling.node.runtime.shim.isolation import (
+    credentials,
+    declared_volumes,
+    kernel_files,
+    mount_plan,
+    overlays,
+)
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.sandboxes import Sandbox
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
@@ -56,14 +62,13 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
         if bind.layers:
             volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
     kernel_files.mount(layers.root, spec, sandbox)
+    declared = declared_volumes.create(spec)
     linux.pivot_root(layers.root)
     # From here on, every path and symbolic link resolves inside the container.
     for path in reserved:  # A mask needs a mount point, to hide a cluster that is created later.
         with contextlib.suppress(OSError):
             os.mkdir(path)
-    if spec.root.read_only:
-        for path in spec.root.writable_paths:
-            _keep_writable(os.path.realpath(path))
+    declared_volumes.attach(declared, spec)
     shared = [bind.target for bind in spec.binds if bind.propagation == "shared"]
     # Outer volumes come first, or they would cover those that are mounted inside them.
     for volume in sorted(volumes, key=lambda each: os.path.realpath(each.bind.target).count("/")):
@@ -178,13 +183,6 @@ def _not_propagating(path: str) -> Iterator[None]:
 
 def _mount_point_of(path: str) -> str:
     return str(next(filter(is_mount_point, (Path(path), *Path(path).parents)), "/"))
-
-
-def _keep_writable(path: str) -> None:
-    """Bind a directory onto itself, so it stays writable with its files and owners, uncopied."""
-    if path != "/" and not any(mount_plan.is_in(path, each) for each in mount_plan.KERNEL):
-        overlays.make_mount_point(path, is_file=False)
-        linux.bind(path, path)
 
 
 def _mask(path: str) -> None:

@@ -141,6 +141,23 @@ async def test_a_volume_of_the_image_keeps_its_files_and_owner_in_a_read_only_ro
 
 
 @pytest.mark.slow
+async def test_a_directory_in_a_volume_of_the_image_can_be_renamed(
+    node: Node, registry: TestRegistry
+) -> None:
+    link = tarfile.TarInfo("data/old/link")
+    link.type, link.linkname = tarfile.SYMTYPE, "seed"
+    files = layer({"data/old/seed": b"seed\n", "data/old/link": link})
+    made = image([programs("sh", "stat", "cat", "mv"), files], Volumes={"/data": {}})
+    spec = cri.ImageSpec(image=registry.push("shop:1", made))
+    await pull(node, spec.image)
+    # After EXDEV, `mv` would make a copy, which has another inode.
+    script = "cd /data; stat -c %i old; mv old new; stat -c %i new; cat new/link"
+    await node.ended(await node.run("sh", "-c", script, image=spec))
+    before, after, content = node.log().split()
+    assert (after, content) == (before, "seed")
+
+
+@pytest.mark.slow
 async def test_a_command_never_runs_on_the_node_once_the_manifest_was_found(
     node: Node, shop: MadeImage
 ) -> None:
