@@ -95,6 +95,17 @@ def own_directories(mountinfo: str, membership: str) -> dict[str, str]:
     return found
 
 
+def memory_limit_file() -> str:
+    """Return the file in /sys in which this process would find its memory limit, or ""."""
+    with contextlib.suppress(OSError):
+        own = _own_cgroups()
+        for hierarchy, name in (("memory", "memory.limit_in_bytes"), (UNIFIED, "memory.max")):
+            directory = own.get(hierarchy, "")
+            if directory.startswith("/sys/fs/cgroup") and os.access(directory, os.X_OK):
+                return f"{directory}/{name}"
+    return ""
+
+
 def _own_cgroups() -> dict[str, str]:
     mountinfo = os.fsdecode(Path("/proc/self/mountinfo").read_bytes())
     return own_directories(mountinfo, Path("/proc/self/cgroup").read_text())

@@ -7,7 +7,6 @@ import posixpath
 import signal
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
-from dataclasses import replace
 from typing import TypeVar
 
 from podling.aiokit.file_trees import remove_tree
@@ -18,6 +17,7 @@ from podling.node.runtime.cri import (
     images,
     isolation,
     seccomp_profiles,
+    shown_limits,
     statuses,
 )
 from podling.node.runtime.cri.container_images import ContainerImages
@@ -142,7 +142,7 @@ class ContainerCalls:
         settled = self._starting[record.id] = asyncio.Event()
         try:
             await self.plugins.notify(nri.StartContainer, record)
-            spec = replace(spec, resources=self.cgroups.create(sandbox, record))
+            spec = self.cgroups.create(sandbox, record, spec)
             process = await _launched(self._shim.start_process(record.id, spec))
             self._table.set_process(process)
             with contextlib.suppress(OSError):  # It runs, even if the disk is full.
@@ -205,6 +205,8 @@ class ContainerCalls:
         await self.plugins.notify(nri.UpdateContainer, record, request.linux)
         record = self._table.container(record.id)  # It may have been removed meanwhile.
         self.cgroups.update_container(record, self._table.process(record.id), request.linux)
+        if (memory := request.linux.memory_limit_in_bytes) > 0:
+            shown_limits.update(self._table.files.changes(record), memory)
         self._table.files.save_container(record)
         await self.plugins.notify(nri.PostUpdateContainer, record)
         return cri.UpdateContainerResourcesResponse()

@@ -13,11 +13,12 @@ from pathlib import Path
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.cgroups.values import Limits
+from podling.node.runtime.cri import shown_limits
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.cri.shim_client import ShimClient
 from podling.node.runtime.shim import process_table, resources
-from podling.node.runtime.shim.protocol import ProcessRecord, Resources
+from podling.node.runtime.shim.protocol import ProcessRecord, ProcessSpec, Resources
 
 log = logging.getLogger(__name__)
 
@@ -41,10 +42,10 @@ class PodCgroups:
     def of_container(self, record: ContainerRecord) -> Cgroup:
         return self.of_sandbox(record.sandbox_id) / record.id
 
-    def create(self, sandbox: SandboxRecord, record: ContainerRecord) -> Resources:
-        """Create a container's cgroup, and its sandbox's if needed; return the settings for the
-        shim.
-        """
+    def create(
+        self, sandbox: SandboxRecord, record: ContainerRecord, spec: ProcessSpec
+    ) -> ProcessSpec:
+        """Create a container's cgroup, and its sandbox's if needed; add its limits to `spec`."""
         wanted = record.config.linux.resources
         of_pod, own = pod_limits(sandbox.config.linux.resources), limits_of(wanted)
         self.of_sandbox(sandbox.id).create(of_pod, leaf=False)
@@ -52,12 +53,14 @@ class PodCgroups:
         cgroup.create(own, leaf=True)
         memory = 0 if "memory" in cgroup.controllers else own.memory or of_pod.memory
         pids = 0 if "pids" in cgroup.controllers else of_pod.pids
-        return Resources(
+        limits = Resources(
             cgroup.directories,
             wanted.oom_score_adj,
             data_bytes=memory and _data_limit(memory),
             user_tasks=pids and pids + _tasks_of_machine(),
         )
+        file = self._shim.capabilities.get("memory_limit_file", "")
+        return shown_limits.show(replace(spec, resources=limits), file, memory)
 
     def update_container(
         self,

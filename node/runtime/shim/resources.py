@@ -37,7 +37,12 @@ def create_node_cgroup(files: ProcessFiles, marker: str) -> dict[str, str]:
 
 def no_cgroup(reason: str) -> dict[str, str]:
     """Return the capabilities of a node without cgroups, with the reason."""
-    return {"cgroup": "{}", "cgroup_controllers": "", "cgroup_reason": reason}
+    return {
+        "cgroup": "{}",
+        "cgroup_controllers": "",
+        "cgroup_reason": reason,
+        "memory_limit_file": delegation.memory_limit_file(),
+    }
 
 
 def allow_many_files() -> None:

@@ -3,7 +3,8 @@
 import asyncio
 import contextlib
 import os
-from collections.abc import Sequence
+import re
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -79,7 +80,8 @@ class Sampler:
                 pids = [process.pid, *process_table.descendants(process.pid)]
             parts = [sizes[path] for path in layers[record.id]]
             written = DiskUsage(sum(p.size for p in parts), sum(p.inodes for p in parts))
-            started_at, used = process.started_at if process else 0, _usage(cgroup, pids)
+            started_at = process.started_at if process else 0
+            used = _usage(cgroup, pids, map(_resident, pids))
             samples.append(
                 ContainerSample(record, self._table.now(), started_at, pids, used, written)
             )
@@ -94,7 +96,8 @@ class Sampler:
         for record in records:
             containers = inside[record.id]
             pids = [pid for each in containers for pid in each.pids]
-            used = _usage(self._cgroups.of_sandbox(record.id), pids)
+            sizes = (each.usage.memory for each in containers)
+            used = _usage(self._cgroups.of_sandbox(record.id), pids, sizes)
             samples.append(
                 PodSample(record, self._table.now(), used, containers, _interfaces(pids))
             )
@@ -119,18 +122,26 @@ class Sampler:
         return [self._table.files.changes(record), *shared]
 
 
-def _usage(cgroup: Cgroup, pids: list[int]) -> Usage:
+def _usage(cgroup: Cgroup, pids: list[int], sizes: Iterable[int]) -> Usage:
+    """Return the usage of a cgroup. Without the memory controller, `sizes` are summed instead."""
     used = replace(cgroup.usage(), processes=len(pids))
     if not cgroup:  # Of the living, and of those that they waited for.
         ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, pids) if stat)
         used = replace(used, cpu=ticks * _TICK)
     if "memory" not in cgroup.controllers:
-        resident = sum(map(_resident, pids))
+        resident = sum(sizes)
         used = replace(used, memory=resident, rss=resident)
     return used
 
 
 def _resident(pid: int) -> int:
+    """Return the proportional set size, in which a shared page is divided among its users.
+
+    If the process may not be inspected, return its resident set size.
+    """
+    with contextlib.suppress(OSError):
+        if found := re.search(rb"\nPss: +(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_bytes()):
+            return int(found[1]) * 1024
     try:
         return int(Path(f"/proc/{pid}/statm").read_bytes().split()[1]) * _PAGE
     except OSError:

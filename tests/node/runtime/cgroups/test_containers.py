@@ -2,6 +2,7 @@
 
 import os
 import signal
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,7 @@ import grpc.aio
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
 from podling.node.runtime.shim.leftovers import kill_leftovers
 from podling.node.runtime.shim.process_files import ProcessFiles
@@ -144,16 +146,50 @@ async def test_no_daemon_and_no_cgroup_is_left(node: Node, root: Cgroup, end: st
     await until(lambda: not any(map(alive, processes)), "the daemon to end")
 
 
-@pytest.mark.slow
-async def test_without_cgroups_rlimits_stop_a_runaway(folder: Path) -> None:
+@pytest.fixture
+async def bare(folder: Path) -> AsyncIterator[Node]:
+    """A node without cgroups."""
     node = Node(folder, ShimProcess(folder))
     assert node.shim.start("no-cgroups")
     try:
         await node.start()
-        script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
-        linux = limited(memory_limit_in_bytes=128 * MIB)
-        assert (await node.ended(await node.run("sh", "-c", script, linux=linux))).exit_code == 1
-        assert "memory" in node.log()
+        yield node
     finally:
         await node.stop()
         node.shim.close()
+
+
+@pytest.mark.slow
+async def test_without_cgroups_rlimits_stop_a_runaway(bare: Node) -> None:
+    script = "dd if=/dev/zero of=/dev/null bs=2G count=1"
+    linux = limited(memory_limit_in_bytes=128 * MIB)
+    assert (await bare.ended(await bare.run("sh", "-c", script, linux=linux))).exit_code == 1
+    assert "memory" in bare.log()
+
+
+@pytest.mark.slow
+async def test_without_cgroups_a_program_finds_its_memory_limit(bare: Node) -> None:
+    status = await bare.cri.Status(cri.StatusRequest(verbose=True))
+    file = delegation.memory_limit_file()
+    if not file or "sandboxed" not in status.info["capabilities"]:
+        pytest.skip("needs a cgroup file system and mount namespaces")
+    container = await bare.run("sleep", "600", linux=limited(memory_limit_in_bytes=128 * MIB))
+    assert int((await execute(bare, container, f"cat '{file}'")).stdout) == 128 * MIB
+    more = cri.LinuxContainerResources(memory_limit_in_bytes=512 * MIB)
+    await bare.cri.UpdateContainerResources(
+        cri.UpdateContainerResourcesRequest(container_id=container, linux=more)
+    )
+    assert int((await execute(bare, container, f"cat '{file}'")).stdout) == 512 * MIB
+
+
+@pytest.mark.slow
+async def test_without_cgroups_shared_pages_count_once(bare: Node) -> None:
+    script = f"""import os, time
+held = b"x" * {64 * MIB}
+os.fork(), os.fork()
+os.write(1, b"up\\n")
+time.sleep(600)"""
+    container = await bare.run("python3", "-c", script)
+    await until(lambda: bare.log().count("up") == 4, "four processes")
+    found = await bare.cri.ContainerStats(cri.ContainerStatsRequest(container_id=container))
+    assert 64 * MIB < found.stats.memory.working_set_bytes.value < 128 * MIB
