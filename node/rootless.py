@@ -6,7 +6,7 @@ exec, as the namespace does.
 """
 
 import os
-from typing import Final
+from typing import Final, Literal
 
 VARIABLE: Final = "PODLING_ROOTLESS_UID"
 
@@ -14,6 +14,12 @@ VARIABLE: Final = "PODLING_ROOTLESS_UID"
 def is_active() -> bool:
     """Return whether this process is in a cluster's user namespace."""
     return os.geteuid() == 0 and VARIABLE in os.environ
+
+
+def id_count(kind: Literal["uid", "gid"]) -> int:
+    """Return the number of user or group IDs that pods can have with subordinate IDs."""
+    with open(f"/proc/self/{kind}_map") as lines:
+        return sum(int(line.split()[2]) for line in lines)
 
 
 def is_real_root() -> bool:

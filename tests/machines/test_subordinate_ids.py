@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.machines.lan import ROOTLESS
+from tests.machines.lan import ROOTLESS, until
 from tests.machines.one_shot_pods import output, write_image
 from tests.waiting import eventually
 
@@ -39,6 +39,7 @@ def test_users_groups_and_owners_are_as_under_root(lan):
     assert "FieldsNotApplied" not in machine("podling kubectl events")
     beyond = dict.fromkeys(("runAsUser", "runAsGroup", "fsGroup"), 1000660000)
     assert output(machine, "tools:1", script, securityContext=beyond).count("1000660000") == 4
+    until(machine, "podling kubectl events", "runAsUser 1000660000 (beyond the subordinate IDs")
 
     machine.apply(CLAIM)
     assert output(machine, "busybox", CLOSE, CLAIMED) == ""

@@ -21,6 +21,14 @@ _ABOUT_IDS = frozenset({
     "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT", "SYS_PTRACE",
 })  # fmt: skip
 """The capabilities that need no root if a pod has all its user and group IDs."""
+_MEMORY_LIMIT = (
+    "limits.memory (instead of an OOM kill, allocations fail when a process has mapped twice the "
+    "limit plus 1 GiB)"
+)
+_MEMORY_VOLUME = (
+    "sizeLimit of a memory emptyDir (it shows the size of the machine's /dev/shm, and instead of "
+    "writes failing, the pod is evicted)"
+)
 
 
 def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
@@ -43,6 +51,27 @@ def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
         (Feature.SECURITY_MODULES, "appArmorProfile", _profile(context, "appArmor") == "Localhost"),
     ]
     return _unsupported(rows, lacking)
+
+
+def beyond_ranges(pod: Object, users: int, groups: int) -> list[str]:
+    """Return the IDs of a pod that a node with this many subordinate IDs does not have.
+
+    >>> beyond_ranges({"spec": {"containers": [], "securityContext": {"fsGroup": 9}}}, 20, 9)
+    ["fsGroup 9 (beyond the subordinate IDs, so the container's user owns root's files)"]
+    """
+    context = pod["spec"].get("securityContext") or {}
+    ids = [("fsGroup", context.get("fsGroup"), groups)]
+    ids += [
+        ("supplementalGroups", each, groups) for each in context.get("supplementalGroups") or ()
+    ]
+    for spec in pod_spec.all_containers(pod):
+        own = security_context.effective(pod, spec)
+        ids.append(("runAsUser", own.get("runAsUser"), users))
+        ids.append(("runAsGroup", own.get("runAsGroup"), groups))
+    found = sorted({f"{name} {number}" for name, number, count in ids if (number or 0) >= count})
+    if found:
+        found[-1] += " (beyond the subordinate IDs, so the container's user owns root's files)"
+    return found
 
 
 def of_volumes(volumes: Iterable[Object]) -> list[str]:
@@ -75,7 +104,11 @@ def _pod_features(pod: Object) -> Iterator[Row]:
     for owner in (spec, *pod_spec.all_containers(pod)):
         limits = (owner.get("resources") or {}).get("limits") or {}
         yield Feature.CPU_LIMITS, "limits.cpu", limits.get("cpu")
-        yield Feature.MEMORY_LIMITS, "limits.memory", limits.get("memory")
+        yield Feature.MEMORY_LIMITS, _MEMORY_LIMIT, limits.get("memory")
+    for volume in spec.get("volumes") or ():
+        source = volume.get("emptyDir") or {}
+        if source.get("medium") == "Memory":
+            yield Feature.PRIVILEGES, _MEMORY_VOLUME, source.get("sizeLimit")
     for sysctl in context.get("sysctls") or ():
         yield sysctl_feature(sysctl["name"]), f"sysctl {sysctl['name']}", True
 

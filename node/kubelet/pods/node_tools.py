@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from podling.aiokit.cluster_clock import ClusterClock
 from podling.kube.objects.meta import Object
+from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
     container_config,
@@ -116,7 +117,11 @@ class NodeTools:
     def report_limitations(self, pod: Object, handler: str) -> None:
         """Record Events about the features that this node cannot provide to the pod."""
         facts = self.facts
-        if fields := unsupported_fields.ignored(pod, facts.lacking(handler)):
+        fields = unsupported_fields.ignored(pod, facts.lacking(handler))
+        if rootless.is_active():
+            counts = rootless.id_count("uid"), rootless.id_count("gid")
+            fields += unsupported_fields.beyond_ranges(pod, *counts)
+        if fields:
             self.event(
                 pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
             )

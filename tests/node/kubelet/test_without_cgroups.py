@@ -3,6 +3,8 @@
 import json
 
 from podling.kube import kinds
+from podling.node.isolation_levels import Feature
+from podling.node.kubelet.containers import unsupported_fields
 from podling.node.runtime.cri import levels
 from podling.node.runtime.shim.resources import no_cgroup
 from tests.node.kubelet.builders import container_spec, pod
@@ -18,4 +20,11 @@ async def test_events_name_the_reason_and_the_limits_that_do_not_hold(idle_node:
     await idle_node.until_event("FieldsNotApplied")
     said = {e["reason"]: e["message"] for e in (await idle_node.client.list(kinds.EVENT)).items}
     assert said["CgroupsUnavailable"].endswith("it is read-only")
-    assert said["FieldsNotApplied"].endswith("limits.cpu, limits.memory")
+    assert "limits.cpu, limits.memory (instead of an OOM kill, alloc" in said["FieldsNotApplied"]
+
+
+def test_the_size_of_a_memory_volume_is_named_if_it_cannot_be_mounted() -> None:
+    volumes = [{"name": "v", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}]
+    limited = {"spec": {"containers": [], "volumes": volumes}}
+    assert unsupported_fields.ignored(limited, []) == []
+    assert "evicted" in unsupported_fields.ignored(limited, [Feature.PRIVILEGES])[0]
