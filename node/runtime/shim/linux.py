@@ -262,6 +262,11 @@ def set_read_only(tree: int, *, recursive: bool) -> None:
     _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, MS_RDONLY, 0)
 
 
+def forbid_devices(tree: int) -> None:
+    """Keep the device files in the mount behind the descriptor `tree` from being opened."""
+    _set_mount_attributes(tree, 0, MS_NODEV, 0)
+
+
 def set_propagation(tree: int, propagation: int, *, recursive: bool = True) -> None:
     """Set MS_PRIVATE, MS_SLAVE or MS_SHARED on the mounts of a tree."""
     _set_mount_attributes(tree, _AT_RECURSIVE if recursive else 0, 0, propagation)
@@ -315,6 +320,11 @@ def read_memory(pid: int, address: int, length: int) -> bytes:
 def write_memory(pid: int, address: int, data: bytes) -> None:
     buffer = ctypes.create_string_buffer(data, len(data))
     _copy_memory(_PROCESS_VM_WRITEV, pid, address, buffer, len(data))
+
+
+def disconnect(descriptor: int) -> None:
+    """Connect a socket to the family AF_UNSPEC, which Python cannot express."""
+    _check(_libc.connect(descriptor, bytes(16), 16), "connect")
 
 
 def syscall(number: int, *arguments: int | bytes) -> int:
