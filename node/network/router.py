@@ -18,9 +18,10 @@ import errno
 import socket
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
+from podling.node import rootless
 from podling.node.network import firewall
 from podling.node.network.kernel import netlink, nftables
-from podling.node.network.kernel.namespaces import Namespace, get_sysctl, set_sysctls
+from podling.node.network.kernel.namespaces import Namespace, allow_ping, get_sysctl, set_sysctls
 from podling.node.network.kernel.rtnetlink import (
     DEFAULT,
     LOCAL_TABLE,
@@ -184,12 +185,13 @@ class Router:
         namespace.
         """
         bridge = self.inside.link(_bridge(address.network))
+        # Without root, containers are in a user namespace, which must own their network.
+        create = Namespace.create_with_owner if rootless.is_active() else Namespace.create
         with contextlib.ExitStack() as undo:
-            namespace = undo.enter_context(contextlib.closing(Namespace.create()))
+            namespace = undo.enter_context(contextlib.closing(create()))
             with namespace.entered():
                 set_sysctls(_POD_SYSCTLS)
-                with contextlib.suppress(OSError):  # A user namespace has fewer groups.
-                    set_sysctls({"ipv4/ping_group_range": "0 2147483647"})
+                allow_ping()
                 pod = RouteSocket()
             with contextlib.closing(pod):
                 mtu = self.link.mtu

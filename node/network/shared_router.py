@@ -80,6 +80,7 @@ def _create(network: IPv4Network, folder: Path) -> Router:
                 )
     if rootless.is_active():
         namespaces.move_to_new()
+        namespaces.allow_ping()
         with contextlib.closing(RouteSocket()) as host:
             host.set_up("lo")
     return Router.create(network, _owner(folder))

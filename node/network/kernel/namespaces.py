@@ -8,10 +8,14 @@ import contextlib
 import ctypes
 import fcntl
 import os
+import signal
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 _CLONE_NEWNET = 0x40000000
+_CLONE_NEWUSER = 0x10000000
+_STACK_BYTES = 1 << 16
+_HOLDER_SECONDS = 10
 _SIOCGSKNS = 0x894C
 _CURRENT = "/proc/thread-self/ns/net"
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -32,6 +36,27 @@ class Namespace:
         with _restoring_namespace():
             move_to_new()
             return cls.open(_CURRENT)
+
+    @classmethod
+    def create_with_owner(cls) -> "Namespace":
+        """Create one that belongs to a new user namespace, which has all IDs of the current one.
+
+        Root of that user namespace has privileges over this network, and over nothing else.
+        """
+        # A process with threads can neither create a user namespace nor run Python after a fork.
+        # So the child only calls sleep(3), which also ends it if this process is killed.
+        stack = ctypes.create_string_buffer(_STACK_BYTES)
+        flags = _CLONE_NEWUSER | _CLONE_NEWNET | signal.SIGCHLD
+        pid = _libc.clone(_libc.sleep, ctypes.byref(stack, _STACK_BYTES), flags, _HOLDER_SECONDS)
+        _check(min(pid, 0), "create a user and a network namespace")
+        try:
+            for name in ("uid_map", "gid_map"):
+                lines = (f"{ids.start} {ids.start} {len(ids)}\n" for ids in _mapped_ids(name))
+                Path(f"/proc/{pid}", name).write_text("".join(lines))
+            return cls.open(f"/proc/{pid}/ns/net")
+        finally:
+            os.kill(pid, signal.SIGKILL)
+            os.waitpid(pid, 0)
 
     @property
     def path(self) -> str:
@@ -77,6 +102,20 @@ def set_sysctls(values: Mapping[str, object]) -> None:
     for name, value in values.items():
         with contextlib.suppress(FileNotFoundError):
             Path("/proc/sys/net", name).write_text(str(value))
+
+
+def allow_ping() -> None:
+    """Let every group open ICMP datagram sockets in the current namespace, as containerd does."""
+    name, last = "ipv4/ping_group_range", min(_mapped_ids("gid_map")[-1][-1], (1 << 31) - 1)
+    set_sysctls({name: f"0 {last}"})
+    if get_sysctl(name).split() != ["0", str(last)]:
+        # The range is one of the machine's IDs, where the user's own may follow the subordinate.
+        set_sysctls({name: f"1 {last}"})
+
+
+def _mapped_ids(name: str) -> list[range]:
+    lines = (map(int, line.split()) for line in Path("/proc/self", name).read_text().splitlines())
+    return [range(first, first + count) for first, _, count in lines]
 
 
 @contextlib.contextmanager

@@ -23,11 +23,19 @@ class Capabilities:
     """The reason why no mount namespace can be created; empty if one can."""
 
     def to_json(self) -> dict[str, str]:
-        """Return the capabilities as JSON, plus `uid` and the root mount's `propagation`."""
+        """Return the capabilities as JSON, plus `uid` and the root mount's `propagation`.
+
+        An earlier version's shim lacks `joins_network_owner`; see `Sandbox.users`.
+        """
         rows = map(bytes.split, Path("/proc/self/mountinfo").read_bytes().splitlines())
         shared = any(row[4] == b"/" and row[6].startswith(b"shared:") for row in rows)
         propagation = "shared" if shared else "private"
-        return {**asdict(self), "uid": str(rootless.machine_uid()), "propagation": propagation}
+        return {
+            **asdict(self),
+            "uid": str(rootless.machine_uid()),
+            "propagation": propagation,
+            "joins_network_owner": "true",
+        }
 
 
 SWITCHED_OFF = Capabilities("none", "switched off by configuration")

@@ -63,10 +63,15 @@ class Sandbox:
         """Return the pod's user namespace in which the node's user has these IDs. Raises OSError.
 
         It is for a node with subordinate IDs, and is created when a container first needs it.
+        The one in which no IDs are swapped comes with the pod's network namespace, which it owns,
+        so that `NET_RAW` and `NET_ADMIN` apply there.
         """
         name = f"user as {own.uid}:{own.gid}"
         if name not in self.namespaces:
-            self.namespaces[name] = user_namespaces.create_nested(own)
+            owner = None
+            if own == OwnIds(0, 0) and "net" in self.namespaces:
+                owner = user_namespaces.nested_owner(self.namespaces["net"])
+            self.namespaces[name] = owner or user_namespaces.create_nested(own)
         return self.namespaces[name]
 
     def node_uid(self, spec: ProcessSpec) -> int:

@@ -1,5 +1,6 @@
 """Id maps of user namespaces (user_namespaces(7))."""
 
+import fcntl
 import functools
 import os
 from collections.abc import Iterator, Sequence
@@ -9,6 +10,8 @@ from typing import NamedTuple
 from podling.node import rootless
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.protocol import ProcessSpec, SandboxSpec
+
+_NS_GET_USERNS = 0xB701
 
 
 class OwnIds(NamedTuple):
@@ -45,6 +48,15 @@ def create_nested(own: OwnIds) -> int:
             lines = (" ".join(map(str, line)) for line in swapped(_extents(name), number))
             Path(f"/proc/{pid}", name).write_text("\n".join(lines))
         return os.open(f"/proc/{pid}/ns/user", os.O_RDONLY)
+
+
+def nested_owner(namespace: int) -> int | None:
+    """Return a descriptor of the user namespace that owns `namespace`, unless it is the shim's."""
+    owner = fcntl.ioctl(namespace, _NS_GET_USERNS)
+    if not os.path.samefile(owner, "/proc/self/ns/user"):
+        return owner
+    os.close(owner)
+    return None
 
 
 def swapped(extents: Sequence[range], own: int) -> Iterator[tuple[int, int, int]]:
