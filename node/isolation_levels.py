@@ -29,6 +29,8 @@ class Feature(enum.StrEnum):
     MOUNT_PROPAGATION = enum.auto()
     IPC_SYSCTLS = enum.auto()
     NETWORK_NAMESPACE = enum.auto()
+    NETWORK_PRIVILEGES = enum.auto()
+    """`NET_RAW` and `NET_ADMIN` apply to the network of a pod without `hostNetwork`."""
     OWN_PORTS = enum.auto()
     """A server that binds all addresses gets only the pod's, by a namespace or by redirection."""
     SCTP = enum.auto()

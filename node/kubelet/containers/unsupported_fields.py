@@ -21,6 +21,7 @@ _ABOUT_IDS = frozenset({
     "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT", "SYS_PTRACE",
 })  # fmt: skip
 """The capabilities that need no root if a pod has all its user and group IDs."""
+_ABOUT_NETWORK = frozenset({"NET_ADMIN", "NET_RAW"})
 
 
 def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
@@ -29,7 +30,11 @@ def ignored(pod: Object, lacking: Collection[str]) -> list[str]:
     for spec in pod_spec.all_containers(pod):
         rows += _container_features(pod, spec)
     devices = ["resourceClaims"] if pod["spec"].get("resourceClaims") else []  # no DRA drivers
-    return _unsupported(rows, lacking) + devices
+    found = _unsupported(rows, lacking) + devices
+    if pod["spec"].get("hostUsers") is False:  # Its user namespace does not own its network.
+        added = {name for c in pod_spec.all_containers(pod) for name in _added_capabilities(c)}
+        found += [f"{name} with hostUsers: false" for name in sorted(added & _ABOUT_NETWORK)]
+    return found
 
 
 def refused(pod: Object, spec: Object, lacking: Collection[str]) -> list[str]:
@@ -80,18 +85,21 @@ def _pod_features(pod: Object) -> Iterator[Row]:
         yield sysctl_feature(sysctl["name"]), f"sysctl {sysctl['name']}", True
 
 
+def _added_capabilities(spec: Object) -> set[str]:
+    capabilities = (spec.get("securityContext") or {}).get("capabilities") or {}
+    return {name.upper().removeprefix("CAP_") for name in capabilities.get("add") or ()}
+
+
 def _container_features(pod: Object, spec: Object) -> Iterator[Row]:
     context = security_context.effective(pod, spec)
     for name in ("runAsUser", "runAsGroup"):
         yield Feature.USER_IDS, name, context.get(name) is not None
     yield Feature.PRIVILEGES, "privileged", context.get("privileged")
-    for added in (context.get("capabilities") or {}).get("add") or ():
-        is_about_ids = added.upper().removeprefix("CAP_") in _ABOUT_IDS
-        yield (
-            Feature.SUPPLEMENTAL_GROUPS if is_about_ids else Feature.PRIVILEGES,
-            "capabilities.add",
-            True,
-        )
+    for added in _added_capabilities(spec):
+        feature = Feature.SUPPLEMENTAL_GROUPS if added in _ABOUT_IDS else Feature.PRIVILEGES
+        if added in _ABOUT_NETWORK and not pod_spec.uses_host_network(pod):
+            feature = Feature.NETWORK_PRIVILEGES
+        yield feature, "capabilities.add", True
     yield Feature.SECURITY_MODULES, "seLinuxOptions", context.get("seLinuxOptions")
     confined = _profile(context, "appArmor") == "RuntimeDefault"
     yield Feature.SECURITY_MODULES, "appArmorProfile", confined

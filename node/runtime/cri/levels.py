@@ -34,6 +34,8 @@ def _lacking(level: str, capabilities: Mapping[str, str], bridged: bool) -> list
         Feature.MOUNT_PROPAGATION: administrator and capabilities["propagation"] == "shared",
         Feature.IPC_SYSCTLS: all_ids and namespaces,
         Feature.NETWORK_NAMESPACE: own_network,
+        Feature.NETWORK_PRIVILEGES: administrator
+        or (own_network and "joins_network_owner" in capabilities),
         Feature.OWN_PORTS: own_network or bool(capabilities.get("redirects_sockets")),
         Feature.SCTP: False,
         Feature.USER_NAMESPACE: administrator and namespaces,
