@@ -19,7 +19,7 @@ from urllib.parse import urlsplit
 
 from aiohttp import web
 
-from podling.aiokit.links import HERE, INTACT, Links
+from podling.aiokit.links import ANY_ORIGIN, HERE, INTACT, Links, Origin
 from podling.aiokit.tasks import TaskSet
 
 HEAD_SECONDS = 30.0
@@ -97,6 +97,7 @@ async def request(
     headers: Mapping[str, str],
     context: ssl.SSLContext | None = None,
     server_name: str | None = None,
+    origin: Origin = ANY_ORIGIN,
 ) -> Upgrade:
     """Ask a server to upgrade a new connection; `url` is percent-encoded. Raises UpgradeError.
 
@@ -115,6 +116,7 @@ async def request(
                 ssl=context,
                 server_hostname=server_name,
                 ssl_shutdown_timeout=context and LINGER_SECONDS,
+                local_addr=origin.source(parts.hostname or ""),
             )
             connection = Connection(reader, writer)
             try:

@@ -12,6 +12,8 @@ import re
 import ssl
 from typing import NamedTuple
 
+from podling.aiokit.links import ANY_ORIGIN, Origin
+
 IDLE_SECONDS = 45.0
 """An unused connection is kept at least this long, and at most twice as long."""
 HEAD_MAX = 64 << 10
@@ -52,7 +54,8 @@ _Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 class KeptConnections:
     """Opens as many connections as there are requests at once. Callers bring their own timeout."""
 
-    def __init__(self) -> None:
+    def __init__(self, origin: Origin = ANY_ORIGIN) -> None:
+        self._origin = origin
         self._recent: dict[Peer, list[_Connection]] = {}
         self._older: dict[Peer, list[_Connection]] = {}
         self._timer: asyncio.TimerHandle | None = None
@@ -70,7 +73,7 @@ class KeptConnections:
         try:
             connection = await asyncio.open_connection(
                 peer.host, peer.port, ssl=peer.context, server_hostname=peer.server_name,
-                limit=HEAD_MAX,
+                limit=HEAD_MAX, local_addr=self._origin.source(peer.host),
             )  # fmt: skip
         except (OSError, ValueError) as error:
             raise ConnectError(peer, error) from None

@@ -6,14 +6,18 @@ until it is healed and reports no error, so only the timeouts of the two ends no
 """
 
 import asyncio
+import contextlib
 import math
 from collections.abc import Callable
 from functools import partial
+from ipaddress import IPv4Network, ip_address
 from random import Random
 from typing import NamedTuple
 
 HERE = ""
 """The end of a link that is the member to which this process belongs."""
+VIA_HERE = " via here"
+"""The suffix of a client whose traffic passes through this member, as at a node port."""
 RETRANSMIT_SECONDS = 0.2
 """What a lost packet costs a stream. It is Linux's shortest retransmission timeout."""
 
@@ -89,6 +93,33 @@ class Links:
         finally:
             self._held.pop(arrive, None)
 
+    def is_faulty(self, one: str, other: str) -> bool:
+        return bool(self.effect(one, other) or self.effect(other, one))
+
+    async def round_trip(self, source: str, destination: str) -> None:
+        await self.cross(source, destination)
+        await self.cross(destination, source)
+
 
 INTACT = Links()
 """The links of code that runs where no fault can be injected. Its rules are never replaced."""
+
+
+class Origin(NamedTuple):
+    """How a member calls pods and Services, so that the faults of its links apply."""
+
+    address: str = ""
+    networks: tuple[IPv4Network, ...] = ()
+    """What it calls from `address`, by which the kernel and proxies tell it from other members."""
+    links: Links = INTACT
+    """The faults that it must apply itself when it calls a pod."""
+
+    def source(self, host: str) -> tuple[str, int] | None:
+        """Return the local address for a connection to `host`, or None for any."""
+        with contextlib.suppress(ValueError):  # It is a name.
+            if any(ip_address(host) in network for network in self.networks):
+                return self.address, 0
+        return None
+
+
+ANY_ORIGIN = Origin()

@@ -39,6 +39,7 @@ class Connection:
         self._shared = shared
         self._client = client
         self._source = source
+        self._link_end = shared.outbound.end_of(source)
         self._called = called
         self._endpoints: Sequence[Address] = ()
         """The endpoint that is being dialed, and those to try after it."""
@@ -79,7 +80,7 @@ class Connection:
     def _connect(self, endpoint: Address) -> bool:
         """Return True if the endpoint has accepted, or else start waiting. Raises OSError."""
         shared, links = self._shared, self._shared.outbound.links
-        ends = self._source, endpoint[0]
+        ends = self._link_end, endpoint[0]
         if links.rules and (links.is_cut(*ends) or links.is_cut(*reversed(ends))):
             self._timer = shared.loop.call_later(tcp.DIAL_SECONDS, self._unanswered)
             return False
@@ -143,7 +144,7 @@ class Connection:
         assert server is not None
         endpoint = self._endpoints[0]
         shared.destinations.connected(self._source, endpoint, shared.loop.time())
-        links, ends = shared.outbound.links, (self._source, endpoint[0])
+        links, ends = shared.outbound.links, (self._link_end, endpoint[0])
         near = Side(client, shared.poller, shared.pipe, self.end, links, ends)
         far = Side(server, shared.poller, shared.pipe, self.end, links, ends[::-1])
         self._sides = (near, far)

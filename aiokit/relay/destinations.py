@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from podling.aiokit.addresses import bind_source
-from podling.aiokit.links import INTACT, Links
+from podling.aiokit.links import INTACT, VIA_HERE, Links
 from podling.aiokit.low_ports import actual_port, is_cluster_loopback
 
 #: An IP address and a port.
@@ -30,6 +30,12 @@ class Outbound:
     """The injected faults between clients and endpoints."""
     failed: Callable[[str, Address, bool, float], None] = lambda *_: None
     """Told of each failed attempt: its client, its endpoint, whether it was the last, and when."""
+    at_node: bool = False
+    """Whether clients call this node's own address, and so their traffic takes its links."""
+
+    def end_of(self, client: str) -> str:
+        """Return a client as an end in `links`."""
+        return client + VIA_HERE if self.at_node else client
 
     def address(self, endpoint: Address, protocol: str) -> Address:
         host, port = endpoint[0], actual_port(*endpoint)

@@ -71,7 +71,8 @@ class UdpRelay:
                 data, called, _, client = self._listener.recvmsg(DATAGRAM_MAX, 64)
                 flow = self._current(client) or self._begin(client, called)
                 if flow is not None and self._outbound.links.rules:
-                    self._cross(client[0], flow.endpoint[0], partial(flow.upstream.send, data))
+                    end = self._outbound.end_of(client[0])
+                    self._cross(end, flow.endpoint[0], partial(flow.upstream.send, data))
                 elif flow is not None:
                     try:
                         flow.upstream.send(data)
@@ -85,7 +86,7 @@ class UdpRelay:
                 data = flow.upstream.recv(DATAGRAM_MAX)
                 if self._outbound.links.rules:
                     reply = partial(self._listener.sendmsg, [data], flow.reply_from, 0, flow.client)
-                    self._cross(flow.endpoint[0], flow.client[0], reply)
+                    self._cross(flow.endpoint[0], self._outbound.end_of(flow.client[0]), reply)
                 else:
                     self._listener.sendmsg([data], flow.reply_from, 0, flow.client)
         except BlockingIOError:

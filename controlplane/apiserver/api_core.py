@@ -141,7 +141,9 @@ class ApiCore:
             dependencies.ids,
         )
         detours = None if config.has_pod_network else self._tunnels_to
-        self._webhooks = WebhookClient(self._cluster_ip, detours, self.hooks.webhooks)
+        self._webhooks = WebhookClient(
+            self._cluster_ip, detours, self.hooks.webhooks, dependencies.origin
+        )
         self.registry = self._registry()
         self._definitions = self._definition_controller()
         self.lists = ObjectLists(self.cache, storage, self.heavy, config.catch_up_seconds)
@@ -416,7 +418,15 @@ class ApiCore:
     def _new_aggregator(self) -> Aggregator:
         identity = self._config.front_proxy if self._config.aggregation else None
         reach = directly if self._config.has_pod_network else self._tunnels.reach
-        return Aggregator(identity, self.registry, self.catalogue, self.cache, self.heavy, reach)
+        return Aggregator(
+            identity,
+            self.registry,
+            self.catalogue,
+            self.cache,
+            self.heavy,
+            reach,
+            self._dependencies.origin,
+        )
 
     def _definition_controller(self) -> DefinitionController:
         return DefinitionController(

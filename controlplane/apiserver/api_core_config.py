@@ -9,6 +9,7 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource, random_bytes
+from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.admission.configuration import OFF_BY_DEFAULT
 from podling.controlplane.apiserver.admission.pod_security import policy as pod_security_policy
@@ -132,3 +133,5 @@ class ApiCoreDependencies:
     heavy: HeavyWork = field(default_factory=HeavyWork)
     entropy: Callable[[int], bytes] = random_bytes
     """The source of nonces and keys for encryption at rest."""
+    origin: Origin = ANY_ORIGIN
+    """How it calls webhooks and aggregated APIs."""

@@ -9,6 +9,7 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.ids import IdSource
+from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.tasks import OnDeath
 from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.api_core_config import ApiCoreConfig, ApiCoreDependencies
@@ -48,6 +49,7 @@ class ApiServerDependencies:
     kubelets: KubeletClient | None = field(default=None, kw_only=True)
     """Replaces the client that `ApiServerConfig.kubelet_client` describes."""
     heavy: HeavyWork = field(default_factory=HeavyWork, kw_only=True)
+    origin: Origin = field(default=ANY_ORIGIN, kw_only=True)
 
 
 class ApiServer:
@@ -72,6 +74,7 @@ class ApiServer:
             dependencies.on_death,
             dependencies.store,
             dependencies.heavy,
+            origin=dependencies.origin,
         )
         self.core = ApiCore(config.core, storage, world)
         self.http = HttpServer(

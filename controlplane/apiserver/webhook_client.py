@@ -18,6 +18,7 @@ from yarl import URL
 
 from podling.aiokit.deadlines import Deadlines
 from podling.aiokit.kept_connections import ConnectError, ExchangeError, KeptConnections, Peer
+from podling.aiokit.links import ANY_ORIGIN, Origin
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW
 from podling.aiokit.tasks import TaskSet, contain
 from podling.aiokit.tls import verifying_context
@@ -73,6 +74,7 @@ class WebhookClient:
         cluster_ip: ClusterIp,
         detours: Detours | None = None,
         stand_in: Hook[StandIn] | None = None,
+        origin: Origin = ANY_ORIGIN,
     ) -> None:
         """`detours` is for a machine that has no service proxy."""
         self._stand_in = stand_in or Hook()
@@ -81,7 +83,7 @@ class WebhookClient:
         self._tasks = TaskSet(self.name, contain)
         self._deadlines = Deadlines()
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._connections = KeptConnections()
+        self._connections = KeptConnections(origin)
         self._shift = 0
         """What was added to the low port of the Service that answered last."""
 

@@ -13,6 +13,8 @@ VXLAN_PORT = 8472
 """The VXLAN port that Linux and flannel use, so that existing firewall guides apply."""
 VXLAN_PROBE_REPLY = b"pong"
 """A joining machine's probe reply. It is shorter than a VXLAN header, so the tunnel drops it."""
+FAULTLESS = 2
+"""The mark of sockets whose owner has applied the faults of links, so the kernel must not."""
 
 
 def guard(

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from podling.aiokit import addresses
+from podling.aiokit.links import INTACT
 from podling.aiokit.low_ports import actual_port
 from podling.aiokit.relay.destinations import Address, OneDestination, Outbound, SourceSockets
 from podling.aiokit.relay.relays import Relays, Serving
@@ -38,7 +39,9 @@ class HostPorts:
         self._node_address = node_address or ANY
         self.allows: Callable[[str, Address, str], bool] = lambda *_: True
         """Tells whether NetworkPolicies let a client call a pod's port over a protocol."""
-        self._outbound = Outbound(sources)
+        self.links = INTACT
+        """The injected faults that ports which are opened from now on obey."""
+        self._sources = sources
         self._serving: dict[str, list[Serving]] = {}
         self._relays = Relays("host-ports")
 
@@ -46,6 +49,7 @@ class HostPorts:
         """Forward all of the ports to the pod IP `pod`, or none; an OSError names the failed
         port.
         """
+        outbound = Outbound(self._sources, links=self.links, at_node=True)
         for protocol, host_ip, host_port, container_port in ports:
             address = self._node_address if host_ip in ("", ANY) else host_ip
             try:
@@ -55,7 +59,7 @@ class HostPorts:
                 text = f"cannot open hostPort {address}:{host_port}/{protocol}: {error.strerror}"
                 raise OSError(error.errno, text) from None
             destination = _GuardedDestination((pod, container_port), protocol, self)
-            serving = await self._relays.serve(listener, destination, self._outbound)
+            serving = await self._relays.serve(listener, destination, outbound)
             self._serving.setdefault(sandbox_id, []).append(serving)
 
     def release(self, sandbox_id: str) -> None:

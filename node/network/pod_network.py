@@ -16,6 +16,7 @@ from podling.aiokit import addresses
 from podling.firewall import address_sets
 from podling.firewall.address_sets import AddressSet
 from podling.node.network.address_pool import AddressPool, NetworkError, parse_range
+from podling.node.network.firewall import FAULTLESS
 from podling.node.network.host_ports import HostPort, HostPorts
 from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.router import Router
@@ -194,6 +195,12 @@ class BridgeNetwork(LoopbackNetwork):
                 log.error("sandbox %s: %s", sandbox_id, error.strerror)
 
     def source_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
+        if (made := self._client_socket(kind, client, endpoint)) is not None:
+            # Its packets seem to come from the client, but do not cross the client's link again.
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, FAULTLESS)
+        return made
+
+    def _client_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         if addresses.is_local(endpoint):
             return super().source_socket(kind, client, endpoint)
         source, pods = ip_address(client), self._pool.range

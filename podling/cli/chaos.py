@@ -17,7 +17,7 @@ from podling.cli.value_types import WholeDuration
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, faults
 from podling.launcher.chaos import Chaos, targets
-from podling.node.runtime.shim.sockets import pod_cuts
+from podling.launcher.chaos.injector import between_machines
 
 BUGS = ("stale-read", "commit-without-quorum")
 """The names in `podling.programs.store.injected_bugs`, which takes long to import."""
@@ -31,7 +31,7 @@ _namespace = click.option(
     default="default",
     show_default=True,
     metavar="NAME",
-    help="Namespace of the pod, if TARGET is pod/NAME.",
+    help="Namespace of a pod that is named as pod/NAME.",
 )
 _lasting = click.option(
     "--for",
@@ -119,23 +119,28 @@ def restart(layout: Layout, target: str, namespace: str) -> None:
 
 @chaos.command()
 @directory
+@_namespace
 @_one_way
 @_lasting
 @_ends
 @click.pass_obj
-def cut(layout: Layout, names: tuple[str, ...], one_way: bool, seconds: float | None) -> None:
+def cut(
+    layout: Layout, names: tuple[str, ...], namespace: str, one_way: bool, seconds: float | None
+) -> None:
     """Silence the links between the first of NAMES and the others, or else everybody.
 
-    NAMES are replicas, nodes or roles. In a cluster of several machines they are other machines,
-    whose links to this one are cut; that needs root.
+    NAMES are replicas, nodes, roles, pod/NAME or pod/NAMESPACE/NAME. The fault of a pod ends with
+    that pod. In a cluster of several machines, NAMES that include no pod are other machines, whose
+    links to this one are cut; that needs root.
     """
-    done = _chaos(layout).cut(*names, one_way=one_way, seconds=seconds)
-    _say(f"cut the link to {', '.join(names)}" if _has_machines(layout) else done, seconds)
-    _note_direct_traffic(layout, names, pod_cuts.is_possible())
+    done = _chaos(layout).cut(*names, one_way=one_way, seconds=seconds, namespace=namespace)
+    _say(f"cut the link to {', '.join(names)}" if _are_machines(layout, names) else done, seconds)
+    _note_loopback(layout, names, "ping")
 
 
 @chaos.command()
 @directory
+@_namespace
 @_by("Delay to add in each direction.")
 @click.option(
     "--loss",
@@ -151,27 +156,39 @@ def cut(layout: Layout, names: tuple[str, ...], one_way: bool, seconds: float | 
 def delay(
     layout: Layout,
     names: tuple[str, ...],
+    namespace: str,
     by: float,
     loss: float,
     one_way: bool,
     seconds: float | None,
 ) -> None:
     """Delay or drop packets on the links that `cut` would cut."""
-    done = _chaos(layout).delay(*names, by=by, loss=loss, one_way=one_way, seconds=seconds)
-    _say(f"slowed the link to {', '.join(names)}" if _has_machines(layout) else done, seconds)
-    _note_direct_traffic(layout, names, is_affected=False)
+    done = _chaos(layout).delay(
+        *names, by=by, loss=loss, one_way=one_way, seconds=seconds, namespace=namespace
+    )
+    _say(
+        f"slowed the link to {', '.join(names)}" if _are_machines(layout, names) else done, seconds
+    )
+    _note_loopback(layout, names, "traffic to pod addresses (as with a headless Service)")
 
 
-def _note_direct_traffic(layout: Layout, names: tuple[str, ...], is_affected: bool) -> None:
-    """Say if a fault between nodes misses the traffic that does not pass through a Service."""
-    nodes = {node.name for node in cluster_file.load(layout.cluster_file).nodes}
-    between_nodes = len(nodes) > 1 and names[0] in nodes and nodes & {*(names[1:] or nodes)}
-    if between_nodes and not is_affected:
-        click.echo("traffic that pods send directly to pod addresses is not affected", err=True)
+def _note_loopback(layout: Layout, names: tuple[str, ...], missed: str) -> None:
+    """Say which traffic a fault between pods misses on the loopback network."""
+    cluster = cluster_file.load(layout.cluster_file)
+    nodes = {node.name for node in cluster.nodes}
+    with_pods = {name for name in names if name in nodes or name.startswith("pod/")}
+    peers = (with_pods if names[1:] else nodes) - {names[0]}
+    if names[0] in with_pods and peers and not cluster.has_private_network:
+        click.echo(
+            f"not affected on the loopback network: {missed}, and responses that an Ingress, a "
+            "Gateway, the mesh or an aggregated API is already streaming\n"
+            "to affect all traffic, create the cluster with: podling up --network 10.44.0.0/16",
+            err=True,
+        )
 
 
-def _has_machines(layout: Layout) -> bool:
-    return cluster_file.load(layout.cluster_file).machine is not None
+def _are_machines(layout: Layout, names: tuple[str, ...]) -> bool:
+    return between_machines(cluster_file.load(layout.cluster_file), names)
 
 
 @chaos.command("slow-disk")
@@ -197,9 +214,16 @@ def full_disk(layout: Layout, target: str, seconds: float | None) -> None:
 
 @chaos.command()
 @directory
+@click.option(
+    "-n",
+    "--namespace",
+    default="",
+    metavar="NAME",
+    help="Namespace of a pod that is named as pod/NAME (default: any).",
+)
 @click.argument("names", nargs=-1, shell_complete=_complete)
 @click.pass_obj
-def heal(layout: Layout, names: tuple[str, ...]) -> None:
+def heal(layout: Layout, names: tuple[str, ...], namespace: str) -> None:
     """End the faults of links, disks and the API, those of one target, or those between NAMES.
 
     Only a target that is named continues if it is paused, or is started if it was killed. An API
@@ -208,10 +232,10 @@ def heal(layout: Layout, names: tuple[str, ...]) -> None:
     if not (names or layout.cluster_file.exists()):
         click.echo(f"nothing to heal: there is no cluster in {layout.root}")
         return
-    lines = [f"healed: {fault}" for fault in _chaos(layout).heal(*names)]
+    lines = [f"healed: {fault}" for fault in _chaos(layout).heal(*names, namespace=namespace)]
     for fault in () if names else _chaos(layout).stopped():
-        namespace = f" -n {fault.namespace}" if fault.namespace else ""
-        remedy = f"resume{namespace}" if fault.kind == faults.PAUSE else "heal"
+        option = f" -n {fault.namespace}" if fault.namespace else ""
+        remedy = f"resume{option}" if fault.kind == faults.PAUSE else "heal"
         lines.append(f"still in force: {fault}; end it with: podling chaos {remedy} {fault.target}")
     click.echo("\n".join(lines) or "nothing to heal")
 

@@ -3,7 +3,7 @@
 import contextlib
 import dataclasses
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 
 from podling.aiokit import portable
 from podling.aiokit.clock import system_wall_clock
@@ -15,6 +15,8 @@ from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX
 from podling.cluster.state.faults import Fault, FaultFile
 from podling.cluster.waiting import wait_for
 from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.forking import process_logs
+from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.node.runtime.shim import process_table
 
 RECEIPT_SECONDS = 20.0
@@ -35,16 +37,23 @@ class FaultBoard:
             f for f in recorded if self._lasts(f) and (f.processes or f.pids or not f.is_over(now))
         ]
 
-    def add(self, new: Sequence[Fault], networks: Mapping[str, str] | None = None) -> None:
-        """Record faults in place of earlier ones of the same link or disk; then call `announce`."""
+    def add(self, new: Sequence[Fault], ends: FaultFile | None = None) -> None:
+        """Record faults in place of earlier ones of the same link or disk; then call `announce`.
+
+        `ends` has the addresses of the ends of links.
+        """
         with locked(self._layout.busy("faults")):
             old = faults.load(self._layout)
             replaced = set(map(_place, new))
             kept = [f for f in old.faults if self._lasts(f) and _place(f) not in replaced]
             if len(kept) + len(new) > FAULTS_MAX:
                 raise faults.ChaosError(f"at most {FAULTS_MAX} faults can be in force")
-            known = {**old.networks, **(networks or {})}
-            faults.save(self._layout, FaultFile(old.serial + 1, (*kept, *new), known))
+            ends = ends or old
+            named = {end for fault in (*kept, *new) for end in fault.pods}
+            pods = {end: pod for end, pod in {**old.pods, **ends.pods}.items() if end in named}
+            networks = {**old.networks, **ends.networks}
+            content = FaultFile(old.serial + 1, (*kept, *new), networks, pods, ends.filters_packets)
+            faults.save(self._layout, content)
 
     def remove(self, chosen: Callable[[Fault], bool]) -> list[Fault]:
         """Forget the chosen faults, and return those that still needed to be ended."""
@@ -58,7 +67,7 @@ class FaultBoard:
         return [fault for fault in lasting if fault not in kept]
 
     def announce(self) -> None:
-        """Have every process read the faults, and wait until it has. Raises WaitTimeout.
+        """Have every process read the faults, and wait until it has. Raises LauncherError.
 
         A paused process reads them when it continues, and a stopped one when it starts.
         """
@@ -81,10 +90,40 @@ class FaultBoard:
                 "Podling, restart it with: podling up"
             ),
         )
+        self.start_process()
+
+    def lacks_process(self) -> bool:
+        """Return whether the faults need the process `link-faults`, and it does not run."""
+        content = faults.load(self._layout).announced(system_wall_clock())
+        return content.needs_process and self._processes.pid(faults.PROCESS) is None
+
+    def start_process(self) -> None:
+        """Start `link-faults` if it is lacking, and wait until it works. Raises LauncherError."""
+        if not self.lacks_process():
+            return
+        name = faults.PROCESS
+        with locked(self._layout.busy(name)):
+            if not self.lacks_process():  # Another command was quicker.
+                return
+            said_before = process_logs.end_of(self._layout, name)
+            self._layout.fault_receipt(name).unlink(missing_ok=True)
+            try:
+                ForkClient(self._layout).start(name)
+            except ForkServerError as error:
+                text = f"cannot start {name}: {error}; after an upgrade, first run: podling up"
+                raise faults.ChaosError(text) from None
+            wait_for(
+                lambda: self._receipt(name) or self._processes.pid(name) is None,
+                RECEIPT_SECONDS,
+                lambda: f"{name} to read the faults",
+            )
+            if self.lacks_process():
+                raise faults.ChaosError(process_logs.reason(self._layout, name, said_before))
 
     def clear(self) -> None:
         """End the faults of links and disks, and forget all others, because the cluster stops."""
         if self._layout.faults.exists():
+            self._processes.stop([faults.PROCESS])  # First, because it writes the file.
             self._layout.faults.unlink(missing_ok=True)
             self.signal()
             for receipt in self._layout.faults.parent.glob(self._layout.fault_receipt("*").name):
@@ -95,7 +134,9 @@ class FaultBoard:
         names = [
             name
             for name in self._processes.running()
-            if (is_node_process(name) or name.startswith(("replica-", HOLLOW_NODES)))
+            if (
+                is_node_process(name) or name.startswith(("replica-", HOLLOW_NODES, faults.PROCESS))
+            )
             and not self._is_deaf_shim(name)
         ]
         for pid in filter(None, map(self._processes.pid, names)):

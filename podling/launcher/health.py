@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
+from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import NETWORK, Cluster, member_of
 from podling.cluster.state.faults import Fault
 from podling.launcher import outdated, supervision
@@ -53,6 +54,8 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
     # A replica whose store was killed waits for `up`, just as its store does.
     waiting = {member_of(name) for name in stopped if name not in restarting}
     restarting = [name for name in restarting if member_of(name) not in waiting]
+    if FaultBoard(layout).lacks_process():
+        stopped.append(faults.PROCESS)
     return Host(
         stopped=tuple(name for name in stopped if name not in restarting),
         restarting=tuple(restarting),

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import NamedTuple, Protocol
 
+from podling.aiokit.links import HERE, INTACT, Links
 from podling.aiokit.relay.tcp import keep_alive
 from podling.aiokit.tasks import TaskSet, contain
 from podling.proxy.http_core import tls_contexts
@@ -34,6 +35,10 @@ Dial = Callable[[Address], Awaitable[socket.socket]]
 class Path(Protocol):
     """A hashable way to an endpoint, which takes the place of the `Dial` and of TLS."""
 
+    @property
+    def client(self) -> str:
+        """The address of the client for which it is taken."""
+
     async def connect(self, protocol: asyncio.Protocol) -> asyncio.Transport:
         """Connect `protocol` to the endpoint. Raises OSError."""
 
@@ -46,13 +51,19 @@ class Destination(NamedTuple):
     tls: BackendTls | None
     path: Path | None = None
 
+    @property
+    def ends(self) -> tuple[str, str]:
+        """The ends of the link that its requests cross."""
+        return HERE if self.path is None else self.path.client, self.address[0]
+
 
 class Pools:
     """The connections to all endpoints. One of HTTP/1.1 is listed only while it is unused."""
 
-    def __init__(self, dial: Dial | None = None) -> None:
+    def __init__(self, dial: Dial | None = None, links: Links = INTACT) -> None:
         """Without `dial`, every destination must have a path."""
         self._dial = dial
+        self._links = links
         self._now = asyncio.get_running_loop().time
         self._listed: dict[Destination, list[Connection]] = {}
         """The candidates for a request. One may be closing or full, so `take` checks each."""
@@ -67,6 +78,11 @@ class Pools:
 
     def take(self, destination: Destination) -> Connection | None:
         """Return a connection on which a request can begin now, if there is one."""
+        if self._links.rules and self._links.is_faulty(*destination.ends):
+            return None  # The request has to wait in `connect`.
+        return self._take(destination)
+
+    def _take(self, destination: Destination) -> Connection | None:
         listed = self._listed.get(destination, ())
         if destination.http2:
             return next((one for one in listed if one.available), None)
@@ -77,11 +93,16 @@ class Pools:
 
     async def connect(self, destination: Destination, seconds: float) -> Connection:
         """Return a new connection, which HTTP/2 requests may share. Raises OSError."""
+        if self._links.is_faulty(*destination.ends):
+            async with asyncio.timeout(seconds or None):
+                await self._links.round_trip(*destination.ends)
+            if (kept := self._take(destination)) is not None:
+                return kept
         if not destination.http2:
             return await self._open_one(destination, seconds)
         async with asyncio.timeout(seconds or None):
             # Other waiters may use up the streams of the new connection; then another is dialed.
-            while (connection := self.take(destination)) is None:
+            while (connection := self._take(destination)) is None:
                 if destination not in self._shared_dials:
                     dial = self._tasks.spawn(self._share(destination, seconds), name="dial")
                     self._shared_dials[destination] = dial

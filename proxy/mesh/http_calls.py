@@ -56,7 +56,7 @@ class HttpCalls:
         )
         self.forwarding = Forwarding(
             steering.balancers,
-            Pools(),
+            Pools(links=context.routes.relayed),
             context.clock,
             context.routes.rng,
             steering=steering,

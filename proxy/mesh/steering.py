@@ -49,6 +49,7 @@ class _Tunneled:
     node: str
     identity: str
     claim: Claim
+    client: str
 
     async def connect(self, protocol: asyncio.Protocol) -> asyncio.Transport:
         return await self.tunnels.open(self.node, self.identity, self.claim, protocol)
@@ -99,7 +100,7 @@ class MeshSteering:
         if node := self._knowledge.tunnel_to(target.service, endpoint, called=caller.service):
             assert self._tunnels is not None
             claim = Claim(target.service, *endpoint, peer.address, framed=False)
-            return _Tunneled(self._tunnels, node, caller.identity, claim)
+            return _Tunneled(self._tunnels, node, caller.identity, claim, peer.address)
         return _Direct(peer.address, endpoint, caller)
 
     def _affinity(self, route: Route, client: str) -> bytes:

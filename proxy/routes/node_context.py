@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
 
+from podling.aiokit.links import ANY_ORIGIN, INTACT, Links, Origin
 from podling.aiokit.tasks import OnDeath
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
@@ -25,6 +26,9 @@ class NodeContext:
     rng: Random
     on_death: OnDeath | None = None
     traffic: TrafficCounts = field(default_factory=TrafficCounts)
+    origin: Origin = field(default=ANY_ORIGIN, kw_only=True)
+    relayed: Links = field(default=INTACT, kw_only=True)
+    """The injected faults that a proxy applies between a client and an endpoint."""
 
     def referents(self, changed: Callable[[], None]) -> Referents:
         return Referents(self.watches, self.rng, changed)

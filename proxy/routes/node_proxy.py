@@ -59,7 +59,7 @@ class NodeProxy:
         self._backends = Backends(context.node, context.informers, self._service_changed)
         self.forwarding = Forwarding(
             Balancers(self._backends.resolve),
-            Pools(self._dial),
+            Pools(self._dial, context.origin.links),
             clock,
             context.rng,
             allows=lambda _, endpoint: guard.allows(INGRESS_PROXY, endpoint, "TCP"),
@@ -144,6 +144,7 @@ class NodeProxy:
     async def _dial(self, endpoint: Address) -> socket.socket:
         host, port = endpoint[0], actual_port(*endpoint)
         opened = socket.socket(addresses.family_of(host))
-        if is_cluster_loopback(host):  # Otherwise it would be 127.0.0.1, which servers trust.
+        # On loopback, the source would otherwise be 127.0.0.1, which servers trust.
+        if is_cluster_loopback(host) or self._context.origin.source(host):
             addresses.bind_source(opened, self._context.node.address)
         return await connected(opened, (host, self._sockets.ports.get((host, port, "TCP"), port)))

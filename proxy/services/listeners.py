@@ -60,6 +60,8 @@ class Callers:
     interceptor: Interceptor | None = None
     links: Links = INTACT
     traffic: TrafficCounts = field(default_factory=TrafficCounts)
+    node_address: str = ""
+    """The address of this node's node ports, if it shares its machine with other nodes."""
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -145,7 +147,8 @@ class Listeners:
         callers, affinities = self._callers, self._sockets.affinities
         balancer = Balancer(route, affinities, frontend.protocol, callers.guard, callers.traffic)
         sources = partial(self._source_socket, frontend, balancer)
-        outbound = Outbound(sources, self._sockets.ports, callers.links, balancer.failed)
+        at_node = frontend.address == callers.node_address
+        outbound = Outbound(sources, self._sockets.ports, callers.links, balancer.failed, at_node)
         listening = await self._sockets.listen(at)
         addresses.accept_only(listening, route.only_for)
         interceptor = callers.interceptor
@@ -165,7 +168,9 @@ class Listeners:
         if is_cluster_loopback(client) and is_cluster_loopback(endpoint):
             # Otherwise the pod would seem to be 127.0.0.1, which servers trust.
             return addresses.bind_source(socket.socket(type=kind), client)
-        if (found := self._callers.pod_sources(kind, client, endpoint)) is not None:
+        # As with kube-proxy, a node port hides its client unless the traffic policy is Local.
+        at_node = frontend.address == self._callers.node_address
+        if not at_node and (found := self._callers.pod_sources(kind, client, endpoint)):
             return found
         if not balancer.route.local or client == endpoint:
             return None

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
+from podling.aiokit.links import Origin
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.aggregation import availability, registration
 from podling.controlplane.apiserver.aggregation.availability import AVAILABLE, Address
@@ -47,6 +48,7 @@ class Aggregator:
         cache: WatchCache,
         heavy: HeavyWork,
         reach: Reach,
+        origin: Origin,
     ) -> None:
         """With no `identity`, aggregation is off and nothing is forwarded."""
         self.forwarders: dict[GroupVersion, Forwarder] = {}
@@ -56,7 +58,7 @@ class Aggregator:
         self._services, self._slices = catalogue.of(SERVICE), catalogue.of(ENDPOINT_SLICE)
         self._report = partial(write_condition, registry, catalogue.of(API_SERVICE))
         self._parts = identity and BackendDependencies(
-            identity, reach, self.versions, heavy, self.locate, self._report
+            identity, reach, origin, self.versions, heavy, self.locate, self._report
         )
         self._backends: dict[str, tuple[Backend, asyncio.Task[None]]] = {}
         self._follows_services = False

@@ -10,6 +10,7 @@ from http import HTTPStatus
 from typing import Any
 
 from podling.aiokit.backoff import Backoff
+from podling.aiokit.links import Origin
 from podling.aiokit.tasks import TaskSet, restarting
 from podling.controlplane.apiserver.aggregation.availability import (
     AVAILABLE,
@@ -49,6 +50,7 @@ class BackendDependencies:
 
     identity: FrontProxy
     reach: Reach
+    origin: Origin
     versions: RemoteVersions
     heavy: HeavyWork
     locate: Callable[[Object], list[Address]]
@@ -65,7 +67,7 @@ class Backend:
         self.key = spec["group"], spec["version"]
         self.api_service = api_service
         self._parts = parts
-        self._client = ServerClient(spec, parts.identity, parts.reach)
+        self._client = ServerClient(spec, parts.identity, parts.reach, parts.origin)
         self._woken = asyncio.Event()
         self._answered = asyncio.Event()
         self.forwarder = Forwarder(self._client, self._woken.set)

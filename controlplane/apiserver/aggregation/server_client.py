@@ -1,6 +1,8 @@
 """The HTTPS client for one aggregated API server."""
 
+import asyncio
 import base64
+import socket
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
 
@@ -9,7 +11,9 @@ from multidict import CIMultiDict
 from yarl import URL
 
 from podling.aiokit import http_upgrade
+from podling.aiokit.addresses import bind_source
 from podling.aiokit.http_upgrade import Upgrade
+from podling.aiokit.links import HERE, Origin
 from podling.aiokit.low_ports import actual_port
 from podling.aiokit.tls import verifying_context
 from podling.aiokit.tls_contexts import unverified_context
@@ -42,10 +46,11 @@ class NotConnected(OSError):
 class ServerClient:
     """Keeps connections to the endpoints of one APIService, with the front-proxy certificate."""
 
-    def __init__(self, spec: Object, identity: FrontProxy, reach: Reach) -> None:
+    def __init__(self, spec: Object, identity: FrontProxy, reach: Reach, origin: Origin) -> None:
         """`spec` is the APIService's."""
         self._spec = spec
         self._reach = reach
+        self._origin = origin
         self.identity = identity
         self._server_name = "{name}.{namespace}.svc".format(**spec["service"])
         self._context: ssl.SSLContext | None = None
@@ -63,7 +68,7 @@ class ServerClient:
         `target` is the percent-encoded path and query. The caller must release the response.
         """
         url = URL(await self._url(address) + target, encoded=True)
-        self._session = self._session or _new_session()
+        self._session = self._session or _new_session(self._origin)
         if self._session.closed:
             raise NotConnected("the APIService has changed")
         try:
@@ -99,6 +104,7 @@ class ServerClient:
             CIMultiDict(headers),
             self._tls(),
             self._server_name,
+            self._origin,
         )
 
     async def document(self, address: Address, path: str, etag: str = "") -> tuple[int, bytes, str]:
@@ -120,6 +126,12 @@ class ServerClient:
             return response.status, bytes(body), response.headers.get("ETag", "")
 
     async def _url(self, address: Address) -> str:
+        if self._origin.links.rules:
+            try:
+                async with asyncio.timeout(CONNECT_SECONDS):
+                    await self._origin.links.round_trip(HERE, address[0])
+            except TimeoutError:
+                raise NotConnected(f"cannot connect to {address.url}: timed out") from None
         return Address(*await self._reach(self._spec["service"]["namespace"], *address)).url
 
     def _tls(self) -> ssl.SSLContext:
@@ -139,9 +151,14 @@ class ServerClient:
         return self._context
 
 
-def _new_session() -> aiohttp.ClientSession:
+def _new_session(origin: Origin) -> aiohttp.ClientSession:
+    def new_socket(address: aiohttp.AddrInfoType) -> socket.socket:
+        family, kind, protocol, _, (host, *_) = address
+        made = socket.socket(family, kind, protocol)
+        return bind_source(made, origin.address) if origin.source(host) else made
+
     return aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(limit=0),
+        connector=aiohttp.TCPConnector(limit=0, socket_factory=new_socket),
         timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS),
         auto_decompress=False,
         cookie_jar=aiohttp.DummyCookieJar(),

@@ -36,10 +36,7 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
 
     The kernel queues its replies within our own system calls, so there is never one to wait for.
     """
-    data = b"".join(
-        _HEADER.pack(_HEADER.size + len(payload), kind, flags | _REQUEST, 0, 0) + payload
-        for kind, flags, payload in messages
-    )
+    data = b"".join(map(encode, messages))
     if len(data) > _REPLY_MAX:  # A transaction must fit in the socket's buffer.
         try:
             connection.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, len(data))
@@ -51,6 +48,11 @@ def request(connection: socket.socket, what: str, *messages: Message) -> list[by
         if kind in (_ERROR, _DONE) and (number := -struct.unpack_from("=i", payload)[0]) > 0:
             raise OSError(number, f"cannot {what}: {os.strerror(number)}")
     return [payload for kind, payload in replies if kind not in (_ERROR, _DONE)]
+
+
+def encode(message: Message) -> bytes:
+    kind, flags, payload = message
+    return _HEADER.pack(_HEADER.size + len(payload), kind, flags | _REQUEST, 0, 0) + payload
 
 
 def attribute(kind: int, value: bytes | str | int) -> bytes:

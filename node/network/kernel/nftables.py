@@ -219,6 +219,20 @@ def socket_transparent() -> bytes:
     return _expression("socket", 0, _REGISTER) + _equals(b"\1")
 
 
+def socket_mark(value: int) -> bytes:
+    return _expression("socket", 1, _REGISTER) + _equals(struct.pack("=I", value))
+
+
+def mark(value: int) -> bytes:
+    return _expression("meta", _REGISTER, _META_MARK) + _equals(struct.pack("=I", value))
+
+
+def queue(number: int) -> bytes:
+    """Return iptables' `NFQUEUE --queue-bypass`, because some kernels lack nftables' `queue`."""
+    options = attribute(3, struct.pack("=HHH2x", number, 1, 1))  # struct xt_NFQ_info_v3
+    return nested(1, _fields("target", _fields("NFQUEUE", 3) + options))
+
+
 def mark_set(mark: int) -> bytes:
     load = _load(_REGISTER, struct.pack("=I", mark))
     return load + _expression("meta", None, _META_MARK, _REGISTER)

@@ -7,7 +7,7 @@ file's serial number to `Layout.fault_receipt`, so that a command knows when a f
 import dataclasses
 import json
 import signal
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,7 +18,11 @@ from podling.cluster.private_files import write_private
 FORMAT = 1
 SIGNAL = signal.SIGURG
 """It is ignored by default, so it does no harm to a process that has no handler yet."""
+PROCESS = "link-faults"
+"""The name of the process that filters packets, and follows the pods at the ends of links."""
 EVERYBODY = "*"
+NOBODY = ""
+"""The owner of an address in a pod CIDR that no fault affects."""
 CUT, DELAY, SLOW_DISK, FULL_DISK = "cut", "delay", "slow-disk", "full-disk"
 PAUSE, KILL, API = "pause", "kill", "api"
 LINK_KINDS, DISK_KINDS = (CUT, DELAY), (SLOW_DISK, FULL_DISK)
@@ -65,16 +69,24 @@ class Fault:
         """Whether the cluster's own processes carry it out, when they have read the file."""
         return self.kind in (*LINK_KINDS, *DISK_KINDS) and not self.processes
 
+    @property
+    def pods(self) -> set[str]:
+        """The ends of its link that are pods, each as `pod_end` names it."""
+        return {end for end in (self.target, self.peer) if self.peer and end.startswith("pod/")}
+
     def is_over(self, now: float) -> bool:
         return self.until is not None and self.until <= now
 
-    def affects(self, source: str, destination: str) -> bool:
-        """Return whether this acts on what one member sends to another."""
+    def affects(self, source: Set[str], destination: Set[str]) -> bool:
+        """Return whether this acts on what one end sends to another, given the names of each."""
         if self.kind not in LINK_KINDS or source == destination:
             return False
-        if source == self.target and self.peer in (destination, EVERYBODY):
-            return True
-        return not self.one_way and destination == self.target and self.peer in (source, EVERYBODY)
+
+        def joins(near: Set[str], far: Set[str]) -> bool:
+            is_peer = self.target not in far if self.peer == EVERYBODY else self.peer in far
+            return self.target in near and is_peer
+
+        return joins(source, destination) or (not self.one_way and joins(destination, source))
 
     def __str__(self) -> str:
         peer = "everybody" if self.peer == EVERYBODY else self.peer
@@ -93,18 +105,55 @@ class Fault:
 
 
 @dataclass(frozen=True, slots=True)
+class LinkedPod:
+    """A pod at the end of a link."""
+
+    namespace: str
+    name: str
+    uid: str
+    node: str
+    address: str
+
+
+def pod_end(namespace: str, name: str) -> str:
+    """Return the name of a pod as the end of a link."""
+    return f"pod/{name}" if namespace == "default" else f"pod/{namespace}/{name}"
+
+
+@dataclass(frozen=True, slots=True)
 class FaultFile:
-    """The content of the file."""
+    """The content of the file. Earlier versions ignore a new field here, but not one in `Fault`."""
 
     serial: int = 0
     faults: tuple[Fault, ...] = ()
     networks: Mapping[str, str] = field(default_factory=dict)
     """The member to which each address or pod CIDR belongs."""
+    pods: Mapping[str, LinkedPod] = field(default_factory=dict)
+    """The pods at the ends of links, by the names of those ends."""
+    filters_packets: bool = False
+    """Whether `PROCESS` applies the faults to packets between those addresses."""
+
+    @property
+    def links(self) -> list[Fault]:
+        return [each for each in self.faults if each.kind in LINK_KINDS and each.is_announced]
+
+    @property
+    def needs_process(self) -> bool:
+        return any(self.filters_packets or each.pods for each in self.links)
+
+    def announced(self, now: float) -> "FaultFile":
+        """Return the content with only the faults that processes have to carry out now."""
+        current = (each for each in self.faults if each.is_announced and not each.is_over(now))
+        return dataclasses.replace(self, faults=tuple(current))
 
 
 def effect(faults: Iterable[Fault], source: str, destination: str) -> tuple[float, float] | None:
     """Return the longest delay and the highest loss of what one member sends to another."""
-    found = [fault for fault in faults if fault.affects(source, destination)]
+    return worst([fault for fault in faults if fault.affects({source}, {destination})])
+
+
+def worst(found: Sequence[Fault]) -> tuple[float, float] | None:
+    """Return the longest delay and the highest loss among the faults of one link."""
     if not found:
         return None
     return max(each.delay for each in found), max(each.loss for each in found)
@@ -117,7 +166,9 @@ def load(layout: Layout) -> FaultFile:
         if content["format"] != FORMAT:
             return FaultFile()
         faults = tuple(map(_fault, content["faults"]))
-        return FaultFile(content["serial"], faults, content["networks"])
+        pods = {end: LinkedPod(**pod) for end, pod in dict(content.get("pods", {})).items()}
+        filters_packets = content.get("filters_packets", False)
+        return FaultFile(content["serial"], faults, content["networks"], pods, filters_packets)
     except (OSError, ValueError, KeyError, TypeError):
         return FaultFile()
 

@@ -4,6 +4,7 @@ A role is resolved and hit in one step, so that the replica still has it. The fa
 that replica, and can be ended by either name.
 """
 
+import contextlib
 import dataclasses
 import math
 import random
@@ -15,9 +16,9 @@ from collections.abc import Callable, Sequence
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
 from podling.cluster.state import faults
-from podling.cluster.state.cluster_file import member_of, store_of
+from podling.cluster.state.cluster_file import Cluster, member_of, store_of
 from podling.cluster.state.faults import ChaosError as ChaosError
-from podling.cluster.state.faults import Fault
+from podling.cluster.state.faults import Fault, FaultFile
 from podling.compat import old_names
 from podling.launcher.chaos import api_rules, links, signals, targets
 from podling.launcher.chaos.targets import ROLES, Target
@@ -97,13 +98,21 @@ class Injector:
             self._signals.start(hit.processes, member_of(hit.name))
         return hit.description
 
-    def cut(self, *ends: str, one_way: bool = False, seconds: float | None = None) -> str:
-        """Silence the links between the first replica or node and the others, or else everybody.
+    def cut(
+        self,
+        *ends: str,
+        one_way: bool = False,
+        seconds: float | None = None,
+        namespace: str = "default",
+    ) -> str:
+        """Silence the links between the first end and the others, or else everybody.
 
-        With `one_way`, only what the first sends is lost. In a cluster of several machines, `ends`
-        are other machines, and the links are those from this one.
+        An end is a replica, a node, `pod/NAME` in `namespace`, or `pod/NAMESPACE/NAME`. With
+        `one_way`, only what the first sends is lost. In a cluster of several machines, `ends` that
+        include no pod are other machines, and the links are those from this one.
         """
-        return self._break_links(Fault(faults.CUT, "", one_way=one_way, loss=1.0), ends, seconds)
+        fault = Fault(faults.CUT, "", one_way=one_way, loss=1.0)
+        return self._break_links(fault, ends, namespace, seconds)
 
     def delay(
         self,
@@ -112,13 +121,14 @@ class Injector:
         loss: float = 0.0,
         one_way: bool = False,
         seconds: float | None = None,
+        namespace: str = "default",
     ) -> str:
         """Like `cut`, but add `by` seconds in each direction, and lose `loss` percent."""
         if not 0 <= loss <= 100:
             raise ChaosError(f"the loss is a percentage from 0 to 100, not {loss}")
         _check(None, by)
         fault = Fault(faults.DELAY, "", one_way=one_way, delay=by, loss=loss / 100)
-        return self._break_links(fault, ends, seconds)
+        return self._break_links(fault, ends, namespace, seconds)
 
     def slow_disk(self, target: str, *, by: float = 0.1, seconds: float | None = None) -> str:
         """Make each sync of a replica's store take `by` seconds longer."""
@@ -129,11 +139,12 @@ class Injector:
         """Make each write of a replica's store fail. It crashes until the fault ends."""
         return self._break_disk(Fault(faults.FULL_DISK, target), seconds)
 
-    def heal(self, *names: str) -> tuple[Fault, ...]:
+    def heal(self, *names: str, namespace: str = "") -> tuple[Fault, ...]:
         """End the faults of one target, or those between it and the others named, and return them.
 
         A paused target continues, and a killed one is started. An API fault is named by its ID.
         Without names, this ends all faults of links, disks and the API, but revives no process.
+        Without `namespace`, `pod/NAME` means the pods of that name in all namespaces.
         """
         cluster, own = self._cluster.load(), self._own_faults()
         known = {*targets.names(cluster), *(name for fault in own for name in _names(fault))}
@@ -144,8 +155,8 @@ class Injector:
                 raise ChaosError(f"no target {unknown[0]!r}; see: podling chaos list")
 
         def is_meant(fault: Fault) -> bool:
-            ends = _names(fault)
-            if cluster.machine is not None:  # As for `cut`, each name is another machine.
+            ends = _names(fault, namespace)
+            if between_machines(cluster, names):
                 return not ends.isdisjoint(names)
             return names[0] in ends and (len(names) == 1 or not ends.isdisjoint(names[1:]))
 
@@ -179,6 +190,17 @@ class Injector:
         """Return the kills and pauses in force, which `heal` ends only if they are named."""
         return [each for each in self._own_faults() if each.kind in (faults.KILL, faults.PAUSE)]
 
+    def refresh_ends(self) -> None:
+        """Record the addresses of new nodes, and end the faults of pods that are gone."""
+        content, current = faults.load(self._layout), self._targets.addresses()
+        if not current.networks.items() <= content.networks.items():
+            self._board.add([], current)
+            self._board.signal()
+        linked = {end for fault in content.faults for end in fault.pods}
+        if gone := {end for end in linked if self._targets.is_gone(content.pods[end])}:
+            self._board.remove(lambda fault: fault in content.faults and bool(fault.pods & gone))
+            self._board.signal()
+
     def _own_faults(self) -> Sequence[Fault]:
         found = self._board.in_force()
         recorded = {pid for fault in found for pid in fault.pids}
@@ -192,14 +214,17 @@ class Injector:
                 found.append(Fault(faults.CUT, "this machine", peer, processes=(name,)))
         return found
 
-    def _break_links(self, fault: Fault, ends: Sequence[str], seconds: float | None) -> str:
+    def _break_links(
+        self, fault: Fault, ends: Sequence[str], namespace: str, seconds: float | None
+    ) -> str:
         _check(seconds)
         if not ends:
             raise ChaosError("name at least one end of the link")
-        if (machine := self._targets.load().machine) is not None:
+        cluster = self._targets.load()
+        if (machine := cluster.machine) and between_machines(cluster, ends):
             packets = links.Fault(fault.delay, fault.loss, fault.one_way, seconds=seconds)
             links.inject(self._cluster, ends, packets)
-            self._board.remove(lambda old: old.peer in ends)
+            self._board.remove(lambda old: old.peer in ends and not old.pods)
             new = [
                 dataclasses.replace(
                     fault, target=machine.name, peer=n, processes=(links.PREFIX + n,)
@@ -207,13 +232,20 @@ class Injector:
                 for n in ends
             ]
             return self._begin(new, seconds)
-        first, *others = self._targets.members(ends)
+        found = self._targets.ends(ends, namespace)
+        first, *others = found
         peers = zip(others, ends[1:], strict=True) if others else [(faults.EVERYBODY, ends[0])]
         new = [
             dataclasses.replace(fault, target=first, peer=peer, named=(ends[0], name))
             for peer, name in peers
         ]
-        return self._begin(new, seconds)
+        pods = {end: pod for end, pod in found.items() if pod is not None}
+        local = {end for end, pod in pods.items() if pod.node in cluster.process_names}
+        if machine and not all(each.pods & local for each in new):
+            raise ChaosError(
+                "one end of each link must be a pod here: run this on the pod's machine"
+            )
+        return self._begin(new, seconds, dataclasses.replace(self._targets.addresses(), pods=pods))
 
     def _break_disk(self, fault: Fault, seconds: float | None) -> str:
         _check(seconds)
@@ -224,15 +256,16 @@ class Injector:
             [dataclasses.replace(fault, target=name, named=(fault.target,))], seconds
         )
 
-    def _begin(self, new: Sequence[Fault], seconds: float | None) -> str:
+    def _begin(
+        self, new: Sequence[Fault], seconds: float | None, ends: FaultFile | None = None
+    ) -> str:
         """Record faults of one kind, have them carried out and ended, and describe them."""
         is_announced, kind = new[0].is_announced, new[0].kind
         if is_announced and not self._cluster.running():
             raise ChaosError("the cluster is down; start it with: podling up")
-        networks = self._targets.networks() if is_announced and new[0].peer else None
         since = system_wall_clock()
         until = None if seconds is None else since + seconds
-        self._board.add([dataclasses.replace(f, since=since, until=until) for f in new], networks)
+        self._board.add([dataclasses.replace(f, since=since, until=until) for f in new], ends)
         if until is not None and kind in (faults.KILL, faults.PAUSE, faults.FULL_DISK):
             self._start_timer(since)
         if is_announced:
@@ -241,6 +274,8 @@ class Injector:
             except LauncherError as error:
                 self._board.remove(lambda fault: fault.since == since)
                 self._board.signal()
+                with contextlib.suppress(LauncherError):  # Earlier faults may still need it.
+                    self._board.start_process()
                 raise ChaosError(f"the fault was taken back: {error}") from error
         return "; ".join(map(str, new))
 
@@ -266,8 +301,21 @@ class Injector:
         return [targets.replica(n, n) for n, named in roles.items() if not {*named} & {*ROLES}]
 
 
-def _names(fault: Fault) -> set[str]:
-    return {fault.target, member_of(fault.target), fault.peer, *fault.named}
+def between_machines(cluster: Cluster, ends: Sequence[str]) -> bool:
+    """Return whether each name is another machine, whose link to this one is meant."""
+    return cluster.machine is not None and not any(end.startswith("pod/") for end in ends)
+
+
+def _names(fault: Fault, namespace: str = "") -> set[str]:
+    """Return the names by which a fault is healed. `pod/NAME` is one only within `namespace`."""
+    ends = {fault.target, fault.peer}
+    names = {n for n in (*ends, member_of(fault.target), *fault.named) if not n.startswith("pod/")}
+    for end in ends - names:
+        own, name = targets.pod_key(end, fault.namespace or "default")
+        names.add(f"pod/{own}/{name}")
+        if namespace in ("", own):
+            names.add(f"pod/{name}")
+    return names
 
 
 def _check(seconds: float | None, delay: float = 0.0) -> None:

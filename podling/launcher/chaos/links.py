@@ -3,10 +3,7 @@
     python -m podling.launcher.chaos.links LOCK FAULT_AS_JSON
 
 iptables hands the packets to this process (NFQUEUE), which accepts them late or drops them. Without
-a listener the rules are bypassed, so a fault ends with its process, however that ends. netem would
-outlive it, would replace the device's queueing discipline, and is missing from many VMs' kernels.
-
-Source: linux/netfilter/nfnetlink_queue.h.
+a listener the rules are bypassed, so a fault ends with its process, however that ends.
 """
 
 import asyncio
@@ -14,11 +11,8 @@ import contextlib
 import dataclasses
 import json
 import os
-import random
 import shutil
 import signal
-import socket
-import struct
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -27,26 +21,20 @@ from ipaddress import ip_network
 from pathlib import Path
 
 from podling.aiokit import ids
+from podling.aiokit.links import Effect, Links
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.machines import membership, roster
 from podling.cluster.machines.roster import Machine, MachineError
 from podling.cluster.state.cluster_file import Cluster
 from podling.launcher.forking import process_lock
 from podling.launcher.local_cluster import LocalCluster
+from podling.node.network.kernel.nfqueue import PacketQueue
 
 PREFIX = "link-fault-"
 """The prefix of the fault process's name, which ends with the other machine's name."""
 MODULE = "podling.launcher.chaos.links"
 IN_FORCE = "in force"
 ASK_SECONDS = 2.0
-
-NETLINK_NETFILTER = 12
-NFQNL_MSG_PACKET, NFQNL_MSG_VERDICT, NFQNL_MSG_CONFIG = 0x300, 0x301, 0x302
-NFQA_CFG_CMD, NFQA_CFG_PARAMS, NFQA_VERDICT_HDR = 1, 2, 2
-NFQNL_CFG_CMD_BIND = NFQNL_COPY_META = NLM_F_REQUEST = 1
-NF_DROP, NF_ACCEPT = 0, 1
-PACKET_ID = slice(24, 28)
-"""The packet ID's place in a message: after nlmsghdr, nfgenmsg and the first attribute's header."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,36 +80,6 @@ def _networks(probe: ApiProbe, cluster: Cluster, machine: Machine) -> list[str]:
     return [machine.address, *(each for each in ranges if not ip_network(each).is_loopback)]
 
 
-class PacketQueue:
-    """One NFQUEUE, with a verdict for each of its packets."""
-
-    def __init__(self, fault: Fault, rng: random.Random) -> None:
-        self._fault = fault
-        self._rng = rng
-        self.number = rng.randrange(1024, 1 << 16)
-        self.socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
-        self.socket.setblocking(False)
-        self._send(NFQNL_MSG_CONFIG, NFQA_CFG_CMD, struct.pack("!B3x", NFQNL_CFG_CMD_BIND))
-        self._send(NFQNL_MSG_CONFIG, NFQA_CFG_PARAMS, struct.pack("!IB3x", 0, NFQNL_COPY_META))
-
-    def receive(self) -> None:
-        try:
-            message = self.socket.recv(4096)
-        except OSError:  # ENOBUFS: the kernel has dropped what did not fit
-            return
-        if struct.unpack_from("=4xH", message)[0] == NFQNL_MSG_PACKET:
-            verdict = NF_DROP if self._rng.random() < self._fault.loss else NF_ACCEPT
-            value = struct.pack("!I", verdict) + message[PACKET_ID]
-            asyncio.get_running_loop().call_later(
-                self._fault.delay, self._send, NFQNL_MSG_VERDICT, NFQA_VERDICT_HDR, value
-            )
-
-    def _send(self, kind: int, attribute: int, value: bytes) -> None:
-        body = struct.pack("!2xH", self.number) + struct.pack("=HH", 4 + len(value), attribute)
-        header = struct.pack("=IHH8x", 16 + len(body) + len(value), kind, NLM_F_REQUEST)
-        self.socket.send(header + body + value)
-
-
 @contextlib.contextmanager
 def _queued(chain: str, side: str, fault: Fault, queue: int) -> Iterator[None]:
     iptables = ["iptables", "--wait", "--table", "mangle"]
@@ -140,12 +98,14 @@ async def _serve(fault: Fault) -> None:
     loop.add_signal_handler(signal.SIGTERM, stop.set)
     if fault.seconds is not None:
         loop.call_later(fault.seconds, stop.set)
-    queue = PacketQueue(fault, ids.system_rng())
-    loop.add_reader(queue.socket, queue.receive)
-    with contextlib.ExitStack() as rules:
-        rules.enter_context(_queued("POSTROUTING", "--destination", fault, queue.number))
+    rng = ids.system_rng()
+    link = Links(rng)
+    link.replace(lambda *_: Effect(fault.delay, fault.loss))
+    queue = rng.randrange(1024, 1 << 16)
+    with contextlib.closing(PacketQueue(queue, link.transit)), contextlib.ExitStack() as rules:
+        rules.enter_context(_queued("POSTROUTING", "--destination", fault, queue))
         if not fault.one_way:
-            rules.enter_context(_queued("PREROUTING", "--source", fault, queue.number))
+            rules.enter_context(_queued("PREROUTING", "--source", fault, queue))
         os.write(1, IN_FORCE.encode())
         nothing = os.open(os.devnull, os.O_RDWR)
         for descriptor in (0, 1, 2):  # `inject` returns when these are closed

@@ -4,15 +4,17 @@ A target is a name such as `replica-2`, `replica-2-store`, `node-1` or `pod/web-
 """
 
 import random
+import re
 from collections.abc import Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from ipaddress import ip_network
 from typing import Any
 
 from podling.aiokit.links import end_at
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.config.host_names import is_node_process
-from podling.cluster.machines import machine_reports
+from podling.cluster.machines import machine_reports, roster
 from podling.cluster.state.cluster_file import (
     AGENT,
     HOLLOW_NODES,
@@ -22,7 +24,14 @@ from podling.cluster.state.cluster_file import (
     shim_of,
     store_of,
 )
-from podling.cluster.state.faults import IN_MEMORY, ChaosError
+from podling.cluster.state.faults import (
+    IN_MEMORY,
+    NOBODY,
+    ChaosError,
+    FaultFile,
+    LinkedPod,
+    pod_end,
+)
 from podling.kube.kinds import LEASE, POD
 from podling.launcher import hollow_nodes, outdated
 from podling.launcher.local_cluster import LocalCluster
@@ -64,6 +73,14 @@ def replica(name: str, description: str) -> Target:
     return Target(description, (name, store_of(name)), name=name)
 
 
+def pod_key(end: str, namespace: str) -> tuple[str, str]:
+    """Return the namespace and name in `pod/NAME` or `pod/NAMESPACE/NAME`. Raises ChaosError."""
+    parts = end.split("/")[1:]
+    if len(parts) > 2 or not all(parts) or not namespace:
+        raise ChaosError(f"a pod is named as pod/NAME or pod/NAMESPACE/NAME, not as {end}")
+    return parts[0] if len(parts) == 2 else namespace, parts[-1]
+
+
 class Targets:
     """Looks up the targets of one cluster. Every method raises ChaosError."""
 
@@ -97,29 +114,76 @@ class Targets:
             f"no target {target!r}; choose from: {', '.join(names(cluster))}, pod/NAME"
         )
 
-    def members(self, given: Collection[str]) -> list[str]:
-        """Return the different replicas and nodes that the names stand for, in their order."""
+    def ends(self, given: Collection[str], namespace: str) -> dict[str, LinkedPod | None]:
+        """Return the different ends that the names stand for, in order, each with its pod."""
         cluster = self.load()
-        known = [name for name in names(cluster) if name == member_of(name)]
-        if unknown := next((name for name in given if name not in known), None):
-            raise ChaosError(f"no replica or node {unknown!r}; choose from: {', '.join(known)}")
-        found: list[str] = []
+        known = {name: name for name in names(cluster) if name == member_of(name)}
+        if cluster.machine is not None:
+            known = {each.name: each.node_name for each in roster.load(self._layout).machines}
+        found: dict[str, LinkedPod | None] = {}
         for name in given:
-            member = self._by_role(cluster, name, (*given, *found)).name if name in ROLES else name
-            if member in found:
-                raise ChaosError(f"{member} is named twice, but a link has two different ends")
-            found.append(member)
+            pod = None
+            if name.startswith("pod/"):
+                pod = self._linked_pod(cluster, *pod_key(name, namespace))
+                end = pod_end(pod.namespace, pod.name)
+            elif name not in known:
+                raise ChaosError(
+                    f"no replica or node {name!r}; choose from: {', '.join(known)}, pod/NAME"
+                )
+            elif name in ROLES:
+                end = self._by_role(cluster, name, (*given, *found)).name
+            else:
+                end = known[name]
+            if end in found:
+                raise ChaosError(f"{end} is named twice, but a link has two different ends")
+            found[end] = pod
         return found
 
-    def networks(self) -> dict[str, str]:
-        """Return the member to which each address and pod CIDR belongs."""
+    def addresses(self) -> FaultFile:
+        """Return the part of the faults file that has the addresses of the members."""
         cluster = self.load()
         found = {end_at(each.address, each.api_port): each.name for each in cluster.replicas}
         found |= {each.address: each.name for each in cluster.nodes}
+        if cluster.machine is not None:
+            found |= {each.address: each.node_name for each in roster.load(self._layout).machines}
+            found[cluster.machine_dns_address] = found[cluster.machine.address]
         for nodes in self._ask_replicas(cluster, f"{hollow_nodes.REAL}&resourceVersion=0").values():
             for node in nodes["items"]:
-                found |= dict.fromkeys(node["spec"].get("podCIDRs", ()), node["metadata"]["name"])
-        return found
+                name, ranges = node["metadata"]["name"], node["spec"].get("podCIDRs", ())
+                found |= dict.fromkeys(ranges, name)
+                if cluster.has_private_network and name in cluster.process_names:
+                    # Probes and the machine's programs call a pod from its range's first address.
+                    found |= {str(ip_network(each)[1]): NOBODY for each in ranges}
+        return FaultFile(networks=found, filters_packets=cluster.has_private_network)
+
+    def is_gone(self, pod: LinkedPod) -> bool:
+        """Return whether a pod has given up its address."""
+        found = self._find_pod(self.load(), pod.namespace, pod.name)
+        if found is None or found["metadata"]["uid"] != pod.uid or _has_ended(found):
+            return True
+        return found["status"].get("podIP") not in (pod.address, "", None)
+
+    def _linked_pod(self, cluster: Cluster, namespace: str, name: str) -> LinkedPod:
+        pod, key = self._find_pod(cluster, namespace, name), f"pod {namespace}/{name}"
+        if pod is None:
+            raise ChaosError(f"there is no {key}")
+        node, address = pod["spec"].get("nodeName", ""), pod["status"].get("podIP")
+        if not address or _has_ended(pod):
+            raise ChaosError(f"{key} has no address now")
+        if node in cluster.hollow_node_names:
+            raise ChaosError(f"{key} has no traffic: {node} is a hollow node")
+        if pod["spec"].get("hostNetwork"):
+            raise ChaosError(f"{key} has hostNetwork, and so no link of its own: name {node}")
+        return LinkedPod(namespace, name, pod["metadata"]["uid"], node, address)
+
+    def _find_pod(self, cluster: Cluster, namespace: str, name: str) -> Any:
+        if not re.fullmatch(r"[a-z0-9-]+/[a-z0-9.-]+", f"{namespace}/{name}"):
+            return None
+        # Unlike a get, a list tells a missing pod from a replica that does not answer.
+        path = f"{POD.path(namespace)}?fieldSelector=metadata.name={name}"
+        for pods in self._ask_replicas(cluster, path).values():
+            return next(iter(pods["items"]), None)
+        raise ChaosError(f"cannot find pod {namespace}/{name}: no replica on this machine answers")
 
     def _check_pods_can_be_found(self, cluster: Cluster) -> None:
         if (old := outdated.find(self._layout, cluster)).restarts_pods:
@@ -202,6 +266,10 @@ class Targets:
             raise ChaosError(f"pod {namespace}/{name} is on {node}: run this on its machine")
         description = f"pod {namespace}/{name} on {node}"
         return Target(description, node=node, containers=containers, name=f"pod/{name}")
+
+
+def _has_ended(pod: Any) -> bool:
+    return pod["status"].get("phase") in ("Succeeded", "Failed")
 
 
 def _container_ids(pod: Any) -> Iterable[str]:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from podling.cluster.layout import Layout
 from podling.cluster.network import cluster_network
-from podling.cluster.state import cluster_file
+from podling.cluster.state import cluster_file, faults
 from podling.cluster.state.cluster_file import (
     AGENT,
     HOLLOW_NODES,
@@ -60,6 +60,9 @@ def load(cluster: Cluster, name: str) -> Program:
     elif name == NETWORK and cluster.rootless_network:
         with fast_imports("network"):
             from podling.programs.network.process import run as program
+    elif name == faults.PROCESS:
+        with fast_imports("link-faults"):
+            from podling.programs.network.link_faults import run as program
     elif name == HOLLOW_NODES:
         with fast_imports("hollow-nodes"):
             from podling.programs.node.hollow_nodes import run as program

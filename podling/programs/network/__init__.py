@@ -1,1 +1,1 @@
-"""The program that connects an ordinary user's private network to the machine."""
+"""The programs that connect an ordinary user's private network to the machine, and break links."""

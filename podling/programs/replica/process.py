@@ -71,6 +71,7 @@ async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | No
         stop.fail,
         _store_reports(store),
         kubelets=KubeletClient(config.kubelet_client, links=faults.links),
+        origin=faults.origin(cluster, entry.address),
     )
     server = ApiServer(config, store, dependencies)
     machines.subscribers.append(server.disconnect_revoked)

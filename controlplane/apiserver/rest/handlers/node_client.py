@@ -138,8 +138,7 @@ class KubeletClient:
         host = urlsplit(url).hostname or ""
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
-                await self._links.cross(HERE, host)
-                await self._links.cross(host, HERE)
+                await self._links.round_trip(HERE, host)
         except TimeoutError:
             raise OSError(f"{host} did not answer within {CONNECT_SECONDS:g} s") from None
         return host

@@ -1,5 +1,6 @@
 """The file of the faults in force, and what they do to each link."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,16 @@ def test_format_1_is_read_and_written(empty):
     assert not fault.is_over(129) and fault.is_over(130)
     faults.save(empty, content)
     assert faults.load(empty) == content
+
+
+def test_a_pod_at_the_end_of_a_link_adds_nothing_that_an_earlier_shim_refuses(empty):
+    pods = {"pod/a": faults.LinkedPod("default", "a", "1", "node-1", "10.44.64.2")}
+    content = FaultFile(1, (Fault(faults.CUT, "pod/a", "*"),), {}, pods, filters_packets=True)
+    faults.save(empty, content)
+    assert faults.load(empty) == content
+    first = json.loads(Path(__file__).with_name("faults_format_1.json").read_text())
+    (written,) = json.loads(empty.faults.read_text())["faults"]
+    assert written.keys() <= {*first["faults"][0], "namespace", "rule"}
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"format": 2}', '{"format": 1, "faults": [{}]}'])
