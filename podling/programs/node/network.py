@@ -10,7 +10,6 @@ from prometheus_client import CollectorRegistry
 
 from podling.aiokit import ids
 from podling.aiokit.components import Component
-from podling.aiokit.links import Links as LinkFaults
 from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.tasks import OnDeath
 from podling.cluster.config import optional_parts
@@ -19,6 +18,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines.roster import Machine
 from podling.cluster.network import cluster_network
 from podling.cluster.state.cluster_file import Cluster, NodeEntry
+from podling.controls.fault_watch import FaultWatch
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
@@ -100,7 +100,7 @@ class NodeNetwork:
         events: EventRecorder,
         metrics: CollectorRegistry,
         on_death: OnDeath,
-        faults: LinkFaults,
+        faults: FaultWatch,
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
@@ -116,10 +116,30 @@ class NodeNetwork:
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
         rng, guard, traffic = ids.system_rng(), self.guard, self.traffic
-        context = NodeContext(proxy_node, informers, watches, events, rng, on_death, traffic)
+        origin = faults.origin(cluster, node.address)
+        self.pods.host_ports.links = faults.relayed
+        context = NodeContext(
+            proxy_node,
+            informers,
+            watches,
+            events,
+            rng,
+            on_death,
+            traffic,
+            origin=origin,
+            relayed=faults.relayed,
+        )
         if (mesh := self._mesh(context, sockets, metrics)) is not None:
             yield mesh
-        callers = Callers(guard, guard.ready, self.pods.pod_source_socket, mesh, faults, traffic)
+        callers = Callers(
+            guard,
+            guard.ready,
+            self.pods.pod_source_socket,
+            mesh,
+            faults.relayed,
+            traffic,
+            self.pods.node_address,
+        )
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)

@@ -115,7 +115,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         PowerSignal(kubelet.shutdown),
         HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
         events,
-        *network.components(informers, watches, events, metrics, stop.fail, faults.links),
+        *network.components(informers, watches, events, metrics, stop.fail, faults),
         ScheduledCollector(metrics),
     ]
     try:
