@@ -8,12 +8,15 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
+
+import pytest
 
 import podling
 from podling.cluster.layout import Layout
@@ -187,6 +190,12 @@ class Lan:
             machine.run("podling down")
             machine.power_off()
         self.switch.power_off()
+
+
+def skip_without_private_network(user: int) -> None:
+    has_programs = shutil.which("newuidmap") and shutil.which("pasta")
+    if user and not (has_programs and Path("/dev/net/tun").exists()):
+        pytest.skip("needs the packages uidmap and passt, and /dev/net/tun")
 
 
 def until(machine: Machine, line: str, expected: str = "") -> str:

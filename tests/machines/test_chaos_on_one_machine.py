@@ -1,4 +1,4 @@
-"""The links of nodes on one machine, broken by an ordinary user and by root."""
+"""The links of nodes on the loopback network, broken by an ordinary user."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
@@ -6,7 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests import manifests
-from tests.machines.lan import USER, Lan, Machine
+from tests.machines import link_probes, webhook_pod
+from tests.machines.lan import USER, Lan, Machine, until
+from tests.machines.pod_traffic import deploy
+from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
@@ -18,19 +21,6 @@ class Echo(socketserver.StreamRequestHandler):
         for line in self.rfile:
             self.wfile.write(line)
 socketserver.ThreadingTCPServer(("", 7000), Echo).serve_forever()
-"""
-#: Prints the number of each echo over its one connection, and when it waits for one in vain.
-CALLER = """
-import itertools, select, socket, sys, time
-while (server := socket.socket()).connect_ex((sys.argv[1], 7000)):
-    time.sleep(0.1)
-for number in itertools.count():
-    server.send(b"hello\\n")
-    while not select.select([server], [], [], 0.5)[0]:
-        print("silence", flush=True)
-    assert server.recv(100)
-    print("echo", number, flush=True)
-    time.sleep(0.1)
 """
 
 
@@ -62,7 +52,9 @@ def start(machine: Machine, callers: dict[str, tuple[str, str]]) -> None:
     machine("podling kubectl wait --for=condition=Ready pod/echo --timeout=60s")
     found = json.loads(machine("podling kubectl get pod/echo service/echo -o json"))["items"]
     at = {"pod": found[0]["status"]["podIP"], "service": found[1]["spec"]["clusterIP"]}
-    machine.apply(*(pod(name, node, CALLER, at[what]) for name, (node, what) in callers.items()))
+    machine.apply(
+        *(pod(name, node, link_probes.CALLER, at[what]) for name, (node, what) in callers.items())
+    )
     for name in callers:
         wait_for_line(machine, name, "echo")
 
@@ -95,11 +87,29 @@ def test_an_ordinary_user_cuts_the_open_connections_of_a_node(lan: Lan) -> None:
     wait_for_line(machine, "far", "echo")
 
 
-def test_root_also_cuts_connections_to_pod_addresses(lan: Lan) -> None:
-    machine = lan[1]
-    start(machine, {"far": ("node-2", "pod"), "near": ("node-1", "pod")})
-    assert "not affected" not in machine("podling chaos cut node-1 node-2")
-    wait_for_line(machine, "far", "silence")
-    wait_for_line(machine, "near", "echo")
+@pytest.mark.parametrize("lan", [USER], indirect=True)
+def test_on_loopback_the_proxies_obey_and_the_command_names_the_rest(lan: Lan, tmp_path) -> None:
+    machine, near = lan[1], link_probes.Prober(lan[1], "near")
+    machine("podling up --replicas 1 --nodes 2 --timings upstream")
+    *hook, configuration = webhook_pod.objects(tmp_path)
+    configuration["webhooks"][0]["timeoutSeconds"] = 2
+    machine.apply(*hook, configuration, ingress("far", "far.test/ far"))
+    machine.apply(link_probes.service("far", "far", 30001), link_probes.service("meshed", "far"))
+    machine("podling kubectl annotate service meshed mesh.podling.io/enabled=true")
+    deploy(machine, link_probes.pod("near", "node-1"), link_probes.pod("far", "node-2"))
+    path = "{.status.loadBalancer.ingress[0].ip}"
+    entrance = until(machine, f"podling kubectl get ingress far -o jsonpath='{path}'", "127.")
+    node = machine("podling kubectl get pod far -o jsonpath={.status.hostIP}")
+    ways = [f"http:{entrance}:80", "http:meshed:80", "udp:far:7000", f"tcp:{node}:30001"]
+    near.reaches(*ways)
+    said = machine("podling chaos delay pod/far --by 300ms")
+    assert "traffic to pod addresses" in said and "podling up --network" in said
+    near.reaches(*ways, at_least=0.59, below=0.89)
+    machine("podling chaos cut pod/far")
+    near.hears_nothing(*ways)
+    create = "! podling kubectl create quota a --dry-run=server"
+    until(machine, create, "not today")
+    machine("podling chaos cut replica-1 pod/hook")
+    assert "deadline exceeded" in machine(create)
     machine("podling chaos heal")
-    wait_for_line(machine, "far", "echo")
+    near.reaches(*ways)
