@@ -53,6 +53,7 @@ from podling.controlplane.controllers.identity.cluster_role_aggregation import (
 from podling.controlplane.controllers.identity.token_secrets import TokenSecretsController
 from podling.controlplane.controllers.nodes.cloud_nodes import CloudNodeController
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
+from podling.controlplane.controllers.nodes.fencing import LivenessCheck, unmanaged
 from podling.controlplane.controllers.nodes.first_kubelet import AfterFirstKubelet
 from podling.controlplane.controllers.nodes.node_autoscaler import (
     NodeAutoscaler,
@@ -123,7 +124,10 @@ class ControllerConfig:
     local_path: bool = field(default=False, kw_only=True)
     """Whether the claims of kind's provisioner, rancher.io/local-path, get volumes."""
     partitions: bool = False
-    """Whether a node can be cut off but keep running, as it can on another machine."""
+    """Whether eviction pauses while most nodes are unhealthy, as it does upstream."""
+    liveness: LivenessCheck = field(default=unmanaged, kw_only=True)
+    remove_lost_pods: bool = field(default=True, kw_only=True)
+    """Whether the pods of an unreachable node are removed where that is safe."""
     root_ca: str = ""
     """The PEM certificate that every namespace gets in `kube-root-ca.crt`; empty for none."""
     service_account_key: bytes = b""
@@ -272,9 +276,10 @@ class ControllerManager:
         eviction = context.named("taint-eviction-controller")
         monitor = partial(NodeLifecycleController, lifecycle, workers, grace, partitions=partitions)
         yield "node-lifecycle", monitor
+        liveness, remove = self._config.liveness, self._config.remove_lost_pods
         yield (
             "taint-eviction",
-            partial(TaintEvictionController, eviction, workers, partitions=partitions),
+            partial(TaintEvictionController, eviction, workers, liveness, remove_lost=remove),
         )
         if self._provider is not None:
             yield "cloud-node", partial(CloudNodeController, context, self._provider)
@@ -351,7 +356,8 @@ class ControllerManager:
 
     def _housekeeping(self, context: ControllerContext, workers: int) -> Named:
         config, pod_gc = self._config, "pod-garbage-collector"
-        yield pod_gc, partial(PodGcController, context, workers, config.missing_node_quarantine)
+        quarantine = config.missing_node_quarantine
+        yield pod_gc, partial(PodGcController, context, workers, quarantine, config.liveness)
         yield pod_gc, partial(FinishedPodsController, context, config.terminated_pod_gc_threshold)
         yield "storage-version-migrator", partial(StorageMigrationController, context)
         # These controllers start informers for every served kind and wait until they have synced.

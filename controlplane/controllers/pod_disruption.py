@@ -9,6 +9,7 @@ from contextlib import suppress
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.nodes import fencing
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH, Client
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
@@ -68,12 +69,15 @@ async def disrupt(
         now = context.clock()
         target = conditions.set_condition((), disruption.TARGET, "True", reason, message, now)
         await _patch_status(client, pod, {"conditions": target})
+    # A grace period of zero would remove the pod without its kubelet's word.
+    is_abrupt = pod["spec"].get("terminationGracePeriodSeconds") == 0
+    grace = 1 if is_abrupt and fencing.must_run_once(pod) else None
     with suppress(NotFound, Conflict):
         await client.delete(
             kinds.POD,
             meta.name(pod),
             meta.namespace(pod),
-            grace_period_seconds=0 if force else None,
+            grace_period_seconds=0 if force else grace,
             uid=meta.uid(pod),
         )
     if force:

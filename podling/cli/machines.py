@@ -174,7 +174,8 @@ def add_kubelet(layout: Layout, name: str, address: IPv4Address, server: str, tt
 def remove(layout: Layout, name: str) -> None:
     """Permanently remove a machine, with its replica and its Node.
 
-    If the machine is still running, drain its Node first.
+    If the machine is still running, drain its Node first. If it cannot be reached, make sure that
+    it is off: like the out-of-service taint, this lets the pods of its StatefulSets be replaced.
     """
     say(f"removing {name} from the store, and its Node")
     removed = Administration(layout, system_wall_clock, say).remove(name)

@@ -3,6 +3,9 @@
 For the same reason, a pod that is deleted before it has a node is marked as failed here. The
 control plane's own pods are left alone: they run on replicas, which are not Nodes.
 
+Deleting a Node stops no process, so a pod that must run once (see `fencing`) stays Terminating
+while its node is one of Podling's own and may still run.
+
 Source: the Kubernetes document "Pod Lifecycle: garbage collection of Pods".
 """
 
@@ -10,8 +13,10 @@ from podling.controlplane.controllers import pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
+from podling.controlplane.controllers.nodes import fencing
+from podling.controlplane.controllers.nodes.fencing import Liveness, LivenessCheck
 from podling.kube import kinds
-from podling.kube.control.reconciler import DONE, Result
+from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import MIRROR, Object
@@ -26,13 +31,16 @@ class PodGcController(KeyController):
 
     name = "pod-gc"
 
-    def __init__(self, context: ControllerContext, workers: int, quarantine: float) -> None:
+    def __init__(
+        self, context: ControllerContext, workers: int, quarantine: float, liveness: LivenessCheck
+    ) -> None:
         """`quarantine` is the seconds that a missing node is given to come back under the same
         name.
         """
         super().__init__(context, workers)
         self._context = context
         self._client = context.client
+        self._liveness = liveness
         self._quarantine = quarantine
         self._nodes = context.informers.informer(kinds.NODE)
         self._pods = context.informers.informer(kinds.POD)
@@ -67,6 +75,17 @@ class PodGcController(KeyController):
         try:
             await self._client.get(kinds.NODE, key)
         except NotFound:
-            for pod in pods:
-                await pod_disruption.disrupt(self._context, pod, *ORPHANED, force=True)
+            return await self._remove(pods, key)
+        return DONE
+
+    async def _remove(self, pods: list[Object], node: str) -> Result:
+        for pod in pods:
+            force = not fencing.must_run_once(pod)
+            if force or not meta.is_deleting(pod):
+                await pod_disruption.disrupt(self._context, pod, *ORPHANED, force=force)
+        waiting = list(filter(fencing.must_run_once, pods))
+        if waiting and await self._liveness(node) is Liveness.MAY_RUN:
+            return RequeueAfter(fencing.RECHECK, repeats=True)
+        for pod in waiting:
+            await pod_disruption.disrupt(self._context, pod, *ORPHANED, force=True)
         return DONE

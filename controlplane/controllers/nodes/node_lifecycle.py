@@ -71,7 +71,7 @@ def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePla
 def may_evict(unhealthy: int, nodes: int, *, partitions: bool) -> bool:
     """Whether pods may be evicted from unhealthy nodes when `unhealthy` out of `nodes` are.
 
-    Without `partitions`, a silent node is certainly dead, so eviction needs only one healthy node.
+    Without `partitions`, eviction needs only one healthy node.
     """
     if partitions and unhealthy > 2 and unhealthy / max(1, nodes) >= UNHEALTHY_THRESHOLD:
         return False

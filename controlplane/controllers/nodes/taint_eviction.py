@@ -1,28 +1,31 @@
 """Evicts pods from nodes whose NoExecute taints they do not tolerate, or no longer tolerate.
 
-A pod on a reachable node is terminated gracefully. On an unreachable node no kubelet can confirm
-that, so the pod is removed immediately: its replacement should not wait for a machine that may
-never come back. If the node does come back, its kubelet stops the pods that it should not run.
+A pod is terminated gracefully, and stays until its kubelet confirms that or its node is declared
+out of service. With `remove_lost`, an unreachable node's pods need not wait for either: most are
+removed at once, and those that must run once (see `fencing`) when the node is proved dead.
+
+That proof is sought only after the pod was marked for deletion, so that a kubelet which comes back
+a moment later does not start it again.
 
 Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 """
 
+import asyncio
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
-from podling.controlplane.controllers.nodes import taints
+from podling.controlplane.controllers.nodes import fencing, taints
+from podling.controlplane.controllers.nodes.fencing import Liveness, LivenessCheck
 from podling.kube import kinds
-from podling.kube.control.event_recorder import NORMAL
+from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import conditions, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
 
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
-STATEFUL_POD = "statefulset.kubernetes.io/pod-name"
 EVICTED = ("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint")
 
 
@@ -34,22 +37,21 @@ class Eviction:
 
     after: float
     force: bool
+    needs_proof: bool = False
+    """Whether this holds only once the node's processes are known to be dead."""
 
 
 def plan_eviction(
-    pod: Object, node: Object, now: float, noticed: float, *, partitions: bool = False
+    pod: Object, node: Object, now: float, noticed: float, *, remove_lost: bool = True
 ) -> Eviction | None:
-    """Decide whether and when to evict a pod. `noticed` is when its node's taints were first seen.
-
-    With `partitions`, an unreachable node may still run its pods. A StatefulSet's pod then keeps
-    its name until the node is deleted or declared out of service, so that it never runs twice.
-    """
+    """Decide whether and when to evict a pod. `noticed` is when the taints were first seen."""
     evicting = taints_of(node, NO_EXECUTE)
-    keys = {taint.get("key") for taint in evicting}
-    at_most_one = partitions and STATEFUL_POD in meta.labels(pod)
-    force = taints.UNREACHABLE in keys and (not at_most_one or OUT_OF_SERVICE in keys)
+    is_lost = remove_lost and any(taint.get("key") == taints.UNREACHABLE for taint in evicting)
+    is_off, runs_once = fencing.is_out_of_service(node), fencing.must_run_once(pod)
     if meta.is_deleting(pod):
-        if not force:
+        if is_off or (is_lost and runs_once):
+            return Eviction(0.0, force=True, needs_proof=not is_off)
+        if not is_lost:
             return None
         due = timestamps.parse_time(meta.metadata(pod)["deletionTimestamp"])
         return Eviction(max(0.0, due - now), force=True)
@@ -57,6 +59,7 @@ def plan_eviction(
         return None
     accepted = tolerations(pod.get("spec") or {})
     time = taints.eviction_time(accepted, evicting, noticed, _arrival(pod))
+    force = is_off or (is_lost and not runs_once)
     return None if time is None else Eviction(max(0.0, time - now), force)
 
 
@@ -73,9 +76,17 @@ class TaintEvictionController(KeyController):
 
     name = "taint-eviction"
 
-    def __init__(self, context: ControllerContext, workers: int, *, partitions: bool) -> None:
+    def __init__(
+        self,
+        context: ControllerContext,
+        workers: int,
+        liveness: LivenessCheck,
+        *,
+        remove_lost: bool,
+    ) -> None:
         super().__init__(context, workers)
-        self._partitions = partitions
+        self._liveness = liveness
+        self._remove_lost = remove_lost
         self._context = context
         self._nodes = context.informers.informer(kinds.NODE)
         self._pods = context.informers.informer(kinds.POD)
@@ -84,6 +95,10 @@ class TaintEvictionController(KeyController):
         self._evicting: set[str] = set()
         #: The monotonic time at which each pod to be evicted was first seen on a tainted node.
         self._noticed: dict[str, float] = {}
+        #: Pods that have been told what they wait for.
+        self._waiting: set[str] = set()
+        #: The loop time until which each node that may still run is not checked again.
+        self._next_check: dict[str, float] = {}
 
     async def _subscribe(self) -> None:
         await self._subscriptions.add(self._nodes, self._node_changed)
@@ -94,7 +109,8 @@ class TaintEvictionController(KeyController):
 
     def _node_changed(self, name: str) -> None:
         node = self._nodes.view(name)
-        if node is None or not taints_of(node, NO_EXECUTE):
+        if node is None or not (taints_of(node, NO_EXECUTE) or fencing.is_out_of_service(node)):
+            self._next_check.pop(name, None)
             self._evicting.discard(name)
             for key in self._pods.keys_by_index(NODE_INDEX, name):
                 self._noticed.pop(key, None)
@@ -118,13 +134,38 @@ class TaintEvictionController(KeyController):
         if pod is not None and node is not None:
             steady = self._context.time.steady()
             noticed = now - (steady - self._noticed.setdefault(key, steady))
-            eviction = plan_eviction(pod, node, now, noticed, partitions=self._partitions)
+            eviction = plan_eviction(pod, node, now, noticed, remove_lost=self._remove_lost)
         if pod is None or eviction is None:
             self._noticed.pop(key, None)
+            self._waiting.discard(key)
             return DONE
         if eviction.after > 0:
             return RequeueAfter(eviction.after)
-        text = f"Marking for deletion Pod {key}"
-        self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
+        if eviction.needs_proof and not await self._is_dead(pod_state.node_name(pod)):
+            self._explain_wait(pod)
+            return RequeueAfter(fencing.RECHECK, repeats=True)
+        if not meta.is_deleting(pod):
+            text = f"Marking for deletion Pod {key}"
+            self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
         await pod_disruption.disrupt(self._context, pod, *EVICTED, force=eviction.force)
         return DONE
+
+    async def _is_dead(self, node: str) -> bool:
+        """Check a node. Only a refusal is remembered, since a dead node may start at any time."""
+        now = asyncio.get_running_loop().time
+        if now() < self._next_check.get(node, 0.0):
+            return False
+        if await self._liveness(node) is Liveness.DEAD:
+            return True
+        self._next_check[node] = now() + fencing.RECHECK / 2
+        return False
+
+    def _explain_wait(self, pod: Object) -> None:
+        if meta.key(pod) not in self._waiting:
+            self._waiting.add(meta.key(pod))
+            node = pod_state.node_name(pod)
+            text = (
+                f"This pod stays until node {node} responds, because it may still be running. If "
+                f"the node is off: kubectl taint node {node} {fencing.OUT_OF_SERVICE}=:NoExecute"
+            )
+            self._context.recorder.event(pod, WARNING, fencing.WAITING, text)

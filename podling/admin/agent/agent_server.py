@@ -18,10 +18,12 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines.machine_messages import JoinRequest
 from podling.cluster.machines.roster import Machine, MachineError, TryAgain
 from podling.cluster.network.addresses import AGENT_PORT
+from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import AGENT
 from podling.controlplane.controllers.storage.volume_folders import VolumeFolders
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
+from podling.launcher import dead_nodes
 
 BODY_MAX = 64 * 1024
 IDLE_SECONDS = 30.0
@@ -51,6 +53,7 @@ class AgentServer:
                 web.post("/v1/echo", self._echo),
                 web.post("/v1/{step:preflight|join}", self._join),
                 web.get("/v1/report", self._report),
+                web.get("/v1/node/dead", self._node_is_dead),
                 web.post("/v1/certificates", self._renew),
                 web.post("/v1/dial", self._dial),
                 web.delete("/v1/machines/{name}", self._remove),
@@ -102,6 +105,12 @@ class AgentServer:
     async def _report(self, request: web.Request) -> web.Response:
         self._authorize(request, MACHINES, MASTERS)
         return _json(await self._reporter.report(with_links="links" in request.query))
+
+    async def _node_is_dead(self, request: web.Request) -> web.Response:
+        self._authorize(request, MASTERS)
+        nodes = cluster_file.load(self._layout.cluster_file).nodes
+        dead = [await dead_nodes.is_dead(self._layout, node.name) for node in nodes]
+        return _json(all(dead))
 
     async def _renew(self, request: web.Request) -> web.Response:
         groups = self._authorize(request, MACHINES)

@@ -5,6 +5,7 @@
     POST   /v1/preflight       a token          JoinRequest -> Offer; changes nothing
     POST   /v1/join            a token          JoinRequest -> Offer, with credentials
     GET    /v1/report          a machine        Report; with `?links`, they are tried
+    GET    /v1/node/dead       administrators   whether its node and all of its pods have ended
     POST   /v1/certificates    a machine        CSRs by identity -> its renewed certificates
     POST   /v1/dial            administrators   Machine -> those of its ports that are closed
     DELETE /v1/machines/NAME   administrators

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 
 from prometheus_client import CollectorRegistry, ProcessCollector
 
@@ -40,6 +41,7 @@ from podling.programs.replica import (
     cluster_report,
     controls,
     manager_settings,
+    node_liveness,
     type_tables,
 )
 from podling.programs.replica.external_etcd import ExternalEtcd
@@ -147,7 +149,9 @@ def _managers_config(layout: Layout, cluster: Cluster, name: str) -> ManagersCon
         return replica in local and process_lock.holder(layout.lock(replica)) is None
 
     election = Election(name, PROFILES[cluster.timings], has_ended)
-    config = replace(manager_settings.managers_config(layout, cluster), election=election)
+    config = manager_settings.managers_config(layout, cluster)
+    controllers = replace(config.controllers, liveness=partial(node_liveness.check, layout))
+    config = replace(config, controllers=controllers, election=election)
     if cluster.machine is not None:
         return replace(config, folders=RemoteVolumes(layout, shared=bool(cluster.shared_volumes)))
     return replace(config, provider=ThisMachine(layout, system_wall_clock))

@@ -12,6 +12,7 @@ from random import Random
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.controllers.batch import job_tally
+from podling.controlplane.controllers.nodes.fencing import Liveness
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta, pod_state
@@ -71,6 +72,9 @@ class Machines:
     async def delete_instance(self, name: str) -> None:
         self._instances.pop(name, None)
         self.stop_kubelet(name)
+
+    async def liveness(self, name: str) -> Liveness:
+        return Liveness.MAY_RUN if name in self._instances else Liveness.UNMANAGED
 
     def start_kubelet(self, name: str) -> None:
         self._kubelets[name] = self._loop.create_task(self._run_kubelet(name))

@@ -117,6 +117,7 @@ class World:
         controllers = ControllerConfig(
             cluster_cidr=POD_NETWORK,
             node_monitor_grace_period=5 * config.heartbeat,
+            liveness=machines.liveness,
             discovery_period=3 * config.heartbeat,
             clock_check_period=config.heartbeat / 5,
             root_ca=credentials.authority(),

@@ -132,8 +132,19 @@ def test_a_stateful_pod_behind_a_partition_keeps_its_name_until_it_is_fenced(fen
     victim = pod()
     victim["metadata"]["labels"] = {"statefulset.kubernetes.io/pod-name": "db-0"}
     fence = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
-    lost = node(taints=[UNREACHABLE, fence] if fenced else [UNREACHABLE])
-    assert plan_eviction(victim, lost, NOW, NOW, partitions=True).force == fenced
+    lost = node(ready="Unknown", taints=[UNREACHABLE, fence] if fenced else [UNREACHABLE])
+    assert plan_eviction(victim, lost, NOW, NOW).force == fenced
+
+
+def test_unless_lost_pods_are_removed_every_pod_stays_terminating() -> None:
+    lost = node(ready="Unknown", taints=[UNREACHABLE])
+    assert not plan_eviction(pod(), lost, NOW, NOW, remove_lost=False).force
+    assert plan_eviction(pod(deleting=True), lost, NOW, NOW, remove_lost=False) is None
+
+
+def test_a_ready_node_is_not_out_of_service_whatever_its_taints_say() -> None:
+    fence = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
+    assert not plan_eviction(pod(), node(taints=[fence]), NOW, NOW).force
 
 
 def test_on_a_node_that_can_be_reached_pods_are_stopped_in_good_order() -> None:
