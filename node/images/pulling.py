@@ -84,7 +84,15 @@ class Puller:
             name = partial(self._store.name, reference, way[-1], indexes=digests, origin=origin)
             image = await loop.run_in_executor(self._executor, partial(name, verify=not for_pod))
         unfinished_pulls.found_mark(self._store, reference).unlink(missing_ok=True)
+        unfinished_pulls.denied_mark(self._store, reference).unlink(missing_ok=True)
         return image
+
+    def was_denied(self, name: str) -> bool:
+        """Whether a registry has said that it lacks an image, and no pull has succeeded since."""
+        try:
+            return unfinished_pulls.denied_mark(self._store, references.parse(name)).exists()
+        except references.InvalidReference:
+            return False
 
     def is_incomplete(self, reference: Reference) -> bool:
         """Whether this image is damaged, or a registry was seen to have it and no pull has
@@ -124,6 +132,10 @@ class Puller:
                 login = registry.credentials.fingerprint(reference)
                 return way, Origin(signer, (login,) if login else ())
         _, furthest = max(reversed(errors), key=lambda each: each[0])
+        if isinstance(furthest, ImageNotFound):
+            mark = unfinished_pulls.denied_mark(self._store, reference)
+            mark.parent.mkdir(mode=0o700, exist_ok=True)
+            mark.touch()
         absent = isinstance(furthest, ImageNotFound | RegistryUnreachable)
         if self._store.is_unusable(reference):
             raise RegistryError(f"{furthest}; the stored image is damaged: pull or load it again")

@@ -2,6 +2,7 @@
 
     ingest/<digest>     a partial blob, locked by the pull that is downloading it
     found/<hash>        marks a name whose manifest was found, but whose image is incomplete
+    denied/<hash>       marks a name that a registry does not have, or does not show
 
 The locks are file locks, so they work both within one node and between nodes.
 """
@@ -67,6 +68,10 @@ def downloaded(store: ImageStore, blob: Descriptor) -> int:
 
 def found_mark(store: ImageStore, reference: Reference) -> Path:
     return store.folder / "found" / hashlib.sha256(str(reference).encode()).hexdigest()
+
+
+def denied_mark(store: ImageStore, reference: Reference) -> Path:
+    return store.folder / "denied" / found_mark(store, reference).name
 
 
 def _lock(file: BinaryIO, path: Path) -> bool:

@@ -103,7 +103,9 @@ def test_a_database_that_began_offline_keeps_its_stand_in_and_its_data(lan: Lan)
         "name": "db",
         "image": "postgres:99",
         "env": [{"name": "POSTGRES_PASSWORD", "value": "secret"}],
-        "volumeMounts": [{"name": "data", "mountPath": "/var/lib/postgresql/data"}],
+        "volumeMounts": [
+            {"name": "data", "mountPath": "/var/lib/postgresql/data", "subPath": "pg"}
+        ],
     }
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
     machine.apply(claim | {"spec": size}, manifests.pod("db", container, volumes=volumes))
@@ -112,10 +114,14 @@ def test_a_database_that_began_offline_keeps_its_stand_in_and_its_data(lan: Lan)
     start_mirror(machine, "postgres:99")
     machine(f"podling down && podling up {MIRROR}")
     shows(machine, f"{psql} 'TABLE kept'", " 42\n")
-    shows(machine, "events --types=Warning", "podling image pull postgres:99")
-    assert "a volume has data of the stand-in" in machine("podling image pull postgres:99")
+    shows(machine, "events --types=Warning", "give the pod a new volume")
     machine("podling kubectl run new --image=postgres:99 --restart=Never")
     shows(machine, "logs new", "the real image")
+    machine("podling kubectl delete pod db")
+    machine.apply(manifests.pod("db", container, volumes=volumes))
+    shows(machine, f"{psql} 'TABLE kept'", " 42\n")
+    machine("podling kubectl run typo --image=postgres:99.9")
+    shows(machine, "get pod typo -o jsonpath={..waiting.message}", "not found")
 
 
 @pytest.mark.parametrize("lan", [USER], indirect=True)

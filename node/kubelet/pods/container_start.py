@@ -6,6 +6,7 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
+from podling.node import lasting_volumes
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
     container_config,
@@ -76,12 +77,19 @@ class ContainerStart:
             await tools.refresh(self._sandbox.id)
 
     async def _pull(self, spec: Object) -> cri.Image:
+        wanted = self._image_spec(spec)
+        wanted.runtime_handler = self._sandbox.handler
         try:
             return await self._tools.images.ensure(
-                self._pod, spec, self._sandbox_config, self._sandbox.handler, self._event
+                self._pod, spec, self._sandbox_config, wanted, self._event
             )
         except ImagePullError as error:
             raise ActionFailedError(Waiting(error.reason, str(error))) from None
+
+    def _image_spec(self, spec: Object) -> cri.ImageSpec:
+        name = spec.get("image", "")
+        notes = lasting_volumes.annotations(self._tools.volumes.lasting(self._pod, spec))
+        return cri.ImageSpec(image=name, user_specified_image=name, annotations=notes)
 
     async def _environment(self) -> dict[str, str]:
         tools, pod = self._tools, self._pod
@@ -120,6 +128,7 @@ class ContainerStart:
     ) -> cri.ContainerConfig:
         tools, pod, spec, attempt = self._tools, self._pod, self._spec, self._start.attempt
         config = container_config.container(pod, spec, attempt, variables, mounts)
+        config.image.MergeFrom(self._image_spec(spec))
         config.image.image_ref = image.id
         linux_resources.add_to(config, pod, spec, tools.facts)
         if tools.facts.mounts_files_at(self._sandbox.handler):

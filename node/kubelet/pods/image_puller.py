@@ -46,12 +46,16 @@ class ImagePuller:
         self._clock = clock
 
     async def ensure(
-        self, pod: Object, spec: Object, sandbox: cri.PodSandboxConfig, handler: str, report: Report
+        self,
+        pod: Object,
+        spec: Object,
+        sandbox: cri.PodSandboxConfig,
+        wanted: cri.ImageSpec,
+        report: Report,
     ) -> cri.Image:
         """The image of a container, pulled if its policy says so. Raises ImagePullError."""
-        image, policy = spec.get("image", ""), container_config.pull_policy(spec)
+        image, policy = wanted.image, container_config.pull_policy(spec)
         _check_name(image, report)
-        wanted = cri.ImageSpec(image=image, user_specified_image=image, runtime_handler=handler)
         try:
             if policy != "Always":
                 present = await self._runtime.image(wanted)

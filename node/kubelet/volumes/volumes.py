@@ -16,6 +16,7 @@ from pathlib import Path
 from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.volumes import claims_of
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import expansion, pod_dns
 from podling.node.kubelet.containers.downward import PodFacts
@@ -31,6 +32,7 @@ from podling.node.kubelet.volumes import (
 from podling.node.kubelet.volumes.pod_threads import PodThreads, may_hang
 from podling.node.kubelet.volumes.volume_types import NodeDirectories, SetUp
 
+LASTING = frozenset({"persistentVolumeClaim", "ephemeral", "hostPath", "nfs"})
 READ_LIMIT = 1 << 20
 """The most characters that are read from a file in a volume."""
 PROPAGATIONS = {
@@ -135,6 +137,23 @@ class Volumes:
                     _make_mount_points(mount, found)
             taken = {Path(mount.container_path) for mount in found}
             yield found + [mount for mount in logs if Path(mount.container_path) not in taken]
+
+    def lasting(self, pod: Object, spec: Object) -> dict[str, str]:
+        """Return the container's volumes in the form that `lasting_volumes` describes."""
+        found, claims = {}, dict(claims_of(pod))
+        for entry in spec.get("volumeMounts") or []:
+            volume = _volume(pod, entry["name"])
+            if LASTING.isdisjoint(volume) or (mount := self._mount(pod, entry)).readonly:
+                continue
+            name, path = mount.host_path, Path(mount.host_path)
+            if export := volume.get("nfs"):
+                name = f"nfs:{export['server']}{export['path']}"
+            elif path.parent.name == volume_types.NFS_VOLUMES:
+                name = f"nfs:{meta.namespace(pod)}/{claims.get(entry['name'])}"
+            elif path.parent.parent.name == kubelet_directory.CSI_VOLUMES:
+                name = f"csi:{path.parent.name}"
+            found[mount.container_path] = str(Path(name, entry.get("subPath") or ""))
+        return found
 
     def devices(self, pod: Object, spec: Object) -> list[cri.Device]:
         """The container's raw block volumes. Raises MissingReferenceError."""

@@ -2,18 +2,19 @@
 
 | The name is | A container of it |
 | --- | --- |
+| a database whose stand-in has data in a volume of this container | runs that stand-in |
 | in the store, and the level is not `process` | sees the image's files, and runs its command |
 | mapped by `podling image map` | runs that program of the node |
 | `pause`, `busybox` or `python` without a tag; no mirror of `*` | runs programs of the node |
 | in the store, and the level is `process` | waits, and says why |
 | an official image that switches users, and the node has one user ID | runs its stand-in |
 | an official image, the node is not root, and `StandInRules.first` | the same |
-| an official image whose stand-in has data in a volume | the same |
 | any other, and the level is not `process` | makes the kubelet pull it |
 
 An image that is not pulled, also if its registry is unreachable, runs on the node's files: as a
 stand-in if it is one of `official_images`, or else by the container's own command. That never
-happens for an image whose manifest was found, however its pull fails then or later.
+happens once a registry has said that it has the image or that it does not, for a container that
+could change the data of a real image, or with `StandInRules.never`.
 
 Under an image policy, the store has only the images that the policy accepts, and nothing runs on
 the node's files unless the rule for its name says `local`.
@@ -21,12 +22,13 @@ the node's files unless the rule for its name says `local`.
 
 import asyncio
 import os
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from podling.node import rootless
+from podling.node import lasting_volumes, rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
@@ -41,12 +43,15 @@ from podling.node.runtime.cri import container_process, mapped_containers
 from podling.node.runtime.cri.cri_errors import CriError
 from podling.node.runtime.cri.images import ImageTable, NoCommand
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
-from podling.node.runtime.official_images import sleeping, versions
+from podling.node.runtime.official_images import sleeping, versions, written_volumes
+from podling.node.runtime.official_images.catalogue import OfficialImage
 from podling.node.runtime.official_images.stand_in import NotInstalled, StandIn, find_program
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 
 OUT_OF_REACH: Final = 60.0
 """Seconds for which an unreachable registry is not contacted again."""
+_PAUSE: Final = re.compile(r"[^:@]+|(registry.k8s.io|k8s.gcr.io)/pause:3\.(\d|10|4\.1|10\.1)")
+"""The names of `pause` that have no tag, or one that upstream has released."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +63,8 @@ class StandInRules:
     written: WrittenVolumes | None = None
     sleep_ignores_sigterm: Callable[[], bool] = lambda: True
     """Returns whether `sleep` in BusyBox's stand-in should use its grace period at this time."""
+    never: bool = False
+    """Whether only mappings and the built-in names may run programs of the node."""
 
 
 class ContainerImages:
@@ -95,9 +102,15 @@ class ContainerImages:
         """
         return self._store.find(name, self._policy) if self._has_roots(level) else None
 
+    def keeps_stand_in(self, wanted: cri.ImageSpec) -> bool:
+        """Whether a volume of this container has data of the stand-in for its image."""
+        name = wanted.image
+        volumes = lasting_volumes.of(wanted).values() if self._rules.written else ()
+        return any(self._is_of_stand_in(each, name) for each in volumes) and self._is_local(name)
+
     def is_program(self, name: str, level: str) -> bool:
         """Whether containers of this image run on the node's files, unless it is in the store."""
-        if not self._policy.is_local(name):
+        if not self._is_local(name):
             return False
         if not self._is_pulled(name, level):
             return True
@@ -121,17 +134,17 @@ class ContainerImages:
             f"podling image map {name} -- COMMAND",
         )
 
-    def substitution(self, name: str, level: str) -> str:
+    def substitution(self, name: str, level: str, *, is_kept: bool = False) -> str:
         """Return why an image could not be pulled and runs on the node's files instead, or ""."""
         if self._programs.mapped(name) or self._prefers_stand_in(name):
             return ""
         if not self._has_roots(level):
             is_known = self._programs.official(name)
             return "" if is_known else 'isolation level "process" cannot run images'
-        if self._has_ids_for(name) and self._has_stand_in_data(name):
+        if self._has_ids_for(name) and is_kept:
             return (
-                "a volume has data of the stand-in, which the image may be unable to read; to "
-                f"switch, export the data, and run: podling image pull {name}"
+                "a volume of this container has data of the stand-in, which the image may be "
+                "unable to read; to switch, export the data, and give the pod a new volume"
             )
         return self._substitutes.get(name, (0.0, ""))[1]
 
@@ -193,8 +206,9 @@ class ContainerImages:
             reference = references.parse(name)
             self._policy.require(reference)
             reason = _unexpired(self._out_of_reach, reference.registry)
-            if not reason or self._puller.is_incomplete(reference):
+            if not reason or self._puller.is_incomplete(reference) or not self._is_local(name):
                 self._substitutes.pop(name, None)
+                self._before_first_pull(name)
                 return await self._puller.pull(reference, credentials, for_pod=True)
         except RegistryUnreachable as error:
             # Without the name of this image: it is the reason for others too.
@@ -203,16 +217,14 @@ class ContainerImages:
         except ImageNotFound as error:
             if self._logins(name, level) or not self._policy.is_local(name):
                 raise CriError("not_found", str(error)) from None
-            if rootless.is_real_root():
-                remedy = f"podling image map {name} -- COMMAND"
-                text = f"{error}; to run a program of this machine under that name: {remedy}"
-                raise CriError("not_found", text) from None
-            reason = str(error)  # An ordinary user may run any command under a made-up name.
+            remedy = f"podling image map {name} -- COMMAND"
+            text = f"{error}; to run a program of this machine under that name: {remedy}"
+            raise CriError("not_found", text) from None
         except (ImageRefused, InvalidImage, InvalidReference, RegistryError, OSError) as error:
             raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
         stored, logins = self.find(name, level), self._logins(name, level)
         is_foreign = logins and credentials.fingerprint(reference) not in logins
-        if is_foreign or not (stored or self._policy.is_local(name)):
+        if is_foreign or self._rules.never or not (stored or self._is_local(name)):
             raise CriError("unknown", f'failed to pull image "{name}": {reason}')
         self._substitutes[name] = loop.time() + OUT_OF_REACH, reason
         return stored
@@ -233,7 +245,7 @@ class ContainerImages:
             [*map(container_process.text, words)] for words in (config.command, config.args)
         )
         name = config.image.image
-        if image := self.find(name, sandbox.level):
+        if (image := self.find(name, sandbox.level)) and not self.keeps_stand_in(config.image):
             # The kubelet has checked the pod's right to the image that had the name a moment ago.
             if config.image.image_ref not in ("", image.id) and image.logins(name):
                 raise CriError("not_found", f'ErrImagePull: image "{name}" has just been replaced')
@@ -245,11 +257,11 @@ class ContainerImages:
             if not record.argv:
                 raise CriError("invalid_argument", "no command specified")
             record.image = _container_image(image, config)
+            if written := self._rules.written:
+                volumes = lasting_volumes.of(config.image).values()
+                written.add_real(volumes, self._programs.official(name))
             return
-        self._check_local(name, "ErrImagePull: ")
-        self.check_runnable(name, sandbox.level, "ErrImagePull: ")
-        if self._is_incomplete(name, sandbox.level):
-            raise CriError("not_found", f'ErrImagePull: image "{name}" was not pulled completely')
+        self._check_substitute(config, sandbox.level)
         if user := config.linux.security_context.run_as_username:
             raise CriError("invalid_argument", f'no image in which to look up the user "{user}"')
         record.as_node_user = self._runs_as_node_user(name)
@@ -280,6 +292,62 @@ class ContainerImages:
         for image in filter(None, map(self.find, filter(None, names))):
             self._store.hold(image, path)
 
+    def _check_substitute(self, config: cri.ContainerConfig, level: str) -> None:
+        """Raise CriError unless programs of the node may run in this container."""
+        name = config.image.image
+        self._check_local(name, "ErrImagePull: ")
+        if not self.keeps_stand_in(config.image):
+            self.check_runnable(name, level, "ErrImagePull: ")
+            if self._is_incomplete(name, level):
+                text = f'ErrImagePull: image "{name}" was not pulled completely'
+                raise CriError("not_found", text)
+        self.check_volumes(config, level, "ErrImagePull: ")
+
+    def check_volumes(self, config: cri.ContainerConfig, level: str, prefix: str = "") -> None:
+        """Raise CriError if a stand-in or a fallback could change the data of a real image."""
+        name = config.image.image
+        if not self._rules.written or self._programs.mapped(name) or self._is_built_in(name):
+            return
+        for path, volume in lasting_volumes.of(config.image).items():
+            is_own = self._is_of_stand_in(volume, name)
+            if not is_own and self._is_of_real_image(volume, config, level):
+                why = self.substitution(name, level) or "this node does not pull it"
+                raise CriError(
+                    "not_found",
+                    f'{prefix}image "{name}" is not on this node ({why}), and no program of '
+                    f"the node runs in its place, because the volume at {path} has data of a real "
+                    "image: pull or load the image, or mount that volume read-only",
+                )
+
+    def _is_of_stand_in(self, volume: str, name: str) -> bool:
+        official, written = self._programs.official(name), self._rules.written
+        if not (official and official.data_directory and written):
+            return False
+        return written.is_of_stand_in(volume, official, is_stored=self.find(name) is not None)
+
+    def _is_of_real_image(self, volume: str, config: cri.ContainerConfig, level: str) -> bool:
+        if self._rules.written and self._rules.written.is_of_real_image(volume):
+            return True
+        # Earlier releases and other machines have left no record of what a real database wrote.
+        official = self._programs.official(config.image.image)
+        return (
+            official is not None
+            and volume == written_volumes.data_volume(official, config)
+            and self._is_pulled(config.image.image, level)
+            and self._has_any_tag(official)
+            and written_volumes.has_data(volume)
+        )
+
+    def _before_first_pull(self, name: str) -> None:
+        """Keep one pod's pull from ending the stand-in that an earlier release gave another."""
+        official, written = self._programs.official(name), self._rules.written
+        if official and written and not self._has_any_tag(official):
+            written.trust_former(official)
+
+    def _has_any_tag(self, official: OfficialImage) -> bool:
+        names = (name for image in self._store.images() for name in image.names)
+        return official in map(self._programs.official, names)
+
     def _logins(self, name: str, level: str) -> tuple[str, ...]:
         stored = self.find(name, level)
         return stored.logins(name) if stored else ()
@@ -292,24 +360,39 @@ class ContainerImages:
                 f'{prefix}the image policy refuses "{name}": this container would run programs of '
                 "the node instead of that image, which takes a rule with `local: true`",
             )
+        if not self._is_local(name):
+            why = "stand-ins are turned off" if self._rules.never else "its registry lacks it"
+            raise CriError(
+                "not_found",
+                f'{prefix}no program of the node runs in place of image "{name}", because {why}; '
+                "see: podling image map --help",
+            )
+
+    def _is_local(self, name: str) -> bool:
+        """Whether programs of the node may run under an image name."""
+        if not self._policy.is_local(name):
+            return False
+        if self._programs.mapped(name) or self._is_built_in(name):
+            return True
+        return not self._rules.never and not self._puller.was_denied(name)
 
     def _has_roots(self, level: str) -> bool:
         return level != PROCESS and self._own_roots()
 
     def _is_pulled(self, name: str, level: str) -> bool:
-        if not self._policy.is_local(name):
+        if not self._is_local(name):
             return self._has_roots(level)
         if not self._has_roots(level) or self._programs.mapped(name):
             return False
         if self._prefers_stand_in(name) or not self._has_ids_for(name):
             return False
-        if self._is_built_in(name):
-            return self._puller.settings.mirrors_all
-        return not self._has_stand_in_data(name) or self.find(name, level) is not None
+        return not self._is_built_in(name) or self._puller.settings.mirrors_all
 
     def _is_built_in(self, name: str) -> bool:
         official = self._programs.official(name)
-        return name in ("busybox", "python") or (official is not None and official.name == "pause")
+        if official is not None and official.name == "pause":
+            return not self._rules.never or _PAUSE.fullmatch(name) is not None
+        return name in ("busybox", "python")
 
     def _prefers_stand_in(self, name: str) -> bool:
         is_first = self._rules.first and not rootless.is_real_root()
@@ -318,10 +401,6 @@ class ContainerImages:
     def _has_ids_for(self, name: str) -> bool:
         official = self._programs.official(name)
         return os.geteuid() == 0 or not (official and official.switches_users)
-
-    def _has_stand_in_data(self, name: str) -> bool:
-        official, written = self._programs.official(name), self._rules.written
-        return bool(official and written and written.exist(official))
 
     def _is_incomplete(self, name: str, level: str) -> bool:
         try:

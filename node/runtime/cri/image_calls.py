@@ -48,9 +48,12 @@ class ImageCalls:
     async def ImageStatus(self, request: cri.ImageStatusRequest) -> cri.ImageStatusResponse:
         name, level = request.image.image, request.image.runtime_handler
         _check(name)
-        self._images.check_runnable(name, level)
+        if not self._images.keeps_stand_in(request.image):
+            self._images.check_runnable(name, level)
         found = self._find(request.image)
         is_program = found is not None and found.id == images.image_id(name)
+        if is_program:  # Otherwise the kubelet would announce a stand-in that is then refused.
+            self._images.check_volumes(cri.ContainerConfig(image=request.image), level)
         if found and is_program and (mismatch := await self._images.version_mismatch(name)):
             found.spec.annotations[OTHER_VERSION] = mismatch
         return cri.ImageStatusResponse(image=found)
@@ -58,6 +61,8 @@ class ImageCalls:
     async def PullImage(self, request: cri.PullImageRequest) -> cri.PullImageResponse:
         name, auth = request.image.image, request.auth
         _check(name)
+        if self._images.keeps_stand_in(request.image):
+            return cri.PullImageResponse(image_ref=images.image_id(name))
         credentials = Credentials(
             auth.username, auth.password, auth.registry_token, auth.identity_token
         )
@@ -80,6 +85,8 @@ class ImageCalls:
 
     def _find(self, wanted: cri.ImageSpec) -> cri.Image | None:
         name, level = wanted.image, wanted.runtime_handler
+        if self._images.keeps_stand_in(wanted):
+            return self._program(name, level, is_kept=True)
         if stored := self._images.find(name, level):
             found = _stored(stored)
             if logins := stored.logins(name):
@@ -87,11 +94,11 @@ class ImageCalls:
             return found
         return self._program(name, level) if self._images.is_program(name, level) else None
 
-    def _program(self, name: str, level: str = "") -> cri.Image:
+    def _program(self, name: str, level: str = "", *, is_kept: bool = False) -> cri.Image:
         """Return the CRI status of an image for which a program of the node stands in."""
         tagged = "@" in name or ":" in name.rpartition("/")[2]
         notes = {
-            SUBSTITUTION: self._images.substitution(name, level),
+            SUBSTITUTION: self._images.substitution(name, level, is_kept=is_kept),
             STAND_IN: self._images.stand_in(name),
         }
         return cri.Image(

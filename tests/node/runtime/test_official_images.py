@@ -69,23 +69,20 @@ def test_a_version_is_compared_as_far_as_the_tag_gives_it(
     assert versions.mismatch(IMAGES["python"], f"python:{tag}", str(tmp_path)) == expected
 
 
-def test_a_stand_in_s_data_counts_while_its_persistent_volume_exists(tmp_path: Path) -> None:
-    written, redis = WrittenVolumes(tmp_path), IMAGES["redis"]
-    scratch, volume = tmp_path / "kubelet/pods/1/volumes/scratch", tmp_path / "pvc-1"
-    scratch.mkdir(parents=True)
-    volume.mkdir()
-    written.add(redis, stand_in("redis", tmp_path, {"/data": scratch, "/logs": volume})[1])
-    assert not written.exist(redis)
-    written.add(redis, stand_in("redis", tmp_path, {"/data": volume})[1])
-    assert written.exist(redis) and not written.exist(IMAGES["postgres"])
-    volume.rmdir()
-    assert not written.exist(redis)
-
-
 def test_version_1_of_the_record_of_written_volumes_is_read(tmp_path: Path) -> None:
     archive = Path(__file__).parents[2] / "releases/formats/stand-ins-1.tar.gz"
     subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", tmp_path], check=True)
     assert WrittenVolumes(tmp_path).exist(IMAGES["postgres"])
+
+
+def test_version_2_of_the_record_of_written_volumes_is_read(tmp_path: Path) -> None:
+    archive = Path(__file__).parents[2] / "releases/formats/stand-ins-2.tar.gz"
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", tmp_path], check=True)
+    written = WrittenVolumes(tmp_path)
+    for name, is_real in ("pvc-1", False), ("pvc-2", True):
+        volume = str(tmp_path / name)
+        assert written.is_of_real_image(volume) == is_real
+        assert written.is_of_stand_in(volume, IMAGES["postgres"], is_stored=True) != is_real
 
 
 def test_only_a_command_that_becomes_sleep_ignores_sigterm() -> None:

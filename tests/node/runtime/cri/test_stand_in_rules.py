@@ -1,0 +1,123 @@
+"""When a program of the node may run in place of an image, and on which volumes."""
+
+import os
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import grpc
+import pytest
+
+from podling.node import lasting_volumes
+from podling.node.cripb import api_pb2 as cri
+from podling.node.images.registry_settings import RegistrySettings
+from podling.node.runtime.cri import images
+from podling.node.runtime.cri.container_images import StandInRules
+from podling.node.runtime.official_images.written_volumes import WrittenVolumes
+from tests.node.images.made_images import image, layer
+from tests.node.images.registry import serving
+from tests.node.runtime.cri.image_calls import found, pull
+from tests.node.runtime.served import Node
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root"),
+]
+MADE = image([layer({})])
+
+
+async def restart(node: Node, mirror: str = "", *, never: bool = False) -> None:
+    await node.stop()
+    await node.start(
+        stand_ins=StandInRules(written=WrittenVolumes(node.folder), never=never),
+        registries=RegistrySettings.parse(mirror, ""),
+        environment={"PATH": str(node.folder)},
+    )
+
+
+@pytest.fixture
+async def volume(node: Node) -> AsyncIterator[Path]:
+    """An empty volume, on a node that has a program for redis and a mirror with redis:7."""
+    (node.folder / "redis-server").symlink_to("/bin/true")
+    (node.folder / "pvc-1").mkdir()
+    async with serving() as registry:
+        registry.push("library/redis:7", MADE)
+        await restart(node, f"http://{registry.address}")
+        yield node.folder / "pvc-1"
+
+
+def using(name: str, volume: Path) -> cri.ImageSpec:
+    notes = lasting_volumes.annotations({"/data": str(volume)})
+    return cri.ImageSpec(image=name, annotations=notes)
+
+
+async def create(node: Node, name: str, volume: Path) -> None:
+    """Create a container without a pull, as happens if the registry is unreachable."""
+    await node.create(await node.sandbox(os.urandom(4).hex()), "true", image=using(name, volume))
+
+
+async def gets_stand_in(node: Node, volume: Path) -> bool:
+    pulled = await node.images.PullImage(cri.PullImageRequest(image=using("redis:7", volume)))
+    return pulled.image_ref == images.image_id("redis:7")
+
+
+async def test_the_no_of_a_registry_outlasts_it_and_the_runtime(node: Node) -> None:
+    async with serving() as registry:
+        name = f"{registry.address}/shop:typo"
+        with pytest.raises(grpc.aio.AioRpcError, match="not found"):
+            await pull(node, name)
+    await restart(node)
+    with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
+        await pull(node, name)
+    with pytest.raises(grpc.aio.AioRpcError, match="its registry lacks it"):
+        await create(node, name, node.folder)
+
+
+async def test_nothing_stands_in_on_the_data_of_a_real_image(node: Node, volume: Path) -> None:
+    await pull(node, "redis:7")
+    await create(node, "redis:7", volume)
+    (volume / "part").mkdir()
+    (volume / "part/dump.rdb").touch()
+    for name, mounted in ("redis:8", volume), ("shop:1", volume / "part"), ("shop:1", node.folder):
+        with pytest.raises(grpc.aio.AioRpcError, match="/data has data of a real image"):
+            await create(node, name, mounted)
+    await create(node, "busybox", volume)
+    assert not await gets_stand_in(node, volume)
+
+
+async def test_unrecorded_data_is_left_to_the_real_database(node: Node, volume: Path) -> None:
+    await pull(node, "redis:7")
+    (volume / "dump.rdb").touch()
+    with pytest.raises(grpc.aio.AioRpcError, match="data of a real image"):
+        await create(node, "redis:8", volume)
+
+
+@pytest.mark.parametrize("version_1", ["", "../pvc-1", "."])
+async def test_only_the_volume_with_its_data_keeps_a_stand_in(
+    node: Node, volume: Path, version_1: str
+) -> None:
+    if version_1:
+        (node.folder / ".stand-ins-1").mkdir()
+        (node.folder / ".stand-ins-1/redis-0").symlink_to(version_1)
+    else:
+        await create(node, "redis:7", volume)
+    (volume / "dump.rdb").touch()
+    assert not await gets_stand_in(node, node.folder / "pvc-2")
+    assert await gets_stand_in(node, volume)
+    (volume / "dump.rdb").unlink()
+    await create(node, "redis:7", volume)
+    (volume / "dump.rdb").touch()
+    assert not await gets_stand_in(node, volume)
+
+
+async def test_without_stand_ins_a_failed_pull_is_always_an_error(node: Node) -> None:
+    await restart(node, never=True)
+    async with serving() as registry:
+        stored = registry.push("shop:1", MADE)
+        await pull(node, stored)
+    for name in stored, f"{registry.address}/other:1":
+        with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
+            await pull(node, name)
+    for name in "python", "busybox", "pause", "registry.k8s.io/pause:3.10", "shop/web:2":
+        assert await found(node, name)
+    for name in "python:3", "nginx", "registry.k8s.io/pause:99":
+        assert not await found(node, name)
