@@ -5,6 +5,9 @@ inputs:
   cluster:
     description: Whether to start a cluster that can run real images, and to export KUBECONFIG
     default: "true"
+  strict:
+    description: Whether the cluster, and those of `kind`, are created with `--strict`
+    default: "false"
   kubernetes-version:
     description: "Version of Kubernetes that the cluster and envtest serve (default: the newest)"
     default: ""
@@ -46,6 +49,7 @@ runs:
       # Inputs reach the script only as variables, so that no shell ever parses them.
       env:
         INPUT_CLUSTER: ${{ inputs.cluster }}
+        INPUT_STRICT: ${{ inputs.strict }}
         INPUT_KUBERNETES_VERSION: ${{ inputs.kubernetes-version }}
         INPUT_CONFIG: ${{ inputs.config }}
         INPUT_ARGS: ${{ inputs.args }}

@@ -36,6 +36,7 @@ nav:
       - docs/guide/preview.md
       - docs/guide/ci.md
       - docs/guide/chaos.md
+      - docs/reference/strict.md
       - docs/reference/in-memory.md
       - docs/reference/clock.md
       - docs/reference/api-faults.md

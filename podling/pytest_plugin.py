@@ -20,6 +20,8 @@ A test that writes the status of built-in kinds itself, as with envtest, turns c
 
     @pytest.mark.podling(nodes=0, controllers="")  # or "*,-deployment"
 
+The mark's `strict=True` turns off the conveniences that Kubernetes lacks.
+
 The mark's `kubernetes_version="1.33"` chooses a version of Kubernetes. With
 `--podling-versions 1.31,1.34`, each test that chooses none runs on each of those.
 
@@ -79,7 +81,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
         "podling(fresh=False, replicas=1, nodes=1, **settings): choose the cluster for this test; "
-        "settings are the fields of ClusterSpec, such as kubernetes_version or controllers; "
+        "settings are the fields of ClusterSpec, such as strict or kubernetes_version; "
         "fresh=True starts a cluster for this test alone, by default with three replicas and "
         "three nodes",
     )

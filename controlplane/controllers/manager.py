@@ -33,6 +33,7 @@ from podling.controlplane.controllers.batch.job import JobController
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.devices.claim_release import ClaimReleaseController
 from podling.controlplane.controllers.devices.pod_claims import PodClaimsController
+from podling.controlplane.controllers.fencing import LivenessCheck, unmanaged
 from podling.controlplane.controllers.housekeeping.garbage import GarbageCollector
 from podling.controlplane.controllers.housekeeping.namespace import NamespaceController
 from podling.controlplane.controllers.housekeeping.namespace_contents import (
@@ -53,7 +54,6 @@ from podling.controlplane.controllers.identity.cluster_role_aggregation import (
 from podling.controlplane.controllers.identity.token_secrets import TokenSecretsController
 from podling.controlplane.controllers.nodes.cloud_nodes import CloudNodeController
 from podling.controlplane.controllers.nodes.cloud_provider import CloudProvider
-from podling.controlplane.controllers.nodes.fencing import LivenessCheck, unmanaged
 from podling.controlplane.controllers.nodes.first_kubelet import AfterFirstKubelet
 from podling.controlplane.controllers.nodes.node_autoscaler import (
     NodeAutoscaler,

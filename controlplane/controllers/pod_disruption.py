@@ -7,9 +7,9 @@ Source: the Kubernetes document "Disruptions: Pod disruption conditions".
 
 from contextlib import suppress
 
+from podling.controlplane.controllers import fencing
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
-from podling.controlplane.controllers.nodes import fencing
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH, Client
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result

@@ -41,16 +41,23 @@ class NodeFilter:
     """The `PacketFilter` of a node."""
 
     def __init__(
-        self, network: LoopbackNetwork, shim_state: Path, pipe: Path, called: IPv4Network | None
+        self,
+        network: LoopbackNetwork,
+        shim_state: Path,
+        pipe: Path,
+        called: IPv4Network | None,
+        *,
+        drop: bool = False,
     ) -> None:
         """`pipe` is where to create the shim's pipe. `called` has the pods whose ingress the router
-        judges, if they are more than this node's.
+        judges, if they are more than this node's. With `drop`, the router drops what it denies.
         """
         self._network = network
         self._shim = ShimRules(shim_state)
         self._shim_records = ListenRecords(shim_state)
         self._pipe = pipe
         self._called = called
+        self._drop = drop
         self._resources = contextlib.ExitStack()
         self._denied: Callable[[Call], None] = lambda _: None
         self._tables: socket.socket | None = None
@@ -84,7 +91,9 @@ class NodeFilter:
             return
         if isinstance(network, BridgeNetwork) and pods is not None:
             tables = self._tables = self._tables or self._connect(network, pods)
-            policy_table.write(tables, rules, pods, self._called or pods, network.sandboxes)
+            policy_table.write(
+                tables, rules, pods, self._called or pods, network.sandboxes, drop=self._drop
+            )
         self._shim.write(rules, self._pipe)
         self._written = wanted
 

@@ -32,13 +32,17 @@ def write(
     pods: IPv4Network,
     called: IPv4Network,
     sandboxes: Mapping[str, str],
+    *,
+    drop: bool = False,
 ) -> None:
     """Replace the tables of the pod CIDR `pods` in one transaction. Raises OSError.
 
     Calls from `pods` and calls to `called` are judged. `sandboxes` has the ID for each address.
+    With `drop`, a denied caller gets no answer.
     """
     name, sets = policy_table_name(pods), Sets()
-    chains = _chains(rules, pods, called, sets)
+    deny = Chain("deny", None, 0, _deny(rules, pods, sets, drop=drop))
+    chains = [deny, *_chains(rules, pods, called, sets)]
     port_sets = Sets(sets.next_id)
     ports = _bridge(pods, sandboxes, port_sets)
     nft.commit(
@@ -82,7 +86,6 @@ def _chains(rules: Rules, pods: IPv4Network, called: IPv4Network, sets: Sets) ->
         nft.daddr(called) + nft.ct_zone_set(_ZONE),
     ]
     return [
-        Chain("deny", None, 0, _deny(rules, pods, sets)),
         Chain("egress", None, 0, [*frontends, *egress]),
         Chain("ingress", None, 0, ingress),
         Chain("track", nft.PREROUTING, nft.RAW - 10, track),
@@ -111,15 +114,15 @@ def _rule(permit: Permit, verdict: bytes, sets: Sets) -> list[bytes]:
     return [match + sets.daddr(destinations) + sets.saddr(sources) + verdict]
 
 
-def _deny(rules: Rules, pods: IPv4Network, sets: Sets) -> list[bytes]:
+def _deny(rules: Rules, pods: IPv4Network, sets: Sets, *, drop: bool) -> list[bytes]:
+    refuse = [nft.l4proto(socket.IPPROTO_TCP) + nft.reject_with_reset(), nft.reject()]
     return [
         # A new pod that this node has not heard of sends the packet again, and may then pass.
         *_rule(Permit(rules.unknown, IPV4, Ports()), nft.drop(), sets),
         # A connection from before the first policy is tracked once its client sends something.
         nft.tcp_not_opening() + nft.drop(),
         nft.limit(LOGGED_PER_SECOND) + nft.log(log_group(pods)),
-        nft.l4proto(socket.IPPROTO_TCP) + nft.reject_with_reset(),
-        nft.reject(),
+        *([nft.drop()] if drop else refuse),
     ]
 
 

@@ -50,6 +50,6 @@ def _missing_ids(layout: Layout, cluster: Cluster | None, spec: ClusterSpec) -> 
 
 def _missing_network(cluster: Cluster | None, spec: ClusterSpec) -> str:
     is_private = cluster.has_private_network if cluster else spec.network not in (AUTO, LOOPBACK)
-    if not is_private:
+    if not is_private and (cluster or not spec.strict):
         return "a cluster that is created with --network CIDR"
     return "" if setup_commands.has_network_helper() else "pasta or slirp4netns"

@@ -169,7 +169,10 @@ def _prepare_existing(context: click.Context, layout: Layout, given: dict[str, A
         real_nodes.require("a cluster with real nodes")
     for warning in reconfiguration.ignored(layout, cluster, given):
         say(warning)
-    if given.get("stand_ins") == settings.STAND_INS_FALLBACK != cluster.stand_ins and os.geteuid():
+    wanted = given.get("stand_ins", settings.STAND_INS_NEVER if given.get("strict") else None)
+    was_first = cluster.stand_ins == settings.STAND_INS_FIRST and os.geteuid()
+    is_change = wanted not in (None, cluster.stand_ins)
+    if is_change and (was_first or wanted == settings.STAND_INS_NEVER):
         say(STAND_IN_DATA)
     old = outdated.find(layout, cluster)
     if old.newer:

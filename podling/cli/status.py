@@ -44,6 +44,11 @@ def status(layout: Layout, output: str, check: bool) -> None:
     problems += stored_images.problems(layout)
     fields, entrances = _entrances(cluster)
     content, lines = seen.to_json() | fields, [_text(seen), "", *entrances]
+    exceptions = cluster.exceptions_to_strict() if cluster.strict else []
+    content |= {"strict": cluster.strict, "strict_exceptions": exceptions}
+    if cluster.strict:
+        but = f", except for {' '.join(exceptions)}" if exceptions else ""
+        lines += [f"the cluster is strict{but}", ""]
     content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
     if offset:
         lines += [f"the cluster's clock is {durations.show(offset)} ahead of real time", ""]

@@ -130,14 +130,18 @@ def check_network(spec: ClusterSpec) -> None:
     for flag, is_given in excluded.items():
         if is_given:
             raise LauncherError(
-                f"without root, the private network {spec.network} excludes {flag}; run as root, "
+                f"without root, a private network excludes {flag}; run as root, "
                 f"or make the cluster with --network {LOOPBACK}"
             )
     rootless_network.check()
 
 
 def _check_subnets(spec: ClusterSpec) -> None:
-    if spec.advertise or spec.network in (settings.AUTO_NETWORK, LOOPBACK):
+    if spec.advertise or spec.network in (
+        settings.AUTO_NETWORK,
+        settings.PRIVATE_NETWORK,
+        LOOPBACK,
+    ):
         raise LauncherError(
             "--pod-subnet and --service-subnet exclude --advertise, and need a private --network "
             "for the nodes, such as 10.44.0.0/16"

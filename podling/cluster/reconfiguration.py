@@ -8,6 +8,7 @@ from typing import Any
 from podling.cluster.cluster_spec import ClusterSpec, etcd_files
 from podling.cluster.config import admission_flags, published_ports, settings
 from podling.cluster.config.setting_rows import Restart
+from podling.cluster.config.strict_settings import PRESET
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
@@ -37,6 +38,10 @@ def plan(
 
     A cluster that `is_new` has stored nothing yet. Raises LauncherError.
     """
+    if values.get("strict"):
+        values = {**PRESET, **values}
+    elif "strict" in values and cluster.strict:
+        values = {**{name: settings.ALL[name].default for name in PRESET}, **values}
     changed = {name: value for name, value in values.items() if value != getattr(cluster, name)}
     restarts = {settings.ALL[name].restarts for name in changed}
     if Restart.ALL in restarts:
@@ -94,6 +99,8 @@ def ignored(layout: Layout, cluster: Cluster, given: Mapping[str, Any]) -> Itera
         elif name in ("encrypt_secrets", "encryption_provider_config"):
             if not _is_in_effect(layout.encryption, value):
                 yield f"{fixed} is changed with: podling encryption rotate"
+        elif (name, value) == ("network", settings.PRIVATE_NETWORK) and cluster.has_private_network:
+            continue
         elif row.restarts is None and name != "user_ids":  # `up` applies or refuses that one.
             current = row.current(cluster) if row.current else getattr(cluster, name)
             current = "" if current is None else current

@@ -29,7 +29,7 @@ from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_
 from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
-from podling.launcher import hollow_nodes, outdated, purging, strays, supervision
+from podling.launcher import hollow_nodes, outdated, purging, strays, strict_isolation, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import (
@@ -97,6 +97,7 @@ class LocalCluster:
                 deadline = Deadline(timeout, self._say)  # Pods may have taken long to stop.
             self._defer_to_supervisor(deadline)
         else:  # A refusal must not leave a directory behind.
+            spec = strict_isolation.for_new(spec)
             cluster_spec.check_network(spec)
             reconfiguration.check_version(spec, None)
         with self.one_at_a_time(deadline), contextlib.closing(self._network):
@@ -149,7 +150,9 @@ class LocalCluster:
         cluster off as an in-memory one, or to restart one of those.
         """
         cluster = self.load()
-        changed = reconfiguration.plan(cluster, changes)[0] != cluster
+        planned, _ = reconfiguration.plan(cluster, changes)
+        strict_isolation.check(planned)
+        changed = planned != cluster
         if not cluster.in_memory:
             if spec.in_memory:
                 raise ClusterError(

@@ -95,7 +95,8 @@ class Clusters:
         return self._shared[key]
 
     def _make(self, spec: ClusterSpec, prepare: Prepare | None = None) -> TestCluster:
-        if spec.sleep_ignores_sigterm is None:  # Most tests only want their pods gone.
+        if spec.sleep_ignores_sigterm is None and not spec.strict:
+            # Most tests only want their pods gone.
             spec = dataclasses.replace(spec, sleep_ignores_sigterm=False)
         # In a checkout this runs git. Do it first: if we were killed then, the directory would
         # leak.

@@ -7,8 +7,10 @@ A request is sent again for one of three reasons. The first two limits count all
     a listed status, an attempt timeout   an idempotent one, after a     the rule's `retry`, and
                                           back-off                       the backend's budget
 
-For that the body is kept, up to `limits.BUFFER_BYTES`. Once more than that has been sent, or the
-caller has seen the head of a response, the current attempt is the last.
+Without failover, a request stays with its first endpoint unless the rule has `retry`.
+
+For a repeat the body is kept, up to `limits.BUFFER_BYTES`. Once more than that has been sent, or
+the caller has seen the head of a response, the current attempt is the last.
 """
 
 import asyncio
@@ -251,7 +253,14 @@ class Call:
         else:
             self._waiting = forwarding.tasks.spawn(self._dial(destination), name="dial")
 
+    @property
+    def _fails_over(self) -> bool:
+        return self._forwarding.failover.enabled or self._rule.retry is not None
+
     def _choose(self, without: tuple[Address, ...]) -> Address | None:
+        if self.attempts and not self._fails_over:
+            # The same one may be asked again, since it may have closed a connection of the pool.
+            return None if without else self.endpoint
         forwarding = self._forwarding
         peer = self._caller.peer
         affinity = self._rule.affinity
@@ -262,6 +271,8 @@ class Call:
         endpoint = self._balancer.pick(forwarding.loop.time(), without, token)
         if endpoint is None or forwarding.allows(peer, endpoint):
             return endpoint
+        if not self._fails_over:
+            raise Refused(503, "a NetworkPolicy denies connections to the endpoint")
         # A NetworkPolicy denies that endpoint. Only now is it worth checking all the others.
         addresses = self._balancer.endpoints.addresses
         denied = {one for one in addresses if not forwarding.allows(peer, one)}
@@ -283,13 +294,17 @@ class Call:
             )
         except OSError as error:
             self._waiting = None
-            self._balancer.unreachable(destination.address, self._forwarding.loop.time())
+            now = self._forwarding.loop.time()
+            if self._fails_over:
+                self._balancer.unreachable(destination.address, now)
             self._record(failed=True)
             reply = Reply(502, f"cannot connect to the endpoint: {error.strerror or error}")
             if isinstance(error, TimeoutError):
                 reply = Reply(504, "the endpoint did not accept a connection in time")
             if self.attempts < UNSENT_ATTEMPTS:
                 self._attempt(reply)
+                if self.endpoint != destination.address and self._rule.retry is None:
+                    self._forwarding.failover.hid(self._target.service, destination.address, now)
             else:
                 self._caller.failed(reply)
         else:

@@ -9,6 +9,7 @@ from typing import NamedTuple, Protocol
 
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tasks import TaskSet, contain
+from podling.proxy.failover import Failover
 from podling.proxy.http_core.balancing import Address, Balancers
 from podling.proxy.http_core.limits import Limits, for_this_process
 from podling.proxy.http_core.messages import Peer, Request
@@ -64,6 +65,7 @@ class Forwarding:
     """Says whether network policies let this client's request go to an endpoint."""
     steering: Steering | None = None
     """If given, it takes the place of `allows`."""
+    failover: Failover = field(default_factory=Failover, kw_only=True)
     observers: list[Callable[[Finished], None]] = field(default_factory=list)
     ejected: list[Callable[[ServicePort, Address], None]] = field(default_factory=list)
     """Observers of the circuit breaker."""

@@ -215,7 +215,7 @@ class Timeouts(NamedTuple):
 class Retry(NamedTuple):
     """Repeats requests that are safe to repeat, within the budget of their Service port.
 
-    A request that no endpoint has received is always tried on another one, without this.
+    A request that no endpoint has received needs only failover to be tried on another one.
     """
 
     attempts: int = 2

@@ -2,6 +2,7 @@
 
 It uses round robin, so that similar connections spread evenly and tests can predict the choice. The
 result is an order in which to try endpoints, because one may be gone before the proxy learns of it.
+Without failover, that order has one endpoint, chosen whatever its past and the NetworkPolicies.
 """
 
 import hashlib
@@ -9,6 +10,7 @@ import struct
 import zlib
 from dataclasses import dataclass, field
 
+from podling.proxy.failover import Failover
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.routing_table import Endpoint, Route
 from podling.proxy.traffic import CONNECTIONS, FROM, TO, Edge, TrafficCounts
@@ -73,6 +75,7 @@ class Balancer:
     protocol: str = "TCP"
     guard: Guard = field(default_factory=AllowAll)
     traffic: TrafficCounts = field(default_factory=TrafficCounts)
+    failover: Failover = field(default_factory=Failover, kw_only=True)
     _next: int = 0
     _avoided: dict[tuple[str, int], float] = field(default_factory=dict)
     """Endpoints that timed out, each with the time until which it is the last choice."""
@@ -87,11 +90,14 @@ class Balancer:
         route = self.route.for_client(client)
         if not self.route.admits(client):
             return ()
-        candidates = tuple(self.guard.permitted(client, route.endpoints, self.protocol))
+        fails_over = self.failover.enabled
+        candidates = route.endpoints
+        if fails_over:
+            candidates = tuple(self.guard.permitted(client, candidates, self.protocol))
         if not candidates:
             return ()
         last: tuple[Endpoint, ...] = ()
-        if self._avoided:
+        if self._avoided and fails_over:
             good = tuple(one for one in candidates if self._avoided.get(one, now) <= now)
             if good:
                 candidates, last = good, tuple(one for one in candidates if one not in good)
@@ -103,6 +109,8 @@ class Balancer:
             differs = self.route.by_client or len(candidates) < len(route.endpoints) - len(last)
             self._next = self._next + 1 if differs else start + 1
             self._remember(client, candidates[start], now)  # for its parallel connections
+        if not fails_over:
+            return tuple(self.guard.permitted(client, (candidates[start],), self.protocol))
         if candidates[start] in self._avoided:  # The others wait for the result of this attempt.
             self._avoided[candidates[start]] = now + AVOID_SECONDS
         return candidates[start:] + candidates[:start] + last
@@ -120,6 +128,13 @@ class Balancer:
         """Count a failed attempt, and a failed connection if no other endpoint is left."""
         self._count(TO, endpoint[0], 1, 1, now)
         self._count(FROM, client, 0, was_last, now)
+        if not was_last and len(self.route.endpoints) > 1:
+            self.failover.hid(self.route.service, endpoint, now)
+
+    def refused_flow(self, endpoint: tuple[str, int], now: float) -> bool:
+        if self.failover.enabled and len(self.route.endpoints) > 1:
+            self.failover.hid(self.route.service, endpoint, now)
+        return self.failover.enabled
 
     def _count(self, side: str, other: str, total: int, failed: int, now: float) -> None:
         if self.traffic.counting:

@@ -113,3 +113,14 @@ def test_inputs_never_become_shell_code(lan):
         assert start(machine, **{name.replace("-", "_"): text}).returncode, name
     assert "ran" not in machine("ls")
     assert "INJECTED" not in machine("cat env")
+
+
+@pytest.mark.slow
+def test_strict_applies_to_the_cluster_and_to_those_of_kind(lan):
+    machine = lan[1]
+    done = start(machine, strict="true", kind="true")
+    assert done.returncode == 0, done.stdout
+    assert "the cluster is strict\n" in next_step(machine, "podling status; podling down")
+    next_step(machine, "kind create cluster")
+    status = machine("podling --dir .podling-kind/kind status; podling kind delete cluster")
+    assert "the cluster is strict\n" in status

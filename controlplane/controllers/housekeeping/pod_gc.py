@@ -9,12 +9,11 @@ while its node is one of Podling's own and may still run.
 Source: the Kubernetes document "Pod Lifecycle: garbage collection of Pods".
 """
 
-from podling.controlplane.controllers import pod_disruption
+from podling.controlplane.controllers import fencing, pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.fencing import Liveness, LivenessCheck
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
-from podling.controlplane.controllers.nodes import fencing
-from podling.controlplane.controllers.nodes.fencing import Liveness, LivenessCheck
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, pod_state

@@ -13,12 +13,12 @@ Source: the Kubernetes document "Taints and Tolerations: taint based evictions".
 import asyncio
 from dataclasses import dataclass
 
-from podling.controlplane.controllers import pod_disruption
+from podling.controlplane.controllers import fencing, pod_disruption
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.fencing import Liveness, LivenessCheck
 from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
-from podling.controlplane.controllers.nodes import fencing, taints
-from podling.controlplane.controllers.nodes.fencing import Liveness, LivenessCheck
+from podling.controlplane.controllers.nodes import taints
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
 
-from podling.controlplane.controllers.nodes.fencing import OUT_OF_SERVICE
+from podling.controlplane.controllers.fencing import OUT_OF_SERVICE
 from podling.kube.objects import conditions, csi_volumes, meta, timestamps
 from podling.kube.objects.csi_volumes import EXCLUSIVE, VOLUME
 from podling.kube.objects.meta import Object

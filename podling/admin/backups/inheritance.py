@@ -13,7 +13,7 @@ from podling.cluster.config.settings import STORED
 from podling.cluster.errors import LauncherError
 from podling.cluster.state.cluster_file import Cluster
 
-VERSION = frozenset({"kubernetes_version", "feature_gates"})
+RESTORED = frozenset({"kubernetes_version", "feature_gates", "strict"})
 """These are always restored, and `up` then changes them as in any stored cluster."""
 
 
@@ -23,8 +23,10 @@ def shape(spec: ClusterSpec, former: Cluster, given: Set[str]) -> ClusterSpec:
     Sizes are inherited only between single-machine clusters, and timings only if they were not the
     default. Raises LauncherError if the backup cannot have the given version of Kubernetes.
     """
-    wanted = dataclasses.replace(former, **{key: getattr(spec, key) for key in VERSION & given})
+    wanted = dataclasses.replace(former, **{key: getattr(spec, key) for key in RESTORED & given})
     reconfiguration.check_version(wanted, former, "backup")
+    if spec.strict and former.nodes and not former.has_private_network:
+        raise LauncherError("--strict needs a private network, but the backup has the loopback one")
     inherited: dict[str, Any] = {}
     if not spec.advertise and not former.machine:
         nodes = sum(not node.autoscaled for node in former.nodes)
@@ -43,7 +45,7 @@ def settings(cluster: Cluster, former: Cluster, given: Set[str]) -> Cluster:
 
     Raises LauncherError if the result does not fit the objects in the backup.
     """
-    own = (given - VERSION) | ({"max_nodes"} if cluster.machine else set())
+    own = (given - RESTORED) | ({"max_nodes"} if cluster.machine else set())
     inherited = {
         row.name: getattr(former, row.name)
         for row in STORED

@@ -35,23 +35,31 @@ def of(plan: Plan, say: Say) -> ClusterSpec:
         try:
             spec = _with_subnets(spec, pods, services)
         except (LauncherError, ValueError) as error:
+            if spec.strict:
+                raise LauncherError(f"cannot use podSubnet and serviceSubnet: {error}") from None
             say(
                 "warning: podSubnet and serviceSubnet have no effect, so pods and Services get "
                 f"other addresses: {error}"
             )
+    if spec.strict:
+        _check_private_ports(spec)
     reconfiguration.requested(spec, lambda _: None)
     if spec.audit_log_path:  # Docker creates the source of a mount.
         Path(spec.audit_log_path).parent.mkdir(parents=True, exist_ok=True)
     return spec
 
 
-def _with_subnets(spec: ClusterSpec, pods: str, services: str) -> ClusterSpec:
-    """Add the subnets, and the private network that they need for the nodes."""
+def _check_private_ports(spec: ClusterSpec) -> None:
     outside = [each for each in published_ports.parse(spec.publish) if each.address != LOCALHOST]
     if outside and not rootless.is_real_root():
         raise LauncherError(
             f"without root, a private network cannot listen at {outside[0].address}"
         )
+
+
+def _with_subnets(spec: ClusterSpec, pods: str, services: str) -> ClusterSpec:
+    """Add the subnets, and the private network that they need for the nodes."""
+    _check_private_ports(spec)
     taken = [*subnets.given(pods, services), *preflight.networks_in_use()]
     for network in recent_networks.in_turn(preflight.CANDIDATES, ids.system_rng()):
         if not any(map(network.overlaps, taken)):

@@ -15,8 +15,11 @@ ENTRY = "from podling.cli.entry import main; main()"
 
 @click.command(context_settings={"allow_interspersed_args": False})
 @click.option("--path", "only_path", is_flag=True, help="Print only the path of the program.")
+@click.option(
+    "--strict", is_flag=True, help="Create clusters as `podling up --strict` does (default: no)."
+)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
-def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
+def kind(only_path: bool, strict: bool, arguments: tuple[str, ...]) -> None:
     """Run scripts and test suites that call kind on Podling.
 
     This prints the shell variables that put Podling's `kind` first on the PATH. With ARGUMENTS, it
@@ -29,8 +32,8 @@ def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
     if arguments:
         if only_path:
             raise click.UsageError("--path takes no arguments")
-        raise SystemExit(program.run(arguments))
-    path = _install()
+        raise SystemExit(program.run(arguments, strict=strict))
+    path = _install(strict=strict)
     if only_path:
         click.echo(path)
         return
@@ -44,10 +47,11 @@ def kind(only_path: bool, arguments: tuple[str, ...]) -> None:
     click.echo(f"export KIND={shlex.quote(str(path))}")
 
 
-def _install() -> Path:
+def _install(*, strict: bool) -> Path:
     """Write the program for this installation into the user's cache, and return its path."""
-    path = cached_programs.folder("kind") / "kind"
+    path = cached_programs.folder("kind", "strict" if strict else "") / "kind"
+    flags = ["--strict"] if strict else []
     # A suite's working directory and PYTHON* variables must not change what is imported.
-    command = shlex.join([sys.executable, "-E", "-P", "-c", ENTRY, "kind", "--"])
+    command = shlex.join([sys.executable, "-E", "-P", "-c", ENTRY, "kind", *flags, "--"])
     cached_programs.place(path, f'#!/bin/sh\nexec {command} "${{@:---help}}"\n')
     return path

@@ -33,16 +33,18 @@ READY_SECONDS = 120.0
 NAME_VARIABLE = "KIND_CLUSTER_NAME"
 SWITCHES = {
     "-A", "--all", "--all-clusters", "-h", "--help", "--internal", "-q", "--quiet", "--retain",
-    "--version",
+    "--strict", "--version",
 }  # fmt: skip
 
 
-def run(arguments: Sequence[str]) -> int:
+def run(arguments: Sequence[str], *, strict: bool = False) -> int:
     """Run kind with these arguments, and return its exit code."""
     words, quiet = rearranged(arguments)
+    defaults = {"create": {"cluster": {"strict": strict}}}
     with contextlib.redirect_stderr(io.StringIO() if quiet else sys.stderr):
         try:
-            return kind.main(words, "kind", standalone_mode=False, obj=quiet) or 0
+            code = kind.main(words, "kind", standalone_mode=False, obj=quiet, default_map=defaults)
+            return code or 0
         except click.ClickException as error:
             say(f"ERROR: {error.format_message()}")
         except (LauncherError, ApiError, OSError) as error:
@@ -149,9 +151,10 @@ def version(quiet: bool) -> None:
 @click.option(
     "--wait", type=duration, default="0s", help="How long to wait until Ready (at least 2m)."
 )
+@click.option("--strict", is_flag=True, help="As `podling up --strict`. The real kind lacks this.")
 @kubeconfig_option
 def create_cluster(
-    name: str, config: str, image: str, retain: bool, wait: float, path: Path | None
+    name: str, config: str, image: str, retain: bool, wait: float, strict: bool, path: Path | None
 ) -> None:
     """Create a cluster, and make it kubectl's current context."""
     real_nodes.require("`kind create cluster`")
@@ -160,6 +163,7 @@ def create_cluster(
         with click.open_file(config, "rb") as file:
             content = file.read(configuration.BYTES_MAX + 1)
     plan = configuration.read(content, name, image)
+    plan.settings["strict"] = strict
     user_kubeconfig.load(_target(clusters.layout_of(plan.name), path))  # It may be damaged.
     for warning in dict.fromkeys(plan.warnings):
         say(f"warning: {warning}")

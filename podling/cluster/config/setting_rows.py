@@ -14,6 +14,7 @@ class Section(Enum):
     CAPACITY = "Capacity"
     CONTROL_PLANE = "Control plane"
     NETWORK = "Network and images"
+    CONVENIENCES = "Conveniences"
     MACHINES = "Several machines"
     USERS = "Authentication"
     SECURITY = "Access, auditing and encryption"

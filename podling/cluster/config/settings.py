@@ -1,4 +1,4 @@
-"""The table of a cluster's settings. Each is declared once, here or in `kubeadm_settings`.
+"""The table of a cluster's settings. Each is declared once, here or in a base of `Settings`.
 
 From a row follow its flag of `podling up`, its key in `--config` and in `cluster.yaml`, its field
 of `ClusterSpec` and of the pytest marker, and what `up` and a restore do with it. To add a setting,
@@ -21,8 +21,8 @@ from podling.cluster.config import (
 )
 from podling.cluster.config import ingress_ports as local_ports
 from podling.cluster.config import scheduler_config as scheduler_files
-from podling.cluster.config.kubeadm_settings import KubeadmSettings
 from podling.cluster.config.setting_rows import Restart, Section, rows, setting
+from podling.cluster.config.strict_settings import StrictSettings
 from podling.cluster.config.timings import PROFILES
 from podling.controlplane.apiserver.admission import configuration as admission
 from podling.controlplane.apiserver.authentication import token_file
@@ -32,8 +32,9 @@ from podling.kube import versions
 from podling.node.images.registry_settings import RegistrySettings
 
 AUTO_NETWORK = "auto"
+PRIVATE_NETWORK = "private"
 AUTO_IDS, SUBORDINATE_IDS, SINGLE_ID = USER_IDS = "auto", "subordinate", "single"
-STAND_INS_FALLBACK, STAND_INS_FIRST = STAND_INS = "fallback", "first"
+STAND_INS_FALLBACK, STAND_INS_FIRST, STAND_INS_NEVER = STAND_INS = "fallback", "first", "never"
 IF_NOT_STORED = {"stand_ins": STAND_INS_FIRST, "sleep_ignores_sigterm": False}
 """The values that keep a cluster's behavior if its `cluster.yaml` is older than these settings."""
 HOLLOW_NODES_MAX = 20_000
@@ -93,9 +94,9 @@ class CreationSettings:
         Section.NETWORK,
         "Address range of pods and Services. A private /16 gives each pod a network namespace, and "
         "without root needs subordinate IDs and pasta or slirp4netns; 'loopback' gives each pod a "
-        "loopback address; 'auto' picks a private range where that works for root, and 'loopback' "
-        "elsewhere.",
-        metavar="auto|loopback|CIDR",
+        "loopback address; 'private' picks a free /16; 'auto' does so where that works for root, "
+        "and is 'loopback' elsewhere.",
+        metavar="auto|loopback|private|CIDR",
         current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
     )
     user_ids: str = setting(
@@ -151,7 +152,7 @@ class CreationSettings:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Settings(KubeadmSettings):
+class Settings(StrictSettings):
     """Settings that `cluster.yaml` stores under their names; `Cluster` inherits these fields."""
 
     in_memory: bool = setting(
@@ -408,7 +409,8 @@ class Settings(KubeadmSettings):
         STAND_INS_FALLBACK,
         Section.NETWORK,
         "When a node without root runs a program of the machine for an official image such as "
-        "postgres: only if it cannot pull or run the image, or without trying to pull it.",
+        "postgres: only if it cannot pull or run the image, or without trying to pull it. With "
+        "'never', any image that cannot be pulled is an error, on every node.",
         choices=STAND_INS,
         check=_one_of(STAND_INS),
         restarts=Restart.NODES,
@@ -443,10 +445,14 @@ class Settings(KubeadmSettings):
 
     @property
     def kubernetes(self) -> versions.Version:
-        return versions.parse(self.kubernetes_version, self.feature_gates)
+        gates = self.feature_gates
+        is_newest = versions.parse(self.kubernetes_version).minor == versions.NEWEST
+        if is_newest and not self.alpha_fields:
+            gates = f"ContainerStopSignals=false,{gates}"
+        return versions.parse(self.kubernetes_version, gates)
 
 
-OF_KUBEADM = rows(KubeadmSettings)
+INHERITED = rows(StrictSettings)
 # The inherited rows come last, so that the arguments of `ClusterSpec` keep their positions.
-STORED = (*rows(Settings)[len(OF_KUBEADM) :], *OF_KUBEADM)
+STORED = (*rows(Settings)[len(INHERITED) :], *INHERITED)
 ALL = {row.name: row for row in (*rows(CreationSettings), *STORED)}

@@ -8,12 +8,12 @@ Without root, it is in a namespace that those processes enter, and `podling up` 
 import contextlib
 import functools
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.cluster import real_nodes
-from podling.cluster.config.settings import AUTO_NETWORK
+from podling.cluster.config.settings import AUTO_NETWORK, PRIVATE_NETWORK
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.network import recent_networks
@@ -43,16 +43,17 @@ class ClusterNetwork:
     def choose(self, wanted: str) -> str:
         """Set up the network of a new cluster and return it; empty for loopback.
 
-        `wanted`: AUTO, LOOPBACK or a private /16. Raises LauncherError if that one does not work.
+        `wanted`: AUTO, LOOPBACK, PRIVATE_NETWORK or a /16. Raises LauncherError if that fails.
         """
         may_be_private = rootless.is_real_root() and real_nodes.are_possible()
         if wanted == LOOPBACK or (wanted == AUTO and not may_be_private):
             return ""
-        if is_rootless(wanted):
-            trial = functools.partial(_try_rootless, _parse_network(wanted), self._folder)
-            return user_namespace.call(self._layout, trial)
+        given = None if wanted in (AUTO, PRIVATE_NETWORK) else _parse_network(wanted)
         try:
-            return self._any() if wanted == AUTO else self._prove(_parse_network(wanted))
+            if is_rootless(wanted):
+                trial = functools.partial(_try_rootless, given or next(self._free()), self._folder)
+                return user_namespace.call(self._layout, trial)
+            return self._prove(given) if given else self._any()
         except OSError as error:
             self.close()
             self.remove()
@@ -100,11 +101,17 @@ class ClusterNetwork:
                 shared_router.remove_links(self._folder)
 
     def _any(self) -> str:
+        free = self._free()
+        while True:
+            with contextlib.suppress(FileExistsError):  # Another cluster was quicker.
+                return self._prove(next(free))
+
+    def _free(self) -> Iterator[IPv4Network]:
+        """Yield the networks that the machine has no route to, and then raise OSError."""
         in_use = preflight.networks_in_use()
         for network in recent_networks.in_turn(preflight.CANDIDATES, self._rng):
             if not any(map(network.overlaps, in_use)):
-                with contextlib.suppress(FileExistsError):  # Another cluster was quicker.
-                    return self._prove(network)
+                yield network
         raise OSError(0, "the machine has routes to all of 10.0.0.0/8; name a /16 with --network")
 
     def _prove(self, network: IPv4Network) -> str:
@@ -150,7 +157,8 @@ def is_rootless(wanted: str) -> bool:
     """Return whether an ordinary user asks for a private network. Raises LauncherError."""
     if wanted in (AUTO, LOOPBACK):
         return False
-    _parse_network(wanted)
+    if wanted != PRIVATE_NETWORK:
+        _parse_network(wanted)
     return not rootless.is_real_root()
 
 
@@ -180,7 +188,8 @@ def _parse_network(text: str) -> IPv4Network:
         if network.prefixlen == 16 and any(map(network.subnet_of, PRIVATE)):
             return network
     raise LauncherError(
-        f"--network {text}: expected {AUTO}, {LOOPBACK} or a private /16, such as 10.44.0.0/16"
+        f"--network {text}: expected {AUTO}, {LOOPBACK}, {PRIVATE_NETWORK} or a private /16, "
+        "such as 10.44.0.0/16"
     )
 
 
@@ -225,8 +234,9 @@ _acquire_once = functools.cache(_acquire)
 
 
 def _unavailable(network: str, error: OSError) -> LauncherError:
+    what = "a private network" if network == PRIVATE_NETWORK else f"the cluster's network {network}"
     remedy = "run as root" if isinstance(error, PermissionError) else "remove that obstacle"
     return LauncherError(
-        f"cannot set up the cluster's network {network}: {error.strerror}; "
+        f"cannot set up {what}: {error.strerror}; "
         f"{remedy}, or make the cluster with --network {LOOPBACK}"
     )

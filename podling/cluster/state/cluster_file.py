@@ -19,7 +19,7 @@ from podling.cluster.config import image_policy_file, ingress_ports, subnets
 from podling.cluster.config.settings import (
     HOLLOW_NODES_MAX,
     IF_NOT_STORED,
-    OF_KUBEADM,
+    INHERITED,
     STORED,
     Settings,
 )
@@ -427,7 +427,7 @@ def save(cluster: Cluster, path: Path) -> None:
     for key in "rootless_network", "kubernetes_version", "feature_gates", "publish", "tls_san":
         if not content[key]:  # Running processes of an earlier version would refuse it.
             del content[key]
-    for row in OF_KUBEADM:
+    for row in INHERITED:
         if content[row.name] == row.default:
             del content[row.name]
     dumper = getattr(yaml, "CSafeDumper", yaml.SafeDumper)

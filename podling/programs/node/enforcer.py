@@ -22,7 +22,9 @@ class NodeEnforcer:
         # A pod without a namespace on another machine is protected only by its callers' routers.
         called = IPv4Network(cluster.pod_network) if cluster.machine else None
         pipe = layout.root / layout.socket(name).with_suffix(".denials")
-        self._filter = NodeFilter(context.network, layout.shim_state(name), pipe, called)
+        self._filter = NodeFilter(
+            context.network, layout.shim_state(name), pipe, called, drop=cluster.drop_denied
+        )
         self._services = context.informers.informer(kinds.SERVICE)
         self._namespaces = context.informers.informer(kinds.NAMESPACE)
         self._read_services = Readings(self._services, pod_restrictions.read_service)

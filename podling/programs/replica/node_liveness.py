@@ -5,7 +5,7 @@ from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.machines import roster
 from podling.cluster.machines.roster import Machine
 from podling.cluster.state import cluster_file
-from podling.controlplane.controllers.nodes.fencing import Liveness
+from podling.controlplane.controllers.fencing import Liveness
 from podling.launcher import dead_nodes
 from podling.launcher.forking import process_lock
 

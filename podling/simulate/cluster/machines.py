@@ -12,7 +12,7 @@ from random import Random
 from podling.aiokit.clock import WallClock
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.controlplane.controllers.batch import job_tally
-from podling.controlplane.controllers.nodes.fencing import Liveness
+from podling.controlplane.controllers.fencing import Liveness
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta, pod_state

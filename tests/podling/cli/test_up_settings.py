@@ -46,7 +46,7 @@ def test_every_stored_row_is_a_key_of_the_cluster_file(tmp_path):
     lines = (tmp_path / "cluster.yaml").read_text().splitlines()
     assert lines[0] == "version: 1"
     absent = {row.name for row in settings.STORED} - {line.partition(":")[0] for line in lines}
-    absent -= {row.name for row in settings.OF_KUBEADM}
+    absent -= {row.name for row in settings.INHERITED}
     assert absent == {"kubernetes_version", "feature_gates", "publish", "tls_san"}  # while empty
     assert cluster_file.load(tmp_path / "cluster.yaml") == CLUSTER
 

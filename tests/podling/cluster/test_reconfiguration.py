@@ -71,3 +71,20 @@ def test_a_refused_gate_creates_nothing(tmp_path, version):
     up = "--dir", str(tmp_path / "c"), "up", "--feature-gates=GenericWorkload=true"
     assert "GenericWorkload=true: it is off" in CliRunner().invoke(main, [*up, *version]).output
     assert not (tmp_path / "c").exists()
+
+
+def test_strict_is_a_preset_that_given_settings_override_and_false_undoes():
+    strict, _ = reconfiguration.plan(CLUSTER, {"strict": True, "drop_denied": False})
+    assert (strict.stand_ins, strict.endpoint_failover) == ("never", False)
+    assert strict.exceptions_to_strict() == ["--drop-denied=false"]
+    assert reconfiguration.plan(strict, {}) == (strict, [])
+    assert reconfiguration.plan(strict, {"strict": False})[0] == CLUSTER
+    own = replace(CLUSTER, stand_ins="first")
+    assert reconfiguration.plan(own, {"strict": False}) == (own, [])
+
+
+def test_a_strict_cluster_has_an_alpha_field_only_with_its_gate():
+    strict, _ = reconfiguration.plan(CLUSTER, {"strict": True})
+    assert [each.name for each in strict.kubernetes.lacking()] == ["ContainerStopSignals"]
+    assert not replace(strict, feature_gates="ContainerStopSignals=true").kubernetes.lacking()
+    assert replace(strict, kubernetes_version="1.30").kubernetes.minor == 30

@@ -363,3 +363,11 @@ async def test_odd_ca_bundles_and_names_fail_only_their_own_requests(rig):
         rig.serve(tls=True, certificates={"": own}, client_verification=ClientVerification(bundle))
         with pytest.raises((aiohttp.ClientError, ssl.SSLError)):
             await rig.fetch(scheme="https", ssl=trusting(own), server_hostname="web.test")
+
+
+async def test_without_failover_a_refusing_endpoint_fails_its_share_of_requests(rig):
+    rig.forwarding.failover.enabled = False
+    rig.refusing()
+    await rig.endpoint()
+    rig.serve()
+    assert await statuses(rig, 6) == {200: 3, 502: 3}

@@ -85,3 +85,22 @@ def test_an_endpoint_that_timed_out_comes_last_until_one_attempt_succeeds() -> N
     assert [balancer.order("client", 31)[0] for _ in range(6)].count(A) == 1
     balancer.connected("client", A, 31)
     assert [balancer.order("client", 31)[0] for _ in range(6)].count(A) == 3
+
+
+def test_without_failover_each_endpoint_gets_its_turn_alone_even_if_it_is_slow() -> None:
+    balancer = balancer_of(route(A, B))
+    balancer.timed_out(A, 0)
+    balancer.failover.enabled = False
+    assert [balancer.order("client", 1) for _ in range(3)] == [(A,), (B,), (A,)]
+    assert not balancer.refused_flow(A, 1)
+    balancer.failover.enabled = True
+    assert balancer.order("client", 1) == (B, A)
+
+
+def test_an_endpoint_is_reported_once_in_a_while_if_its_failures_keep_being_hidden() -> None:
+    balancer, reports = balancer_of(route(A, B)), []
+    balancer.failover.report = lambda service, text: reports.append((service, text.split()[1]))
+    for now in (0, 1, 2, 3, 4, 1000, 1001, 1002, 2000, 3000, 4000):
+        balancer.failed("client", A, False, now)
+        balancer.failed("client", B, True, now)
+    assert reports == [("default/web", "127.0.0.1:80")] * 2

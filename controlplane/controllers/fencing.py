@@ -9,8 +9,7 @@ Source: the Kubernetes documents "Force Delete StatefulSet Pods" and "Non-gracef
 from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 
-from podling.controlplane.controllers.nodes import taints
-from podling.kube.objects import meta, volumes
+from podling.kube.objects import conditions, meta, volumes
 from podling.kube.objects.meta import Object
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
@@ -50,4 +49,4 @@ def must_run_once(pod: Object) -> bool:
 def is_out_of_service(node: Object) -> bool:
     """Whether a node that is not Ready is declared to be off. Any effect of the taint counts."""
     keys = (taint.get("key") for taint in (node.get("spec") or {}).get("taints") or ())
-    return OUT_OF_SERVICE in keys and taints.ready_status(node) != "True"
+    return OUT_OF_SERVICE in keys and conditions.status_of(node, "Ready") != "True"
