@@ -61,6 +61,9 @@ class Destinations(Protocol):
     def timed_out(self, endpoint: Address, now: float) -> None:
         """Record that the endpoint neither accepted nor refused a connection in time."""
 
+    def refused_flow(self, endpoint: Address, now: float) -> bool:
+        """Record that the endpoint refused a datagram, and return whether its flow should end."""
+
     def __contains__(self, endpoint: Address) -> bool:
         """Whether a UDP flow may stay with this endpoint."""
 
@@ -79,6 +82,9 @@ class OneDestination:
 
     def timed_out(self, endpoint: Address, now: float) -> None:
         """Do nothing: there is no other endpoint to prefer."""
+
+    def refused_flow(self, endpoint: Address, now: float) -> bool:
+        return True
 
     def __contains__(self, endpoint: Address) -> bool:
         return endpoint == self.endpoint

@@ -1,8 +1,8 @@
 """Relays UDP datagrams between the clients of one socket and their endpoints.
 
 A flow is identified by a client's address and port. It has its own connected socket, and keeps its
-endpoint until it goes idle or the endpoint is removed or refuses. A datagram that cannot be sent
-immediately is dropped.
+endpoint until it goes idle or the endpoint is removed; a refusal may end it too. A datagram that
+cannot be sent immediately is dropped.
 """
 
 import asyncio
@@ -76,7 +76,7 @@ class UdpRelay:
                     try:
                         flow.upstream.send(data)
                     except ConnectionRefusedError:
-                        self._end(flow)
+                        self._refused(flow)
 
     def _from_endpoint(self, flow: _Flow) -> None:
         self._touch(flow)
@@ -91,6 +91,10 @@ class UdpRelay:
         except BlockingIOError:
             pass
         except OSError:
+            self._refused(flow)
+
+    def _refused(self, flow: _Flow) -> None:
+        if self._destinations.refused_flow(flow.endpoint, self._loop.time()):
             self._end(flow)
 
     def _cross(self, source: str, destination: str, send: Callable[[], int]) -> None:

@@ -61,6 +61,7 @@ class HttpCalls:
             context.routes.rng,
             steering=steering,
             limits=LIMITS,
+            failover=context.routes.failover,
         )
         self.tracer = Tracer(context, self.forwarding, knowledge)
         self.forwarding.observers += (self.metrics.observe, self.tracer.observe)

@@ -8,6 +8,7 @@ from podling.aiokit.tasks import OnDeath
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
+from podling.proxy.failover import Failover
 from podling.proxy.routes.referents import Referents
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.traffic import TrafficCounts
@@ -22,6 +23,7 @@ class NodeContext:
     watches: Client
     """The client for watches of single objects, which share one connection."""
     events: EventRecorder
+    failover: Failover = field(default_factory=Failover, kw_only=True)
     rng: Random
     on_death: OnDeath | None = None
     traffic: TrafficCounts = field(default_factory=TrafficCounts)

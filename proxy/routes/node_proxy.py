@@ -63,6 +63,7 @@ class NodeProxy:
             clock,
             context.rng,
             allows=lambda _, endpoint: guard.allows(INGRESS_PROXY, endpoint, "TCP"),
+            failover=context.failover,
         )
         self.metrics = RequestMetrics("podling_http", ["route"], lambda one: (one.route,))
         self.forwarding.observers.append(self.metrics.observe)

@@ -18,6 +18,7 @@ from podling.aiokit.links import INTACT, Links
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
 from podling.aiokit.relay.destinations import Outbound, PortMap, SourceSockets
 from podling.aiokit.relay.relays import OnClient, Relays, Serving
+from podling.proxy.failover import Failover
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.interception import Arrival, Interceptor
@@ -53,6 +54,7 @@ class Callers:
     """What a proxy needs to act on behalf of the pods that call it."""
 
     guard: Guard = field(default_factory=AllowAll)
+    failover: Failover = field(default_factory=Failover, kw_only=True)
     ready: asyncio.Event | None = None
     """If given, `guard` can answer only once this is set."""
     pod_sources: SourceSockets = lambda *_: None
@@ -143,7 +145,14 @@ class Listeners:
 
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
         callers, affinities = self._callers, self._sockets.affinities
-        balancer = Balancer(route, affinities, frontend.protocol, callers.guard, callers.traffic)
+        balancer = Balancer(
+            route,
+            affinities,
+            frontend.protocol,
+            callers.guard,
+            callers.traffic,
+            failover=callers.failover,
+        )
         sources = partial(self._source_socket, frontend, balancer)
         outbound = Outbound(sources, self._sockets.ports, callers.links, balancer.failed)
         listening = await self._sockets.listen(at)

@@ -40,6 +40,7 @@ from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream
+from podling.proxy.failover import Failover
 from podling.proxy.mesh.names import TUNNEL_PORT
 from podling.proxy.mesh.switch import Mesh, MeshSwitch
 from podling.proxy.pods import PodDirectory
@@ -77,6 +78,7 @@ class NodeNetwork:
     ) -> None:
         self.directory = PodDirectory(informers)
         self.traffic = TrafficCounts()
+        self.failover = Failover(cluster.endpoint_failover, self._report_hidden)
         self._machines = machines
         self._layout = layout
         self._cluster = cluster
@@ -116,10 +118,20 @@ class NodeNetwork:
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
         rng, guard, traffic = ids.system_rng(), self.guard, self.traffic
-        context = NodeContext(proxy_node, informers, watches, events, rng, on_death, traffic)
+        context = NodeContext(
+            proxy_node, informers, watches, events, rng, on_death, traffic, failover=self.failover
+        )
         if (mesh := self._mesh(context, sockets, metrics)) is not None:
             yield mesh
-        callers = Callers(guard, guard.ready, self.pods.pod_source_socket, mesh, faults, traffic)
+        callers = Callers(
+            guard,
+            guard.ready,
+            self.pods.pod_source_socket,
+            mesh,
+            faults,
+            traffic,
+            failover=self.failover,
+        )
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
@@ -133,6 +145,10 @@ class NodeNetwork:
         if backend is not None:
             pods = IPv4Network(cluster.pod_network)
             yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _report_hidden(self, key: str, text: str) -> None:
+        if (service := self._context.informers.informer(kinds.SERVICE).view(key)) is not None:
+            self._context.events.event(service, "Warning", "EndpointHidden", text)
 
     def _mesh(
         self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry

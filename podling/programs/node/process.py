@@ -16,7 +16,7 @@ from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.aiokit.low_ports import actual_port
 from podling.cluster.config import extra_mounts, reservations
-from podling.cluster.config.settings import STAND_INS_FIRST
+from podling.cluster.config.settings import STAND_INS_FIRST, STAND_INS_NEVER
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import tls
 from podling.cluster.identity.roster_watch import RosterWatch
@@ -148,6 +148,7 @@ def _runtime(
                 WrittenVolumes(layout.volumes),
                 # `podling down` gains nothing by waiting for a `sleep`.
                 lambda: cluster.sleep_ignores_sigterm and not is_halting(),
+                never=cluster.stand_ins == STAND_INS_NEVER,
             ),
         ),
         network,
@@ -204,5 +205,5 @@ def _kubelet_config(
         crash_loop=DelayRange(timings.restart_backoff, RESTART_BACKOFF_CAP),
         event_delay=EVENT_DELAY,
         settle_time=timings.settle_time,
-        report_unsettled=timings.report_unsettled,
+        report_unsettled=timings.report_unsettled and cluster.report_brief_states,
     )

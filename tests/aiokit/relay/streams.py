@@ -20,6 +20,9 @@ class InOrder:
     def connected(self, client: str, endpoint: Address, now: float) -> None:
         """There is no affinity."""
 
+    def refused_flow(self, endpoint: Address, now: float) -> bool:
+        return True
+
     def timed_out(self, endpoint: Address, now: float) -> None:
         self.slow.append(endpoint)
 
