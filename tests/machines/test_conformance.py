@@ -17,7 +17,7 @@ echo "[$0 $*]"
 """
 
 
-def start(machine, network="auto"):
+def start(machine, options=""):
     layers = [
         made_images.programs("sh", "echo", "sleep"),
         made_images.layer({"agnhost": AGNHOST_SCRIPT}),
@@ -25,13 +25,19 @@ def start(machine, network="auto"):
     image = made_images.image(layers, Entrypoint=["/agnhost"], Cmd=["pause"])
     made_images.write_layout(machine.home / "image", {AGNHOST: image})
     machine("podling image load image")
-    machine(f"podling up --replicas 1 --nodes 3 --timings machines --network {network}")
+    machine(f"podling up --replicas 1 --nodes 3 --timings machines {options}")
     return machine
 
 
 def test_three_nodes_conform(lan: Lan) -> None:
-    machine = start(lan[1])
+    check_all_pass(start(lan[1]))
 
+
+def test_a_strict_cluster_conforms(lan: Lan) -> None:
+    check_all_pass(start(lan[1], "--strict"))
+
+
+def check_all_pass(machine) -> None:
     def count_passed(workers: int, selection: str) -> int:
         options = f"--patience 5 --workers {workers} -- --tb=short -k '{selection}'"
         said = machine(f"podling conformance {options}", 2200)
@@ -48,6 +54,7 @@ def test_three_nodes_conform(lan: Lan) -> None:
 @pytest.mark.parametrize("network", ["auto", "10.44.0.0/16"])
 def test_an_ordinary_users_pods_conform_but_for_cgroups(lan, network):
     options = "--patience 5 --workers 3 --needs P,W,R,N -- --tb=short"
-    said = start(lan[1], network).run(f"podling conformance {options}", 2200).stdout
+    machine = start(lan[1], f"--network {network}")
+    said = machine.run(f"podling conformance {options}", 2200).stdout
     assert "3 failed, 236 passed" in said, said
     assert len(re.findall("FAILED .* Pod InPlace Resize", said)) == 3, said

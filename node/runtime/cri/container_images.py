@@ -224,7 +224,7 @@ class ContainerImages:
             raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
         stored, logins = self.find(name, level), self._logins(name, level)
         is_foreign = logins and credentials.fingerprint(reference) not in logins
-        if is_foreign or self._rules.never or not (stored or self._is_local(name)):
+        if is_foreign or not (stored or self._is_local(name)):
             raise CriError("unknown", f'failed to pull image "{name}": {reason}')
         self._substitutes[name] = loop.time() + OUT_OF_REACH, reason
         return stored

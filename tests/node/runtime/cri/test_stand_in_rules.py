@@ -109,14 +109,14 @@ async def test_only_the_volume_with_its_data_keeps_a_stand_in(
     assert not await gets_stand_in(node, volume)
 
 
-async def test_without_stand_ins_a_failed_pull_is_always_an_error(node: Node) -> None:
+async def test_without_stand_ins_only_the_named_image_runs(node: Node) -> None:
     await restart(node, never=True)
     async with serving() as registry:
         stored = registry.push("shop:1", MADE)
         await pull(node, stored)
-    for name in stored, f"{registry.address}/other:1":
-        with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
-            await pull(node, name)
+    assert await pull(node, stored) != images.image_id(stored)
+    with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
+        await pull(node, f"{registry.address}/other:1")
     for name in "python", "busybox", "pause", "registry.k8s.io/pause:3.10", "shop/web:2":
         assert await found(node, name)
     for name in "python:3", "nginx", "registry.k8s.io/pause:99":
