@@ -41,6 +41,7 @@ from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream
+from podling.proxy.failover import Failover
 from podling.proxy.mesh.names import TUNNEL_PORT
 from podling.proxy.mesh.switch import Mesh, MeshSwitch
 from podling.proxy.pods import PodDirectory
@@ -78,6 +79,7 @@ class NodeNetwork:
     ) -> None:
         self.directory = PodDirectory(informers)
         self.traffic = TrafficCounts()
+        self.failover = Failover(cluster.endpoint_failover, self._report_hidden)
         self._machines = machines
         self._layout = layout
         self._cluster = cluster
@@ -136,6 +138,7 @@ class NodeNetwork:
             self.contact.on_lost,
             origin=origin,
             relayed=faults.relayed,
+            failover=self.failover,
         )
         if (mesh := self._mesh(context, sockets, metrics)) is not None:
             yield mesh
@@ -147,6 +150,7 @@ class NodeNetwork:
             faults.relayed,
             traffic,
             self.pods.node_address,
+            failover=self.failover,
         )
         yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
         yield self._http_proxy(context, sockets, metrics)
@@ -163,6 +167,10 @@ class NodeNetwork:
         if backend is not None:
             pods = IPv4Network(cluster.pod_network)
             yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+
+    def _report_hidden(self, key: str, text: str) -> None:
+        if (service := self._context.informers.informer(kinds.SERVICE).view(key)) is not None:
+            self._context.events.event(service, "Warning", "EndpointHidden", text)
 
     def _mesh(
         self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
