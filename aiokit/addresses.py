@@ -20,6 +20,7 @@ _LOAD_BYTE = 0x30
 _KEEP, _DROP = 0xFFFFFFFF, 0
 _Step = tuple[int, int, int, int]
 _SO_ATTACH_REUSEPORT_CBPF = 51
+_IP_MINTTL = 21
 _MULTIPLY, _SHIFT_RIGHT, _MODULO = 0x24, 0x74, 0x94
 _GOLDEN_RATIO = 0x9E3779B1
 _IP_HEADER = 0xFFF00000
@@ -77,6 +78,11 @@ def accept_only(listener: socket.socket, sources: Sequence[IPv4Network | IPv6Net
     _set_filter(listener, _by_source(networks, _KEEP, _DROP) if applies else [])
 
 
+def set_deaf(own: socket.socket, is_deaf: bool) -> None:
+    """Have a TCP socket drop every packet, or none. Unlike a socket filter, this needs no root."""
+    own.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 255 if is_deaf else 0)  # No packet has that TTL.
+
+
 def drop_from(own: socket.socket, sources: Sequence[IPv4Network]) -> bool:
     """Have the kernel drop packets from `sources`, and return whether it agreed.
 
@@ -126,6 +132,17 @@ def steer(
         steps += [(_JUMP_IF_EQUAL, 0, 1, remainder), (_RETURN, 0, 0, number)]
     member.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
     _attach(member, _SO_ATTACH_REUSEPORT_CBPF, [*steps, (_RETURN, 0, 0, others[0])])
+
+
+def steer_by_ttl(member: socket.socket, ttl: int, matching: int, other: int) -> None:
+    """Like `steer`, but choose between two sockets by a packet's time to live."""
+    steps = [
+        (_LOAD_BYTE, 0, 0, _IP_HEADER + 8),
+        (_JUMP_IF_EQUAL, 0, 1, ttl),
+        (_RETURN, 0, 0, matching),
+        (_RETURN, 0, 0, other),
+    ]
+    _attach(member, _SO_ATTACH_REUSEPORT_CBPF, steps)
 
 
 def can_steer() -> bool:

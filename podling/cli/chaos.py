@@ -182,7 +182,7 @@ def _note_loopback(layout: Layout, names: tuple[str, ...], missed: str) -> None:
         click.echo(
             f"not affected on the loopback network: {missed}, and responses that an Ingress, a "
             "Gateway, the mesh or an aggregated API is already streaming\n"
-            "to affect all traffic, create the cluster with: podling up --network 10.44.0.0/16",
+            "to affect all traffic, create the cluster with: podling up --network private",
             err=True,
         )
 

@@ -17,7 +17,7 @@ SHIFTED_PORTS = "outside of pods, Service ports below 1024 are 10000 higher (80 
 SHARED_NETWORK = (
     "pods share the machine's loopback network, so they have no interface of their own, and their "
     "ports are taken for the machine's servers on 0.0.0.0 (a cluster that is created with "
-    "--network CIDR has network namespaces)"
+    "--network private has network namespaces)"
 )
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
 SWITCH_IDS = "podling down; podling up --user-ids subordinate"

@@ -92,7 +92,7 @@ def test_a_cut_between_two_nodes_silences_their_pods_and_no_others(nodes):
     nodes.cut_from_third()
     for client, server in (("two", three), ("two", "far"), ("three", two)):
         assert nodes.ask(client, "call", server, 0.5) == ["silence"]
-    for server in ("far", three) if nodes.has_namespaces else ("far",):
+    for server in ("far", three):
         assert nodes.ask("two", "reuse", server, 0.5) == ["silence"]
     assert nodes.ask("two", "call", one) == nodes.ask("three", "call", one) == ["one"]
     assert nodes.ask("one", "call", "far") == ["three"]

@@ -29,7 +29,6 @@ class OneMachine:
     nodes = ("node-1", "node-2", "node-3")
 
     def __init__(self, lan: Lan, network: str) -> None:
-        self.has_namespaces = network != "loopback"
         self._prefix = "podling unshare " if lan.user == ROOTLESS else ""
         self.machines = self._start(lan, f"--network {network} --ingress-ports 8080,8443")
         self.first = self.machines[0]

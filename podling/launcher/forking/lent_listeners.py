@@ -20,10 +20,6 @@ from podling.launcher.forking.steering import AWAY, LOST, Frontend, Node, Plan
 
 log = logging.getLogger(__name__)
 
-_IP_MINTTL = 21
-_UNREACHABLE_TTL = 255
-"""A listener that demands this TTL ignores every SYN. Unlike a socket filter, it needs no root."""
-
 
 class _Group:
     """The sockets of one frontend.
@@ -40,7 +36,7 @@ class _Group:
         self._frontend = frontend
         self._selector = selector
         self._plan = Plan()
-        unbound.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, _UNREACHABLE_TTL)
+        addresses.set_deaf(unbound, True)
         # A socket that has a program already cannot join the group of another cluster.
         addresses.steer(unbound, (), [0])
         self._unserved = addresses.listen(*frontend, shared=True, unbound=unbound)
@@ -58,11 +54,10 @@ class _Group:
         numbers = {node: number for number, node in enumerate(self._sockets)}
         by_source = [(network, numbers[node]) for network, node in plan.by_source]
         addresses.steer(self._unserved, by_source, [numbers[node] for node in plan.others] or [0])
+        addresses.set_deaf(self._unserved, not plan.is_stale)
         if plan.is_stale and not self._plan.is_stale:
-            self._unserved.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 0)
             self._selector.register(self._unserved, selectors.EVENT_READ, self.turn_away)
         elif self._plan.is_stale and not plan.is_stale:
-            self._unserved.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, _UNREACHABLE_TTL)
             self._selector.unregister(self._unserved)
             self.turn_away()
         self._plan = plan

@@ -113,10 +113,9 @@ class NodeNetwork:
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
-        sockets = self._sockets
         backend = self._backend(informers) if cluster.machine else None
         if isinstance(backend, Links):
-            sockets.ports = backend.moved_ports
+            self._sockets.ports = backend.moved_ports
         if isinstance(self.pods, BridgeNetwork):
             yield RouteKeeper(self.pods)
         dns = DnsConfig(
@@ -124,36 +123,21 @@ class NodeNetwork:
         )
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard
-        rng, guard, traffic = ids.system_rng(), self.guard, self.traffic
-        origin = faults.origin(cluster, node.address)
         self.pods.host_ports.links = faults.relayed
         context = NodeContext(
             proxy_node,
             informers,
             watches,
             events,
-            rng,
+            ids.system_rng(),
             on_death,
-            traffic,
-            self.contact.on_lost,
-            origin=origin,
+            self.traffic,
+            on_lost_contact=self.contact.on_lost,
+            origin=faults.origin(cluster, node.address),
             relayed=faults.relayed,
             failover=self.failover,
         )
-        if (mesh := self._mesh(context, sockets, metrics)) is not None:
-            yield mesh
-        callers = Callers(
-            guard,
-            guard.ready,
-            self.pods.pod_source_socket,
-            mesh,
-            faults.relayed,
-            traffic,
-            self.pods.node_address,
-            failover=self.failover,
-        )
-        yield ServiceProxy(proxy_node, informers, sockets, events, on_death, callers)
-        yield self._http_proxy(context, sockets, metrics)
+        yield from self._proxies(context, metrics)
         if cluster.machine is None:
             yield self.contact
         yield DnsServer(dns, informers, MachineUpstream(Path("/etc/resolv.conf")), on_death)
@@ -168,24 +152,45 @@ class NodeNetwork:
             pods = IPv4Network(cluster.pod_network)
             yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
 
+    def _proxies(self, context: NodeContext, metrics: CollectorRegistry) -> Iterator[Component]:
+        if (mesh := self._mesh(context, metrics)) is not None:
+            yield mesh
+        callers = Callers(
+            guard=self.guard,
+            ready=self.guard.ready,
+            pod_sources=self.pods.pod_source_socket,
+            interceptor=mesh,
+            links=context.relayed,
+            traffic=self.traffic,
+            node_address=self.pods.node_address,
+            failover=self.failover,
+        )
+        yield ServiceProxy(
+            context.node,
+            context.informers,
+            self._sockets,
+            context.events,
+            context.on_death,
+            callers,
+        )
+        yield self._http_proxy(context, metrics)
+
     def _report_hidden(self, key: str, text: str) -> None:
         if (service := self._context.informers.informer(kinds.SERVICE).view(key)) is not None:
             self._context.events.event(service, "Warning", "EndpointHidden", text)
 
-    def _mesh(
-        self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
-    ) -> MeshSwitch | None:
+    def _mesh(self, context: NodeContext, metrics: CollectorRegistry) -> MeshSwitch | None:
         def load() -> Mesh:
             from podling.programs.node import mesh
 
-            return mesh.build(self._context, context, self._machines, self.guard, sockets, metrics)
+            return mesh.build(
+                self._context, context, self._machines, self.guard, self._sockets, metrics
+            )
 
         disabled = optional_parts.MESH in optional_parts.parse(self._cluster.disable)
         return None if disabled else MeshSwitch(context.informers, load)
 
-    def _http_proxy(
-        self, context: NodeContext, sockets: SharedListeners, metrics: CollectorRegistry
-    ) -> OnDemand:
+    def _http_proxy(self, context: NodeContext, metrics: CollectorRegistry) -> OnDemand:
         """Return the HTTP proxy, which is not even imported until a Service needs it."""
 
         def build() -> Iterator[Component]:
@@ -193,7 +198,7 @@ class NodeNetwork:
             from podling.programs.node import http_proxy
 
             yield from http_proxy.components(
-                self._layout, self._cluster, context, sockets, self.guard, metrics
+                self._layout, self._cluster, context, self._sockets, self.guard, metrics
             )
 
         proxy = OnDemand("http", build, context.on_death)

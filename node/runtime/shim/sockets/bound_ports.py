@@ -6,13 +6,12 @@ address cannot tell, because the machine's own calls come from 127.0.0.1 too.
 """
 
 import contextlib
-import ctypes
 import os
 import socket
-import struct
 from collections.abc import Iterator
 from typing import Final, Literal
 
+from podling.aiokit.addresses import steer_by_ttl
 from podling.node.runtime.shim.sockets import duplicates
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.pod_addresses import Address
@@ -25,7 +24,6 @@ Scope = Literal["any", "localhost", "pod"]
 """The address that a program asked for."""
 
 _BOTH: Final = {"localhost", "pod"}
-_SO_ATTACH_REUSEPORT_CBPF = 51
 
 
 class BoundPorts:
@@ -61,7 +59,7 @@ class BoundPorts:
             with _still_open(known) as sockets:
                 group = [known[each.inode] for each in sockets if each.is_udp or each.is_listening]
             if set(group) >= _BOTH:
-                _attach_program(own, group.index("localhost"), group.index("pod"))
+                steer_by_ttl(own, LOCALHOST_TTL, group.index("localhost"), group.index("pod"))
 
     def _sharing(self, own: Duplicate, port: int) -> dict[int, Scope]:
         return self._ports.get((own.type, port), {})
@@ -89,16 +87,3 @@ def _allow_sharing(own: Duplicate, others: list[Duplicate]) -> None:
         os.fchown(own.fileno(), os.fstat(others[0].fileno()).st_uid, -1)
         for each in (own, *others):
             each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-
-
-def _attach_program(own: Duplicate, localhost: int, pod: int) -> None:
-    load_byte, equal, leave = 0x30, 0x15, 0x06
-    steps = (
-        (load_byte, 0, 0, 0xFFF00008),  # SKF_NET_OFF, plus the offset of the time to live
-        (equal, 0, 1, LOCALHOST_TTL),
-        (leave, 0, 0, localhost),
-        (leave, 0, 0, pod),
-    )
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in steps))
-    program = struct.pack("HP", len(steps), ctypes.addressof(code))
-    own.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_REUSEPORT_CBPF, program)

@@ -19,16 +19,7 @@ from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.pod_addresses import ANY, Address
 
 SCAN_SECONDS = 0.25
-_IP_MINTTL = 21
 _SYN_SENT = b"\2"
-
-
-def is_possible() -> bool:
-    """Return whether the kernel can make a TCP socket drop what it receives."""
-    with socket.socket() as trial, contextlib.suppress(OSError):
-        trial.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 255)
-        return True
-    return False
 
 
 class PodCuts:
@@ -103,5 +94,5 @@ class PodCuts:
 
     def _drop_all(self, own: Duplicate, is_cut: bool) -> None:
         if is_cut or own.inode in self._dropping:
-            own.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, 255 if is_cut else 0)
+            addresses.set_deaf(own, is_cut)
             self._dropping.add(own.inode)
