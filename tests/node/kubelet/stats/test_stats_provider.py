@@ -14,6 +14,7 @@ from tests.node.kubelet.builders import pod, shell
 from tests.node.kubelet.node_harness import Node
 
 MIB = 1024 * 1024
+BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 WORKING_SET = "container_memory_working_set_bytes"
 
 
@@ -49,8 +50,7 @@ async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) ->
     assert brief["container_start_time_seconds"] == detailed["container_start_time_seconds"]
     assert detailed["container_spec_memory_limit_bytes"] == 64 * MIB
     assert 2 * MIB <= detailed["container_fs_usage_bytes"] < 3 * MIB
-    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-    assert f'machine_cpu_cores{{boot_id="{boot}",' in await get(real, "/metrics/cadvisor")
+    assert f'machine_cpu_cores{{boot_id="{BOOT}",' in await get(real, "/metrics/cadvisor")
 
 
 @pytest.mark.slow
