@@ -95,6 +95,8 @@ class PodSockets:
 
     def prepare_datagram(self, own: Duplicate, wanted: Address) -> Route:
         """Bind a UDP socket as a datagram to `wanted` needs it, and return the route."""
+        if wanted.ipv4 == self._machine and not self.pod.is_loopback and self.is_server(own):
+            return Route(wanted, wanted)  # In a private network, proxies call from that address.
         found = self._to_send(wanted)
         is_inside = self._is_in_cluster(found)
         if (is_inside or self._is_loopback(found)) and not own.local.port:
