@@ -21,6 +21,20 @@ CHOSEN = """
 # Conformance. Its last test waits ten minutes for a compaction.
 machines/test_conformance.py::three_nodes_conform
 
+# Nodes that fail alone, link faults, and strict clusters
+machines/test_failure_domains.py
+machines/test_etcd_partition.py
+machines/test_link_faults.py::a_cut_silences_every_way_between_two_nodes_and_no_other[rootless]
+machines/test_link_faults.py::a_delay_applies_once_on_every_way[rootless]
+machines/test_at_most_one.py
+machines/test_strict.py::nothing_is_hidden_until_the_switch_is_turned_off[1235]
+machines/test_loopback_sockets.py
+machines/test_ping.py
+node/runtime/shim/sockets/test_pod_sockets.py
+node/runtime/cri/test_stand_in_rules.py
+node/runtime/cri/test_container_images.py::a_directory_in_a_volume_of_the_image
+node/runtime/cgroups/test_containers.py::without_cgroups
+
 # The store and the controllers under faults, in the simulation
 podling/simulate/store/test_seeds.py::floods_commit
 podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
