@@ -121,8 +121,8 @@ class ApiMetrics(Collector):
             durations.add_metric(labels, list(buckets), series.seconds)
         yield from (requests, durations)
 
-    def text(self, cache: WatchCache, resources: Iterable[Resource]) -> bytes:
-        """Return the metrics in Prometheus text format."""
+    def measure(self, cache: WatchCache, resources: Iterable[Resource]) -> None:
+        """Bring the gauges of the watch cache up to date."""
         self._watches.clear()
         for watcher in cache.watchers():
             if (caller := watcher.caller) is not None:
@@ -131,4 +131,7 @@ class ApiMetrics(Collector):
         for each in resources:
             if each.storage_prefix:
                 self._cache_revision.labels(each.kind.group, each.kind.plural).set(cache.revision)
+
+    def text(self) -> bytes:
+        """Return the metrics in Prometheus text format."""
         return generate_latest(self._registry)

@@ -155,7 +155,8 @@ class RestAssembly:
     def _metrics_text(self) -> bytes:
         self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)
         self.metrics.in_flight.labels("mutating").set(self.in_flight.writes)
-        return self.metrics.text(self.cache, self.catalogue)
+        self.metrics.measure(self.cache, self.catalogue)
+        return self.metrics.text()
 
     def _issuer_documents(self) -> IssuerDocuments | None:
         config, tokens = self.config.authentication.service_accounts, self.authentication.tokens
