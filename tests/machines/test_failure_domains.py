@@ -1,12 +1,15 @@
 """A fault of one node has the same outcome on one machine, in every mode, as on three."""
 
 import shutil
-from contextlib import closing
+import socket
+from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.echo_pods import service
+from tests.machines import caller
 from tests.machines.caller import PORT
 from tests.machines.lan import ROOTLESS, USER, Lan
 from tests.machines.three_nodes import CONTAINER, OneMachine, ThreeMachines
@@ -48,12 +51,29 @@ def point(nodes, name, pod):
     return nodes.get(f"service/{name}", ".spec.clusterIP")
 
 
+def publish(nodes, name, pod):
+    """Like `point`, and wait until the only Ingress leads there too."""
+    address = point(nodes, name, pod)
+    backend = {"service": {"name": name, "port": {"name": "tcp"}}}
+    nodes.first.apply(ingress("all", defaultBackend=backend))
+    nodes.wait_for(pod, None, *INGRESS)
+    return address
+
+
+def test_an_ingress_keeps_no_client_on_a_node_that_is_cut_off(nodes):
+    publish(nodes, "shop", "neighbor")
+    with ExitStack() as stack:
+        connect = partial(nodes.first.call, socket.create_connection, INGRESS, 30)
+        kept = [stack.enter_context(connect()) for _ in range(caller.CONNECTIONS)]
+        assert caller.outcomes(caller.ask, kept) == ["neighbor"]
+        nodes.cut()
+        publish(nodes, "shop", "new")
+        assert set(caller.outcomes(caller.ask, kept)) <= {"new", "error"}
+
+
 @pytest.mark.parametrize("fault", ["cut", "pause", "kill"])
 def test_the_clients_of_other_nodes_notice_nothing_and_follow_a_failover(nodes, fault):
-    address = point(nodes, "db", "old")
-    backend = {"service": {"name": "db", "port": {"name": "tcp"}}}
-    nodes.first.apply(ingress("db", defaultBackend=backend))
-    nodes.wait_for("old", None, *INGRESS)
+    address = publish(nodes, "db", "old")
     for client in ("one", "two", "three"):
         nodes.wait_for("old", client, "db")
         assert nodes.ask(client, "keep", "db") == ["old"]

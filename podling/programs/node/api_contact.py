@@ -28,13 +28,18 @@ class ApiContact:
     name = "api-contact"
 
     def __init__(
-        self, sockets: SharedListeners, pods: LoopbackNetwork, replicas: Sequence[str]
+        self,
+        sockets: SharedListeners,
+        pods: LoopbackNetwork,
+        replicas: Sequence[str],
+        recovery_seconds: float = RECOVERY_SECONDS,
     ) -> None:
         self.on_lost: list[Callable[[], None]] = []
         """Called once new clients outside pods go elsewhere, if there is a better node."""
         self._sockets = sockets
         self._pods = pods
         self._replicas = replicas
+        self._recovery_seconds = recovery_seconds
         self._working_links = len(replicas)
         self._has_lease = False
         self._is_behind = False
@@ -91,7 +96,7 @@ class ApiContact:
             self._is_behind = False
             self._end_recovery()
             loop = asyncio.get_running_loop()
-            self._recovery = loop.call_later(RECOVERY_SECONDS, self._end_recovery)
+            self._recovery = loop.call_later(self._recovery_seconds, self._end_recovery)
         return RECOVERING if self._recovery else RECOVERING + self._working_links
 
     def _end_recovery(self) -> None:

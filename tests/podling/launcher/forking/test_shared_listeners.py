@@ -12,9 +12,11 @@ from podling.aiokit import addresses
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.launcher.forking.steering import AWAY, LOST
+from podling.node.network.pod_network import LoopbackNetwork
+from podling.programs.node.api_contact import ApiContact
 from podling.proxy.services.routing_table import Frontend
 from tests.podling.launcher.forking.rig import OWN
-from tests.waiting import eventually
+from tests.waiting import eventually, until
 
 pytestmark = pytest.mark.skipif(not addresses.can_steer(), reason="this kernel cannot steer")
 
@@ -112,6 +114,26 @@ async def test_pods_reach_their_own_node_and_others_the_nodes_with_the_best_cont
     await nodes.sockets[2].keep_internal([nodes.frontend])
     assert nodes.serving(OUTSIDE) == {3}
     assert nodes.serving(pod_on(2)) == nodes.serving("127.1.254.2") == {2}
+
+
+@only_tcp
+async def test_a_node_that_has_lost_its_lease_is_avoided_until_it_has_caught_up(nodes):
+    async def only(*expected):
+        await until(lambda: nodes.serving(OUTSIDE) == set(expected), f"the nodes {expected}")
+
+    pods = LoopbackNetwork(node_address="127.1.254.2")
+    contact = ApiContact(nodes.sockets[2], pods, ["replica-1"], recovery_seconds=1)
+    await contact.start()
+    contact.heartbeat(succeeded=True)
+    pods.configure(["127.1.9.0/24"])
+    await until(lambda: nodes.serving(pod_on(9)) == {2}, "its new pod CIDR")
+    await only(1, 2, 3)
+    contact.heartbeat(succeeded=False)
+    await only(1, 3)
+    contact.heartbeat(succeeded=True)
+    await only(1, 2, 3)
+    await contact.stop()
+    assert nodes.serving(OUTSIDE) == {1, 3}
 
 
 @only_tcp
