@@ -43,7 +43,9 @@ class LinkRules:
         if not (source.endswith(VIA_HERE) or destination.endswith(VIA_HERE)):
             # Between pods, the proxy's packets have the client's address, so the kernel knows them.
             is_done = is_filtered and self._is_pod(source) and self._is_pod(destination)
-            return None if is_done else self.direct(source, destination)
+            effect = self.direct(source, destination)
+            # A proxy must still know of a cut, or it would keep other clients from the endpoint.
+            return None if effect and is_done and effect.loss < 1 else effect
         first, last = source.removesuffix(VIA_HERE), destination.removesuffix(VIA_HERE)
         hops = [self._between(first, HERE), self._between(HERE, last)]
         outer, inner = hops if source.endswith(VIA_HERE) else hops[::-1]

@@ -116,7 +116,9 @@ class Listeners:
         for frontend, route in table.items():
             if route.problem:
                 self._report(frontend, route, "AddressRefused", route.problem)
-        await self._sockets.keep_internal([at for at, route in wanted.items() if route.only_for])
+        await self._sockets.keep_internal(
+            [at for at, route in wanted.items() if route.for_own_pods]
+        )
         for frontend, listener in list(self._open.items()):
             if frontend in wanted:
                 listener.reroute(wanted[frontend])

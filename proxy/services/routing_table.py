@@ -100,6 +100,8 @@ class Route:
     """The reason why the frontend or some of its endpoints are not served; empty if they all
     are.
     """
+    for_own_pods: bool = False
+    """Whether external clients should go to the other nodes of this machine."""
 
     def for_client(self, client: str) -> "Route":
         if not self.by_client:
@@ -365,10 +367,12 @@ class _Routes:
         # localhost.
         itself = map(ip_network, dict.fromkeys((node.address, frontend.address, "127.0.0.1")))
         internal = (*node.reserved_networks, *itself)
+        near = self._near(node.name)
         if shared and not node.own_machine:
             # The machine stands for a load balancer, whose clients go to the nodes with endpoints.
+            if not local.endpoints:
+                return replace(near, for_own_pods=True)
             internal = (ip_network(node.address), *self._location.networks)
-        near = self._near(node.name)
         by_client = (
             *((inside, near) for inside in internal),
             *((outside, local) for outside in ANYWHERE),

@@ -32,6 +32,7 @@ SANDBOXED = {
     "metadata": {"name": "sandboxed"},
     "handler": "sandboxed",
 }
+SOURCE = "import socket, sys; print(socket.create_connection((sys.argv[1], 80)).getsockname()[0])"
 CALL_API = """
 import ssl, sys, urllib.request
 tls = ssl.create_default_context(cafile="/var/run/secrets/kubernetes.io/serviceaccount/ca.crt")
@@ -60,6 +61,8 @@ def test_traffic_and_policies_work_in_the_subnets(lan: Lan) -> None:
     assert in_pod(here, "a", CLIENT, *targets) == [f"b {pods['a']}"] * 8
     assert in_pod(here, "a", CLIENT, f"{outside.address}:80") == [f"vm2 {here.address}"] * 2
     assert in_pod(here, "c", CLIENT, "b:80") == [f"b {pods['c']}"] * 2
+    node = deploy(here, pod("host", "kind-worker", 81, hostNetwork=True))["host"]
+    assert in_pod(here, "host", SOURCE, "10.100.0.15") == [node], "which tells its node's proxy"
     api = "10.96.0.1", "kubernetes.default.svc.shop.test"
     assert in_pod(here, "a", CALL_API, *api) == ["200"] * 2
 

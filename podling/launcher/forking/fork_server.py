@@ -112,8 +112,7 @@ class ForkServer:
         self._api_listener = ApiListener(listener)
         """Open only while an API server runs, so that clients are refused instead of left waiting.
         """
-        self._selector = selectors.PollSelector()
-        self._lent = LentListeners(self._selector)
+        self._lent = LentListeners()
         self._api_servers = api_servers
         self._tether = tether
         self._processes = processes
@@ -140,7 +139,7 @@ class ForkServer:
         signal.set_wakeup_fd(wake_write)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.signal(signal.SIGTERM, lambda *_: self._request_exit())
-        with socket.socket(socket.AF_UNIX) as server, self._selector as selector:
+        with socket.socket(socket.AF_UNIX) as server, selectors.PollSelector() as selector:
             self._adopt()
             self._api_listener.set_open(self._is_api_served())
             server.bind(str(path))
@@ -159,8 +158,6 @@ class ForkServer:
                     elif key.fileobj == wake_read:
                         os.read(wake_read, 4096)
                         self._check_nodes()
-                    elif key.data is not None:
-                        key.data()
                     elif key.fd in self._adopted:
                         selector.unregister(key.fd)
                         self._adopted_ended(key.fd)

@@ -6,7 +6,6 @@ picks the socket that `steering` has planned for a client, so no traffic passes 
 
 import contextlib
 import logging
-import selectors
 import socket
 import struct
 from collections.abc import Sequence
@@ -16,7 +15,7 @@ from typing import Any
 
 from podling.aiokit import addresses
 from podling.launcher.forking import steering
-from podling.launcher.forking.steering import AWAY, LOST, Frontend, Node, Plan
+from podling.launcher.forking.steering import Contact, Frontend, Node, Plan
 
 log = logging.getLogger(__name__)
 
@@ -26,15 +25,12 @@ class _Group:
 
     The kernel numbers them in the order in which they began to listen, and renumbers them when one
     is closed. So `_sockets` has that order, and none is closed before all are. The first belongs to
-    no node and gets the clients that nobody serves. It is in the selector while the plan is stale.
+    no node, and ignores the clients that nobody serves, so they try again until somebody does.
     """
 
-    def __init__(
-        self, frontend: Frontend, unbound: socket.socket, selector: selectors.BaseSelector
-    ) -> None:
+    def __init__(self, frontend: Frontend, unbound: socket.socket) -> None:
         self.borrowers: set[str] = set()
         self._frontend = frontend
-        self._selector = selector
         self._plan = Plan()
         addresses.set_deaf(unbound, True)
         # A socket that has a program already cannot join the group of another cluster.
@@ -54,15 +50,9 @@ class _Group:
         numbers = {node: number for number, node in enumerate(self._sockets)}
         by_source = [(network, numbers[node]) for network, node in plan.by_source]
         addresses.steer(self._unserved, by_source, [numbers[node] for node in plan.others] or [0])
-        addresses.set_deaf(self._unserved, not plan.is_stale)
-        if plan.is_stale and not self._plan.is_stale:
-            self._selector.register(self._unserved, selectors.EVENT_READ, self.turn_away)
-        elif self._plan.is_stale and not plan.is_stale:
-            self._selector.unregister(self._unserved)
-            self.turn_away()
         self._plan = plan
 
-    def turn_away(self, node: str | None = None) -> None:
+    def turn_away(self, node: str) -> None:
         """Reset the connections, or discard the datagrams, that wait in a node's socket."""
         listener = self._sockets[node]
         with contextlib.suppress(OSError):  # Nothing is left.
@@ -74,8 +64,6 @@ class _Group:
                     client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
     def close(self) -> None:
-        if self._plan.is_stale:
-            self._selector.unregister(self._unserved)
         for listener in self._sockets.values():
             with listener, contextlib.suppress(OSError):
                 listener.shutdown(socket.SHUT_RD)  # A new child may not have closed its copy yet.
@@ -83,11 +71,10 @@ class _Group:
 
 class LentListeners:
     """The groups of all frontends. One exists only while it has a borrower, so that the clients of
-    a Service without endpoints are refused. The owner of `selector` calls each ready key's data.
+    a Service without endpoints are refused.
     """
 
-    def __init__(self, selector: selectors.BaseSelector) -> None:
-        self._selector = selector
+    def __init__(self) -> None:
         self._groups: dict[Frontend, _Group] = {}
         self.nodes: dict[str, Node] = {}
         """A node stays here after its agent has ended, because its pods may still run."""
@@ -103,7 +90,7 @@ class LentListeners:
         first, second = unbound
         self.nodes.setdefault(node, Node())
         if frontend not in self._groups:
-            self._groups[frontend] = _Group(frontend, first, self._selector)
+            self._groups[frontend] = _Group(frontend, first)
         try:
             return self._groups[frontend].lend(node, second)
         finally:
@@ -121,7 +108,7 @@ class LentListeners:
         networks = tuple(map(IPv4Network, said["networks"]))
         self.nodes[node] = Node(
             networks or self.nodes.get(node, Node()).networks,
-            int(said["contact"]),
+            Contact(said["contact"]),
             frozenset(map(tuple, said["internal"])),
         )
         self._steer(*self._groups)
@@ -130,7 +117,7 @@ class LentListeners:
         """Name the nodes whose agents are paused or dying, and so cannot say that they are away."""
         if nodes != self._halted:
             for node in nodes - self._halted:
-                self.nodes[node] = replace(self.nodes[node], contact=LOST)
+                self.nodes[node] = replace(self.nodes[node], contact=Contact.LOST)
             self._halted = nodes
             self._steer(*self._groups)
 
@@ -144,7 +131,7 @@ class LentListeners:
             self._steer(*self._groups)
 
     def _steer(self, *frontends: Frontend) -> None:
-        away = {node: replace(self.nodes[node], contact=AWAY) for node in self._halted}
+        away = {node: replace(self.nodes[node], contact=Contact.AWAY) for node in self._halted}
         nodes = self.nodes | away
         for frontend in frontends:
             group = self._groups[frontend]

@@ -16,7 +16,7 @@ from pathlib import Path
 from podling.aiokit import addresses
 from podling.aiokit.low_ports import listening_port
 from podling.aiokit.relay.destinations import PortMap, SourceSockets
-from podling.launcher.forking.steering import LOST
+from podling.launcher.forking.steering import Contact
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
 from podling.proxy.services.routing_table import Frontend
 
@@ -35,7 +35,7 @@ class SharedListeners:
         self._path = path
         self._sources = sources
         self._node = node if addresses.can_steer() else None
-        self._report: dict[str, object] = {"contact": LOST, "networks": (), "internal": []}
+        self._report: dict[str, object] = {"contact": Contact.LOST, "networks": (), "internal": []}
         self._in_order = asyncio.Lock()
         self.ports: PortMap = {}
         self.affinities = Affinities(_shared_memory(path.with_name("affinities"), AFFINITY_BYTES))
@@ -65,7 +65,7 @@ class SharedListeners:
         if internal != self._report["internal"]:
             await self._amend_report(internal=internal)
 
-    async def report(self, contact: int, networks: Sequence[str]) -> None:
+    async def report(self, contact: Contact, networks: Sequence[str]) -> None:
         """Tell the fork server these fields of a `steering.Node`."""
         await self._amend_report(contact=contact, networks=networks)
 

@@ -6,12 +6,23 @@ clients go to the nodes that are in the best contact with the API, as behind a l
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from enum import IntEnum
 from ipaddress import IPv4Network, ip_address
 
-AWAY = -1
-"""The contact of a node that serves nobody, because its agent is ending, paused or dead."""
-LOST = 0
-"""The contact of a node that cannot reach the API."""
+
+class Contact(IntEnum):
+    """How current a node's view of the API is likely to be. Higher is better."""
+
+    AWAY = 0
+    """Its agent is ending or paused, and serves nobody."""
+    CUT_OFF = 1
+    """It has no link to any replica, so other nodes may know more even if the API is down now."""
+    LOST = 2
+    """It cannot renew its Lease."""
+    RECOVERING = 3
+    """It has just regained contact or lost a replica, so its watches may be behind."""
+    GOOD = 4
+
 
 #: An address, a port, and "TCP" or "UDP".
 Frontend = tuple[str, int, str]
@@ -23,8 +34,7 @@ class Node:
 
     networks: tuple[IPv4Network, ...] = ()
     """Its own address, and its pod CIDR."""
-    contact: int = LOST
-    """How current its view of the API is likely to be. Higher is better."""
+    contact: Contact = Contact.LOST
     internal: frozenset[Frontend] = frozenset()
     """The frontends at which it has endpoints only for its own pods."""
 
@@ -37,24 +47,23 @@ class Plan:
     """The node for the clients in each network, or None. The first match wins."""
     others: tuple[str, ...] = ()
     """The nodes among which all other clients are divided."""
-    is_stale: bool = False
-    """Whether only nodes without contact still listen. Clients that nobody serves are then reset,
-    which is the closest to a refusal that an open port allows.
-    """
 
 
 def plan(frontend: Frontend, listening: Collection[str], nodes: Mapping[str, Node]) -> Plan:
     """Return the plan for a frontend at which the nodes in `listening` have endpoints."""
-    serving = {name: nodes[name] for name in sorted(listening) if nodes[name].contact != AWAY}
+    serving = {
+        name: nodes[name] for name in sorted(listening) if nodes[name].contact > Contact.AWAY
+    }
     address = ip_address(frontend[0])
     for name in listening:
         if any(address in network for network in nodes[name].networks):  # It is a node port.
             return Plan(others=(name,) if name in serving else ())
 
-    has_contact = any(node.contact > LOST for node in nodes.values())
-    trusted = [name for name, node in serving.items() if node.contact > LOST or not has_contact]
-    offers = {name: nodes[name].contact for name in trusted if frontend not in nodes[name].internal}
-    best = max(offers.values(), default=LOST)
+    offers = {name: node.contact for name, node in serving.items() if frontend not in node.internal}
+    best = max(offers.values(), default=Contact.AWAY)
+    if any(node.contact > Contact.LOST for node in nodes.values()):
+        # If only nodes without contact have endpoints, those endpoints are outdated.
+        best = max(best, Contact.RECOVERING)
     # Serving nodes come first, because one of them may have the pod CIDR of a removed node.
     by_source = (
         (network, name if name in serving else None)
@@ -65,5 +74,4 @@ def plan(frontend: Frontend, listening: Collection[str], nodes: Mapping[str, Nod
     return Plan(
         by_source=tuple(by_source),
         others=tuple(name for name, contact in offers.items() if contact == best),
-        is_stale=has_contact and not trusted,
     )

@@ -10,20 +10,15 @@ from collections.abc import Callable, Sequence
 from podling.aiokit.links import HERE, Links
 from podling.aiokit.tasks import TaskSet
 from podling.launcher.forking.shared_listeners import SharedListeners
-from podling.launcher.forking.steering import AWAY, LOST
+from podling.launcher.forking.steering import Contact
 from podling.node.network.pod_network import LoopbackNetwork
 
-RECOVERING = LOST + 1
 RECOVERY_SECONDS = 10.0
 """The time that a node's watches get to catch up, during which other nodes are preferred."""
 
 
 class ApiContact:
-    """The component that reports a node's contact. It must stop before the proxies do.
-
-    The contact is LOST while the Lease cannot be renewed or all replicas are cut off, RECOVERING
-    for a while after that or a pause, and otherwise higher by each link to a replica that works.
-    """
+    """The component that reports a node's contact. It must stop before the proxies do."""
 
     name = "api-contact"
 
@@ -40,7 +35,7 @@ class ApiContact:
         self._pods = pods
         self._replicas = replicas
         self._recovery_seconds = recovery_seconds
-        self._working_links = len(replicas)
+        self._cut: set[str] = set()
         self._has_lease = False
         self._is_behind = False
         self._recovery: asyncio.TimerHandle | None = None
@@ -56,12 +51,14 @@ class ApiContact:
         asyncio.get_running_loop().remove_signal_handler(signal.SIGCONT)
         await self._tasks.close()
         self._end_recovery()
-        await self._sockets.report(AWAY, ())
+        await self._sockets.report(Contact.AWAY, ())
 
     def links_changed(self, links: Links) -> None:
         """Take note of injected cuts, which the Lease would reveal only after seconds."""
-        cut = [one for one in self._replicas if links.is_cut(HERE, one) or links.is_cut(one, HERE)]
-        self._working_links = len(self._replicas) - len(cut)
+        cut = {one for one in self._replicas if links.is_cut(HERE, one) or links.is_cut(one, HERE)}
+        if cut - self._cut:
+            self._is_behind = True
+        self._cut = cut
         self._changed.set()
 
     def heartbeat(self, succeeded: bool) -> None:
@@ -75,29 +72,31 @@ class ApiContact:
         self._changed.set()
 
     async def _follow(self) -> None:
-        before = LOST
+        before = Contact.LOST
         while True:
             self._changed.clear()
             contact = self._measure()
             pods = self._pods.range
             networks = (self._pods.node_address, str(pods)) if pods else ()
             await self._sockets.report(contact, networks)
-            if contact == LOST and before != LOST:
+            if contact <= Contact.LOST < before:
                 self._is_behind = True
                 for notify in self.on_lost:
                     notify()
             before = contact
             await self._changed.wait()
 
-    def _measure(self) -> int:
-        if not (self._has_lease and self._working_links):
-            return LOST
+    def _measure(self) -> Contact:
+        if self._cut.issuperset(self._replicas):
+            return Contact.CUT_OFF
+        if not self._has_lease:
+            return Contact.LOST
         if self._is_behind:
             self._is_behind = False
             self._end_recovery()
             loop = asyncio.get_running_loop()
             self._recovery = loop.call_later(self._recovery_seconds, self._end_recovery)
-        return RECOVERING if self._recovery else RECOVERING + self._working_links
+        return Contact.RECOVERING if self._recovery else Contact.GOOD
 
     def _end_recovery(self) -> None:
         if self._recovery is not None:

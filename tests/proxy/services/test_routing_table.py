@@ -136,7 +136,8 @@ def test_a_node_without_endpoints_serves_only_its_own_clients_on_a_shared_machin
     table = build([made], [found], NODE._replace(name="c", own_machine=False))
     (route,) = (route for route in table.values() if route.chosen_by == "status")
     assert len(route.for_client(NODE.address).ready) == 2
-    assert list(map(str, route.only_for)) == [f"{NODE.address}/32"]
+    assert route.for_own_pods
+    assert len(route.for_client("10.0.0.9").ready) == 2, "where the kernel cannot keep it away"
 
 
 def test_an_external_ip_cannot_take_over_a_cluster_ip() -> None:

@@ -200,7 +200,7 @@ class PodSockets:
             return True
         # In a private network, Services may have a subnet of their own, which is local.
         address = destination.ipv4
-        if address is None or self._host_network or self.pod.is_loopback or address.is_loopback:
+        if address is None or self.pod.is_loopback or address.is_loopback:
             return False
         return not address.is_unspecified and not address.is_multicast and is_local(str(address))
 

@@ -9,9 +9,10 @@ import socket
 import pytest
 
 from podling.aiokit import addresses
+from podling.aiokit.links import Effect, Links
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.forking.shared_listeners import SharedListeners
-from podling.launcher.forking.steering import AWAY, LOST
+from podling.launcher.forking.steering import Contact
 from podling.node.network.pod_network import LoopbackNetwork
 from podling.programs.node.api_contact import ApiContact
 from podling.proxy.services.routing_table import Frontend
@@ -20,7 +21,7 @@ from tests.waiting import eventually, until
 
 pytestmark = pytest.mark.skipif(not addresses.can_steer(), reason="this kernel cannot steer")
 
-GOOD = 2
+AWAY, CUT_OFF, LOST, RECOVERING, GOOD = Contact
 OUTSIDE = "127.0.0.1"
 
 
@@ -102,7 +103,8 @@ async def test_pods_reach_their_own_node_and_others_the_nodes_with_the_best_cont
     for contacts, expected in {
         (GOOD, GOOD, GOOD): {1, 2, 3},
         (GOOD, LOST, GOOD): {1, 3},
-        (GOOD, LOST, GOOD + 1): {3},
+        (RECOVERING, LOST, GOOD): {3},
+        (LOST, CUT_OFF, LOST): {1, 3},
         (LOST, LOST, LOST): {1, 2, 3},
     }.items():
         for node, contact in enumerate(contacts, 1):
@@ -122,7 +124,7 @@ async def test_a_node_that_has_lost_its_lease_is_avoided_until_it_has_caught_up(
         await until(lambda: nodes.serving(OUTSIDE) == set(expected), f"the nodes {expected}")
 
     pods = LoopbackNetwork(node_address="127.1.254.2")
-    contact = ApiContact(nodes.sockets[2], pods, ["replica-1"], recovery_seconds=1)
+    contact = ApiContact(nodes.sockets[2], pods, ["replica-1", "replica-2"], recovery_seconds=1)
     await contact.start()
     contact.heartbeat(succeeded=True)
     pods.configure(["127.1.9.0/24"])
@@ -131,6 +133,13 @@ async def test_a_node_that_has_lost_its_lease_is_avoided_until_it_has_caught_up(
     contact.heartbeat(succeeded=False)
     await only(1, 3)
     contact.heartbeat(succeeded=True)
+    await only(1, 2, 3)
+    links = Links()
+    links.replace(lambda *_: Effect(0, 1))
+    contact.links_changed(links)
+    await only(1, 3)
+    links.replace(lambda *ends: Effect(0, 1) if "replica-1" in ends else None)
+    contact.links_changed(links)
     await only(1, 2, 3)
     await contact.stop()
     assert nodes.serving(OUTSIDE) == {1, 3}
@@ -147,15 +156,16 @@ async def test_a_pod_waits_for_its_node_and_is_served_by_no_other(nodes):
 
 
 @only_tcp
-async def test_clients_fail_at_once_if_only_a_node_without_contact_has_endpoints(nodes):
+async def test_no_other_client_connects_if_only_a_node_without_contact_has_endpoints(nodes):
     await nodes.report(2, LOST)
     waiting = nodes.call(pod_on(1))
     await nodes.release(1)
     await nodes.release(3)
-    for client in (waiting, nodes.call(pod_on(1)), nodes.call(OUTSIDE)):
-        with pytest.raises(ConnectionResetError):
-            client.recv(1)
+    with pytest.raises(ConnectionResetError):
+        waiting.recv(1)
+    others = [nodes.call(pod_on(1)), nodes.call(OUTSIDE)]
     assert nodes.serving(pod_on(2)) == {2}
+    assert select.select([], others, [], 0)[1] == []
 
     await nodes.release(2)
     with pytest.raises(ConnectionRefusedError):
