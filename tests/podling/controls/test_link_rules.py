@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from podling.aiokit.links import VIA_HERE
-from podling.cluster.state.faults import DELAY, NOBODY, Fault, FaultFile, LinkedPod
+from podling.cluster.state.faults import CUT, DELAY, NOBODY, Fault, FaultFile, LinkedPod
 from podling.controls.link_rules import LinkRules
 from podling.firewall.address_sets import parse
 
@@ -69,3 +69,10 @@ def test_a_proxy_adds_the_delay_that_the_kernel_does_not(
         relayed = rules(link, here, filtered=filtered).relayed
         expected = (seconds, 0) if seconds else None
         assert relayed(client, endpoint) == relayed(endpoint, client) == expected
+
+
+def test_a_proxy_knows_of_a_cut_so_that_it_does_not_blame_the_endpoint():
+    content = FaultFile(1, (Fault(CUT, "pod/a", "pod/b", loss=1),), NETWORKS, PODS, True)
+    relayed = LinkRules(content, "node-1").relayed
+    assert relayed(A, B) == (0, 1)
+    assert relayed(BESIDE, B) is None
