@@ -76,9 +76,15 @@ def test_there_is_no_way_around_the_allowed_callers(mesh):
     def through_ingress():
         return mesh_pods.status(door.replace("web.localhost", "127.0.0.1"), "web.localhost")
 
+    def allowed(caller):
+        sources = [mesh.get(f"pod/{caller}", ".status.podIP")] * 4
+        if mesh.cluster.launcher.load().has_private_network:  # The node port hides its client.
+            sources[2] = mesh.get("pod/web", ".status.podIP").rpartition(".")[0] + ".1"
+        return [f"200 {source}" for source in sources]
+
     mesh.annotate("allowed-callers=shop")
     mesh.expect("other", ways, ["403", "failed", "failed", "failed"])
-    mesh.expect("shop", ways, [f"200 {mesh.get('pod/shop', '.status.podIP')}"] * 4)
+    mesh.expect("shop", ways, allowed("shop"))
     assert mesh_pods.status(f"http://{node_port}") == 0
     eventually(lambda: through_ingress() == 503, 60, lambda: f"503, not {through_ingress()}")
     podling = Shell(mesh.cluster.launcher.layout.root)
@@ -88,7 +94,7 @@ def test_there_is_no_way_around_the_allowed_callers(mesh):
     eventually(lambda: through_ingress() == 200, 60, lambda: "the Ingress to be allowed")
     eventually(lambda: mesh_pods.status(f"http://{node_port}") == 200, 60, lambda: "the node port")
     mesh.annotate("allowed-callers-")
-    mesh.expect("other", ways, [f"200 {mesh.get('pod/other', '.status.podIP')}"] * 4)
+    mesh.expect("other", ways, allowed("other"))
 
 
 @pytest.mark.slow
