@@ -84,7 +84,7 @@ NAT = (
         (f"{NAT}; {JOIN}", "without NAT"),
         (
             f"mkdir -p other/data/replica-1 other/logs other/pki other/run; {JOIN} --dir other",
-            "the data of another cluster",
+            "use another --dir",
         ),
         pytest.param(JOIN.replace("77.1", "77.99"), "TCP port 6445 is open", marks=slow),
         pytest.param(

@@ -439,7 +439,7 @@ def redirect_output(layout: Layout, name: str) -> None:
 def _close_all_but(*kept: int) -> None:
     """In a child: close the inherited descriptors, except the standard streams and `kept`."""
     first = 3
-    highest = max(map(int, os.listdir("/proc/self/fd" if sys.platform == "linux" else "/dev/fd")))
+    highest = max(map(int, os.listdir("/proc/self/fd" if portable.HAS_PROC else "/dev/fd")))
     for descriptor in (*sorted(kept), highest + 1):
         os.closerange(first, descriptor)
         first = descriptor + 1
