@@ -198,7 +198,8 @@ def _event(event: pb.WatchEvent) -> WatchEvent:
 
 
 def _error_of(error: grpc.aio.AioRpcError) -> ApiError | TransportError:
-    status = dict(error.trailing_metadata() or ()).get(STATUS_METADATA)
+    # Older versions of grpcio return something that only looks like a mapping.
+    status = dict(iter(error.trailing_metadata() or ())).get(STATUS_METADATA)
     if status is None:
         return TransportError(f"{error.code().name}: {error.details()}")
     return ApiError.from_status(orjson.loads(status))

@@ -51,7 +51,7 @@ async def stream(tmp_path: Path) -> AsyncIterator[Stream]:
 
 
 async def test_who_answers_says_what_it_speaks(stream: Stream) -> None:
-    assert dict(await stream.call.initial_metadata())["podling-wire"] == "2"
+    assert (await stream.call.initial_metadata())["podling-wire"] == "2"
 
 
 async def test_a_message_of_an_unknown_kind_is_said_once_and_ends_nothing(

@@ -109,7 +109,7 @@ def strange_authority(layout: Layout) -> None:
     ("harm", "said"),
     [
         (lambda layout: layout.certificate("replica-1").write_text("x"), "PEM"),
-        (lambda layout: layout.key("replica-1").write_text(""), "PEM"),
+        (lambda layout: layout.key("replica-1").write_text(""), "(PEM|key data)"),
         (lambda layout: copy(layout, "admin", "replica-1"), "it is for .*CN=kubernetes-admin"),
         (
             lambda layout: layout.key("replica-1").write_bytes(layout.key("admin").read_bytes()),

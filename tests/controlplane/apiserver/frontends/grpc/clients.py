@@ -66,5 +66,5 @@ async def refused(call: Any) -> tuple[grpc.StatusCode, Any]:
     """The code of a call that must fail, and the Status in its trailing metadata."""
     with pytest.raises(grpc.aio.AioRpcError) as caught:
         await call
-    trailing = dict(caught.value.trailing_metadata() or ())
+    trailing = dict(iter(caught.value.trailing_metadata() or ()))
     return caught.value.code(), orjson.loads(trailing[STATUS_METADATA])
