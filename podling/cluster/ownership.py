@@ -30,6 +30,8 @@ FILES = (
 MARK = "run/launcher.busy"
 SUPPLIED_IMAGES = "run/images.supplied"
 """An empty file which says that `images.yaml` is older than the cluster, and outlives it."""
+KEPT_VOLUMES = "data/volumes/.kept.podling.io"
+"""An empty file which says that a purge has left these volumes, whatever their names."""
 HEAD_BYTES = 4096
 
 

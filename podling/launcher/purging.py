@@ -30,6 +30,9 @@ def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> 
     """Remove all that is the cluster's, and say what has to stay."""
     root = layout.root
     data = set(root.glob("data/*")) - {layout.volumes} if keep_volumes else {root / "data"}
+    if keep_volumes and any(layout.volumes.glob("*")):
+        with contextlib.suppress(OSError):  # The names of most volumes tell the same.
+            (root / ownership.KEPT_VOLUMES).touch()
     is_complete = True
     # The keys come last: a store that outlived them could never be opened again.
     for folder in (*data, root / "images", root / "logs", root / "pki"):
