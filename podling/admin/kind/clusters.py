@@ -9,6 +9,7 @@ from pathlib import Path
 from podling.admin.kind import advice, mounts, specs
 from podling.admin.kind.plan import Plan
 from podling.aiokit import ids, user_paths
+from podling.cluster import real_nodes
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.config import published_ports
 from podling.cluster.errors import LauncherError
@@ -64,6 +65,9 @@ def turn(name: str, say: Say) -> Iterator[Say]:
     Yields a `say` that gives advice in kind's terms, as the errors of the block then do.
     """
     root = layout_of(name).root
+    if not real_nodes.are_possible():  # No cluster can exist here, so leave no folder for a lock.
+        yield say
+        return
     _home().mkdir(mode=0o700, parents=True, exist_ok=True)
     lock = _home() / f".{name}.lock"  # It must outlast the cluster's directory.
     with locked(lock, Deadline(TURN_SECONDS, say), "another kind"):
