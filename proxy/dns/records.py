@@ -149,5 +149,5 @@ def _ports(holder: Object) -> tuple[Port, ...]:
     return tuple(
         Port(port.get("name") or "", (port.get("protocol") or "TCP").lower(), port["port"])
         for port in holder.get("ports") or ()
-        if port.get("port")
+        if 0 < (port.get("port") or 0) < 1 << 16
     )

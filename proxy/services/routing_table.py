@@ -252,7 +252,7 @@ def read_slice(endpoint_slice: Object, *, headless: bool = False) -> list[PortEn
             _with_hints(endpoints, port["port"]),
         )
         for port in endpoint_slice.get("ports") or ()
-        if port.get("port")
+        if 0 < (port.get("port") or 0) < 1 << 16
     ]
 
 
