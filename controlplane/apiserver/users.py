@@ -18,6 +18,7 @@ Subject = tuple[tuple[tuple[str, str], ...], ...]
 ANONYMOUS = "system:anonymous"
 AUTHENTICATED = "system:authenticated"
 UNAUTHENTICATED = "system:unauthenticated"
+CONTROLLER_MANAGER = "system:kube-controller-manager"
 MASTERS = "system:masters"
 NODES = "system:nodes"
 NODE_PREFIX = "system:node:"

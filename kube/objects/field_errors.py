@@ -37,6 +37,8 @@ class FieldError:
     """A cause type: one of this module's constants."""
     message: str
     """The message without the path: `Invalid value: "x": must be …`."""
+    is_recent: bool = False
+    """Whether earlier releases lacked the rule, so that stored templates may break it."""
 
     def __str__(self) -> str:
         return f"{self.field}: {self.message}"

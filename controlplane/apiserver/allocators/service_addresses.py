@@ -151,6 +151,9 @@ class ServiceAddresses:
         """Allocate the cluster IP that `new` requests, or a free one if it requests none."""
         spec = new["spec"]
         if spec.get("type") == "ExternalName" or spec.get("clusterIP") == HEADLESS:
+            # An earlier release may have stored families that this cluster does not have.
+            if _families_of_pods(new) not in (None, _families_of_pods(old or {})):
+                self._choose_family(new)
             return _Taken(self._claims, new, "", address_of(old))
         wanted, had = address_of(new), address_of(old)
         self._choose_family(new)
@@ -250,6 +253,14 @@ class ServiceAddresses:
         if within.first_drawn < within.end:
             for _ in range(DRAWS):
                 yield str(within.network[self._rng.randrange(within.first_drawn, within.end)])
+
+
+def _families_of_pods(service: Object) -> tuple[object, object] | None:
+    """Return the IP families and policy of a headless Service that selects pods."""
+    spec = service.get("spec") or {}
+    if spec.get("clusterIP") != HEADLESS or not spec.get("selector"):
+        return None
+    return spec.get("ipFamilies"), spec.get("ipFamilyPolicy")
 
 
 def _listed(ranges: list[ServiceRange]) -> str:

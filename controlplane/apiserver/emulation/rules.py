@@ -174,6 +174,8 @@ UPDATE_RULES: Mapping[str, Mapping[str, UpdateRule]] = {
 }
 """Further rules for updates, by resource or subresource."""
 TOLERATED: Mapping[str, Mapping[str, str]] = {
-    "StrictIPCIDRValidation": {"networkpolicies": "must not have bits set beyond the prefix length"}
+    "StrictIPCIDRValidation": dict.fromkeys(
+        ("networkpolicies", "services"), "must not have bits set beyond the prefix length"
+    )
 }
 """The end of an error message that does not apply yet, by resource."""

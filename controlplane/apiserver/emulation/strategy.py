@@ -6,6 +6,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+import orjson
+
 from podling.controlplane.apiserver.emulation import rules
 from podling.controlplane.apiserver.emulation.fields import Fields
 from podling.controlplane.apiserver.emulation.places import Places, type_name
@@ -16,6 +18,7 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_defaults import CONTAINER_LISTS, default_pod_level_resources
 from podling.kube.objects.qos import qos_class
+from podling.kube.patches import manager_entries
 from podling.kube.version_table import Feature
 
 _POD_SPEC = type_name("PodSpec")
@@ -64,13 +67,29 @@ class Writes:
         if "ContainerRestartRules" in self._known_but_off and not self._restarting(root, old):
             for container in self._restarting(root, new):
                 del container["restartPolicy"]
+        emptied = self._emptied_lifecycles(root, new, old)
         for each in self.fields.gated(root, new):
             if each.gate not in in_use:
                 del each.holder[each.name]
-        if "ContainerStopSignals" in self._known_but_off:
-            for container in self._containers(root, new):
-                if container.get("lifecycle") == {}:
-                    del container["lifecycle"]
+        for container in emptied:
+            if not container["lifecycle"]:
+                del container["lifecycle"]
+
+    def _emptied_lifecycles(self, root: str, new: Object, old: Object) -> list[Object]:
+        """Return the containers whose `lifecycle` goes if it is empty without its stop signal.
+
+        Earlier releases also dropped one that was sent empty, and left its manager. There it is
+        dropped again, so that the same manifest replaces no pod.
+        """
+        if "ContainerStopSignals" not in self._known_but_off:
+            return []
+        found = [each for each in self._containers(root, new) if "lifecycle" in each]
+        was_dropped = (
+            found
+            and b'"f:lifecycle":{}' in orjson.dumps(manager_entries.of(old))
+            and all(each.get("lifecycle") != {} for each in self._containers(root, old))
+        )
+        return [each for each in found if each["lifecycle"] or was_dropped]
 
     def pod_specs(self, root: str, obj: Object) -> list[Object]:
         return [part for name, part, _ in self._places.of(root, obj) if name == _POD_SPEC]

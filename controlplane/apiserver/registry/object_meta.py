@@ -6,7 +6,7 @@ Source: the Kubernetes documents "Objects: names and IDs" and the API convention
 
 from typing import Any
 
-from podling.kube.kinds import Kind
+from podling.kube.kinds import LIMIT_RANGE, Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -54,7 +54,7 @@ def check_identity(kind: Kind, obj: Object, namespace: str, name: str = "") -> N
     else:
         metadata["namespace"] = namespace
     if name:
-        _check_name(metadata, name)
+        check_name(metadata.get("name") or "", name)
 
 
 def init_metadata(obj: Object, *, uid: str, now: float, dry_run: bool = False) -> None:
@@ -122,6 +122,20 @@ def check_uid(kind: Kind, new: Object, old: Object) -> None:
         )
 
 
+def check_deletion(kind: Kind, new: Object, old: Object, subresource: str) -> None:
+    """Raise errors.Invalid if an update sets what only a deletion may set."""
+    if subresource:
+        return
+    given, stored = new["metadata"], old["metadata"]
+    fields = ["deletionGracePeriodSeconds"]
+    if "deletionTimestamp" not in stored:  # Another time than the stored one is ignored.
+        fields.append("deletionTimestamp")
+    for field in fields:
+        if field in given and given[field] not in (None, stored.get(field)):
+            wrong = FieldError.invalid(f"metadata.{field}", given[field], "field is immutable")
+            raise errors.Invalid(kind=kind, name=meta.name(old), errors=[wrong])
+
+
 def check_mutated(kind: Kind, new: Object, old: Object) -> None:
     """Check that admission has left an updated object the same one, and restore the server's
     metadata. Raises errors.BadRequest or errors.Invalid.
@@ -184,7 +198,12 @@ def finalizer_errors(new: Object, old: Object) -> list[FieldError]:
 
 
 def require_name(kind: Kind, obj: Object) -> None:
-    """Raises errors.Invalid if an object to be created has neither name nor generateName."""
+    """Raises errors.Invalid if an object to be created has neither name nor generateName.
+
+    Only a LimitRange needs neither: as upstream, it gets a UUID for a name.
+    """
+    if kind == LIMIT_RANGE and not meta.name(obj):
+        obj["metadata"]["name"] = meta.uid(obj)
     if not meta.name(obj) and not obj["metadata"].get("generateName"):
         raise errors.Invalid(
             kind=kind,
@@ -193,8 +212,13 @@ def require_name(kind: Kind, obj: Object) -> None:
         )
 
 
-def _check_name(metadata: dict[str, Any], name: str) -> None:
-    given = metadata.get("name") or ""
+def check_name(given: str, name: str) -> None:
+    """Raise errors.BadRequest unless the name in the body is the `name` in the URL."""
+    if not given:
+        raise errors.BadRequest(
+            f"the name of the object ({name} based on URL) was undeterminable: "
+            "name must be provided"
+        )
     if given != name:
         raise errors.BadRequest(
             f"the name of the object ({given}) does not match the name on the URL ({name})"

@@ -5,9 +5,12 @@ The pipeline works on built-in objects in their storage version, which the clien
 
 import copy
 
+import orjson
+
 from podling.controlplane.apiserver.registry.object_meta import finalizer_errors
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.strategies.strategy import Strategy
+from podling.kube import schema, zero_values
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.patches import managed_fields, manager_entries
@@ -36,10 +39,25 @@ def update_errors(
     release can still be labeled, finalized, given a status, and corrected.
     """
     errors = _update_errors(strategy, new, old, version, subresource)
-    if not errors or not strategy.tolerates_stored_errors or subresource in strategy.parts:
+    if not errors or not strategy.tolerates_stored_errors:
+        return errors
+    if (rewritten := _rewritten(old)) != old:
+        remaining = set(_update_errors(strategy, new, rewritten, version, subresource))
+        errors = [error for error in errors if error in remaining]
+    if subresource in strategy.parts:
         return errors
     known = _update_errors(strategy, old, old, version, subresource)
     return [error for error in errors if error not in known]
+
+
+def _rewritten(stored: Object) -> Object:
+    """Return a stored object without the empty values that Go omits, which release 0.1 kept."""
+    name = schema.type_named(stored["apiVersion"], stored["kind"])
+    result: Object = orjson.loads(orjson.dumps(stored))
+    if name is None or schema.check(name, result).type_errors:
+        return stored
+    zero_values.fill(name, result)
+    return result
 
 
 def _update_errors(

@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.storage.interface import (
     KeyValue,
 )
 from podling.controlplane.apiserver.strategies.strategy import Strategy
+from podling.controlplane.apiserver.users import CONTROLLER_MANAGER
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
@@ -71,6 +72,9 @@ def finish_update(
 
 def _reject_or_warn(kind: Kind, name: str, found: list[FieldError], call: Call) -> None:
     """Raise errors.Invalid for the errors in `found`; tolerated ones only become warnings."""
+    if found and call.user.name == CONTROLLER_MANAGER:
+        # What controllers copy from a stored object must stay in force after an upgrade.
+        found = [error for error in found if not error.is_recent]
     if found:
         _raise_invalid(kind, name, [error for error in found if error.reason != TOLERATED])
         call.warn([error.message for error in found])

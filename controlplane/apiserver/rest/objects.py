@@ -50,7 +50,7 @@ from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.field_errors import FieldError
-from podling.kube.objects.filling import fill, section
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 from podling.kube.patches import applied_check, managed_fields
 from podling.kube.patches.field_sets import EMPTY
@@ -247,6 +247,7 @@ class RestObjects:
         call.replaces = None
         first = await self._heavy.run(call.weight, change, None)
         object_meta.check_no_uid(request.kind, first)
+        object_meta.check_name(meta.name(first), request.name)
         first["metadata"].pop("resourceVersion", None)  # there is no state to compare it with
         try:
             created = await self._registry.create(*where, first, call)
@@ -323,13 +324,8 @@ class RestObjects:
             )
         )  # fmt: skip
         configuration |= named
-        metadata = section(configuration, "metadata")
-        fill(metadata, "name", request.name)
-        if metadata["name"] != request.name:
-            raise errors.BadRequest(
-                f"the name of the object ({metadata['name']}) does not match the name on the URL "
-                f"({request.name})"
-            )
+        if name := section(configuration, "metadata").get("name"):
+            object_meta.check_name(name, request.name)
         return configuration
 
     async def patch_change(self, request: ObjectRequest, call: Call) -> Change:

@@ -11,7 +11,7 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
-#: Dotted path -> the value that an absent field gets, or an empty text.
+#: Dotted path -> the value that an absent field gets.
 Defaults = MappingProxyType[str, Any]
 
 
@@ -41,11 +41,11 @@ class DeclaredStrategy(BaseStrategy):
 
 
 def fill_fields(obj: Object, values: Mapping[str, Any]) -> None:
-    """Set each dotted path in `values` whose field is absent or an empty string."""
+    """Set each dotted path in `values` whose field is absent."""
     for path, value in values.items():
         *parents, field = path.split(".")
         holder = obj
         for parent in parents:
             holder = section(holder, parent)
-        if holder.get(field) in (None, ""):
+        if holder.get(field) is None:
             holder[field] = copy.deepcopy(value)

@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     between,
+    required_value,
     text,
     unique,
     value,
@@ -66,10 +67,14 @@ def _validate_subject(subject: Object, path: str) -> list[FieldError]:
 
 
 _ACCOUNT = (
-    required("name"),
-    value("name", text(lambda name: [] if name == "*" else names.dns_subdomain_errors(name))),
-    required("namespace", "must specify namespace for service account"),
-    value("namespace", text(names.dns_label_errors)),
+    required_value(
+        "name", text(lambda name: [] if name == "*" else names.dns_subdomain_errors(name))
+    ),
+    required_value(
+        "namespace",
+        text(names.dns_label_errors),
+        detail="must specify namespace for service account",
+    ),
 )
 
 
@@ -186,8 +191,11 @@ class FlowSchemaStrategy(DeclaredStrategy):
             "spec",
             value("matchingPrecedence", _precedence),
             under("distinguisherMethod", one_of("type", "ByNamespace", "ByUser")),
-            required("priorityLevelConfiguration.name", "must reference a priority level"),
-            value("priorityLevelConfiguration.name", text(names.dns_subdomain_errors)),
+            required_value(
+                "priorityLevelConfiguration.name",
+                text(names.dns_subdomain_errors),
+                detail="must reference a priority level",
+            ),
             each("rules", *_RULE),
         ),
     )

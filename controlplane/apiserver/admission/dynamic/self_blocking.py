@@ -4,12 +4,11 @@ from collections.abc import Iterator, Mapping
 
 from podling.controlplane.apiserver.admission.attributes import Admission
 from podling.controlplane.apiserver.admission.dynamic.matching import Criteria
+from podling.controlplane.apiserver.users import CONTROLLER_MANAGER
 from podling.kube.kinds import ENDPOINT_SLICE, LEASE, POD
 from podling.kube.objects import meta
 from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
 from podling.kube.objects.meta import Object
-
-CONTROLLER_MANAGER = "system:kube-controller-manager"
 
 
 def selects(service: Object, labels: Mapping[str, str]) -> bool:

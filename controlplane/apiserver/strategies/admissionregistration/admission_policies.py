@@ -32,6 +32,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     Check,
     choice,
+    required_value,
     text,
     unique,
     value,
@@ -79,10 +80,8 @@ def _identifier_errors(name: str) -> list[str]:
 
 _PARAM_KIND = under(
     "paramKind",
-    required("apiVersion"),
-    value("apiVersion", text(_version_errors)),
-    required("kind"),
-    value("kind", text(_kind_errors)),
+    required_value("apiVersion", text(_version_errors)),
+    required_value("kind", text(_kind_errors)),
 )
 _CONSTRAINTS = (
     required("matchConstraints"),
@@ -128,8 +127,7 @@ def _validate_expressions(spec: Object, path: str) -> list[FieldError]:
         match_conditions(has_params=has_params),
         each(
             "variables",
-            required("name", "name is not specified"),
-            value("name", text(_identifier_errors)),
+            required_value("name", text(_identifier_errors), detail="name is not specified"),
             defined,
         ),
         each(
@@ -246,8 +244,7 @@ def _validate_param_ref(reference: Object, path: str) -> list[FieldError]:
 
 
 _BINDING = (
-    required("policyName"),
-    value("policyName", text(names.dns_subdomain_errors)),
+    required_value("policyName", text(names.dns_subdomain_errors)),
     under(
         "paramRef",
         value("name", text(names.path_segment_errors)),

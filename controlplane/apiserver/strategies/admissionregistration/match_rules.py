@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     Check,
     at_most,
     choice,
+    required_value,
     text,
     unique,
     value,
@@ -99,6 +100,9 @@ MATCH_RESOURCES = (
 )
 
 
+_NAME = required_value("name", text(names.qualified_name_errors))
+
+
 def default_matching(part: Object) -> None:
     """Default the matching fields of a webhook or policy: all objects, in any version."""
     fill(part, "matchPolicy", "Equivalent")
@@ -118,14 +122,10 @@ def match_conditions(*, has_params: bool = False) -> Rule:
 
     rules = (
         value("matchConditions", at_most(MAX_CONDITIONS)),
-        each("matchConditions", *written("expression", condition), *named()),
+        each("matchConditions", *written("expression", condition), _NAME),
         unique("matchConditions", "name"),
     )
     return lambda obj, path: check(rules, obj, path)
-
-
-def named() -> tuple[Rule, Rule]:
-    return required("name"), value("name", text(names.qualified_name_errors))
 
 
 def written(field: str, check_expression: Check, detail: str = "") -> tuple[Rule, Rule]:

@@ -20,6 +20,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     between,
     choice,
+    required_value,
     text,
     unique,
     value,
@@ -85,7 +86,7 @@ def webhook_url(url: str, path: str) -> list[FieldError]:
 
 
 def _service_path(url: str, path: str) -> list[FieldError]:
-    if url == "/":
+    if url in ("", "/"):
         return []
     details = [] if url.startswith("/") else ["must start with a '/'"]
     for index, step in enumerate(url[1:].removesuffix("/").split("/")):
@@ -141,13 +142,15 @@ class _WebhookStrategy(DeclaredStrategy):
     rules = (
         each(
             "webhooks",
-            required("name"),
-            value("name", _hook_name),
+            required_value("name", _hook_name),
             each("rules", *RULE),
             maybe_one_of("failurePolicy", "Fail", "Ignore"),
             maybe_one_of("matchPolicy", "Equivalent", "Exact"),
-            required("sideEffects", f"must specify one of {', '.join(SIDE_EFFECTS)}"),
-            value("sideEffects", choice(*SIDE_EFFECTS)),
+            required_value(
+                "sideEffects",
+                choice(*SIDE_EFFECTS),
+                detail=f"must specify one of {', '.join(SIDE_EFFECTS)}",
+            ),
             value(
                 "timeoutSeconds",
                 between(1, 30, "the timeout value must be between 1 and 30 seconds"),

@@ -12,7 +12,11 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     under,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    text,
+    unless_empty,
+    value,
+)
 from podling.kube.objects import conditions, meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill
@@ -70,7 +74,7 @@ class APIServiceStrategy(DeclaredStrategy):
         under(
             "spec",
             _validate_group,
-            value("group", text(names.dns_subdomain_errors)),
+            unless_empty("group", text(names.dns_subdomain_errors)),
             lambda spec, path: text(names.rfc1035_label_errors)(
                 spec.get("version") or "", f"{path}.version"
             ),

@@ -3,8 +3,12 @@
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.validation.condition_rules import conditions
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
-from podling.controlplane.apiserver.strategies.validation.rules import required, value_at
-from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
+from podling.controlplane.apiserver.strategies.validation.rules import value_at
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    required_value,
+    text,
+    unless_empty,
+)
 from podling.kube.objects import conditions as status_conditions
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
@@ -19,9 +23,12 @@ class StorageVersionMigrationStrategy(DeclaredStrategy):
     status_metadata = ()
     immutable = ("spec",)
     rules = (
-        required("spec.resource.resource", "resource is required to be set"),
-        value("spec.resource.resource", text(names.rfc1035_label_errors)),
-        value("spec.resource.group", text(names.dns_subdomain_errors)),
+        required_value(
+            "spec.resource.resource",
+            text(names.rfc1035_label_errors),
+            detail="resource is required to be set",
+        ),
+        unless_empty("spec.resource.group", text(names.dns_subdomain_errors)),
     )
     status_rules = (conditions("conditions"),)
 

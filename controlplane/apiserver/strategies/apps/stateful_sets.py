@@ -14,12 +14,13 @@ from podling.controlplane.apiserver.strategies.storage.persistent_volume_claims 
 from podling.controlplane.apiserver.strategies.validation import rules
 from podling.controlplane.apiserver.strategies.validation.rules import (
     each,
-    matches,
     maybe_one_of,
     not_above,
     not_negative,
     value_at,
 )
+from podling.controlplane.apiserver.strategies.validation.value_rules import unless_empty
+from podling.controlplane.apiserver.strategies.validation.values_validation import dns_label
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -49,11 +50,8 @@ class StatefulSetStrategy(WorkloadStrategy):
     rules = (
         maybe_one_of("spec.persistentVolumeClaimRetentionPolicy.whenDeleted", "Retain", "Delete"),
         maybe_one_of("spec.persistentVolumeClaimRetentionPolicy.whenScaled", "Retain", "Delete"),
-        not_negative(
-            "spec.replicas", "spec.minReadySeconds", "spec.ordinals.start",
-            "spec.revisionHistoryLimit",
-        ),
-        matches("spec.serviceName", names.dns_label_errors),
+        not_negative("spec.replicas", "spec.minReadySeconds", "spec.ordinals.start"),
+        unless_empty("spec.serviceName", dns_label),
         each("spec.volumeClaimTemplates", *PersistentVolumeClaimStrategy.rules),
     )  # fmt: skip
     status_rules = (

@@ -10,6 +10,8 @@ from podling.controlplane.apiserver.strategies.validation.resource_validation im
     parsed,
 )
 from podling.controlplane.apiserver.strategies.validation.rules import matches, required
+from podling.controlplane.apiserver.strategies.validation.value_rules import required_value
+from podling.controlplane.apiserver.strategies.validation.values_validation import dns_label
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -22,6 +24,7 @@ SOURCES = {
     "Resource": "resource",
 }
 """Type of a metric -> the field that describes it."""
+_CONTAINER = required_value("container", dns_label, detail="must specify a container")
 _TARGETS = ("Utilization", "Value", "AverageValue")
 _MISSING = {
     "object": ("averageValue", "must set either a target value or averageValue"),
@@ -104,8 +107,7 @@ def _validate_source(field: str, source: Object, path: str) -> list[FieldError]:
     if field == "containerResource":
         if name := source.get("name"):
             errors += container_resource(name, f"{path}.name")
-        errors += required("container", "must specify a container")(source, path)
-        errors += matches("container", names.dns_label_errors)(source, path)
+        errors += _CONTAINER(source, path)
     return errors + _validate_target(field, source.get("target") or {}, f"{path}.target")
 
 

@@ -12,6 +12,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     matches,
     maybe_one_of,
     not_negative,
+    recent,
     value_at,
 )
 from podling.kube.objects import job_indexes, names
@@ -159,7 +160,7 @@ def _validate_failure_policy(spec: Object, path: str) -> list[FieldError]:
 def _validate_patterns(patterns: Any, path: str) -> list[FieldError]:
     errors = _validate_max_items(patterns, _MAX_PATTERNS, path)
     for index, pattern in enumerate(patterns):
-        errors += matches("type", names.qualified_name_errors)(pattern, f"{path}[{index}]")
+        errors += recent(matches("type", names.qualified_name_errors)(pattern, f"{path}[{index}]"))
         errors += _required_choice(pattern, "status", STATUSES, f"{path}[{index}]")
     return errors
 

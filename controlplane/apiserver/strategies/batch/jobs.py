@@ -204,12 +204,13 @@ def _is_template_mutable(job: Object) -> bool:
 def _with_new_directives(template: Object, new: Object) -> Object:
     """Return a copy of the old pod template with the mutable fields taken from the new one."""
     result, pod = copy.deepcopy(template), new.get("spec") or {}
-    result["metadata"] = new.get("metadata")
+    for field in ("labels", "annotations"):
+        section(result, "metadata")[field] = meta.metadata(new).get(field)
     spec = section(result, "spec")
     spec.update({field: pod.get(field) for field in _SCHEDULING})
     affinity = {**(spec.get("affinity") or {})}
     affinity["nodeAffinity"] = (pod.get("affinity") or {}).get("nodeAffinity")
-    spec["affinity"] = affinity
+    spec["affinity"] = affinity if "affinity" in pod or len(affinity) > 1 else None
     for field in ("containers", "initContainers"):
         both = zip(spec.get(field) or (), pod.get(field) or (), strict=False)
         for container, changed in both:

@@ -30,6 +30,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     between,
     choice,
+    required_value,
     unique,
     value,
     values,
@@ -175,13 +176,11 @@ class CertificateSigningRequestStrategy(DeclaredStrategy):
     rules = (
         under(
             "spec",
-            required("request"),
-            value("request", _validate_request),
+            required_value("request", _validate_request),
             required("usages"),
             values("usages", choice(*USAGES)),
             unique("usages"),
-            required("signerName"),
-            value("signerName", signer_name),
+            required_value("signerName", signer_name),
             value(
                 "expirationSeconds",
                 between(

@@ -19,12 +19,16 @@ from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy,
 from podling.controlplane.apiserver.strategies.validation.condition_rules import conditions
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
-    required,
     same,
     under,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import longest, text, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    longest,
+    required_value,
+    text,
+    value,
+)
 from podling.kube.objects import names, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.field_errors import OMIT_VALUE
@@ -222,8 +226,7 @@ class PodCertificateRequestStrategy(DeclaredStrategy):
     rules = (
         under(
             "spec",
-            required("signerName"),
-            value("signerName", signer_name),
+            required_value("signerName", signer_name),
             *_identity("podName", "podUID"),
             *_identity("serviceAccountName", "serviceAccountUID"),
             *_identity("nodeName", "nodeUID"),

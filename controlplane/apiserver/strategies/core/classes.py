@@ -3,12 +3,14 @@
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy, Defaults
-from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_tolerations
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import validate_labels
 from podling.controlplane.apiserver.strategies.validation.resource_validation import (
     validate_resources,
 )
 from podling.controlplane.apiserver.strategies.validation.rules import maybe_one_of
+from podling.controlplane.apiserver.strategies.validation.toleration_validation import (
+    validate_tolerations,
+)
 from podling.controlplane.apiserver.strategies.validation.value_rules import unique
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError

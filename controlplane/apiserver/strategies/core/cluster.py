@@ -1,18 +1,20 @@
 """Defaults and validation of Namespaces, Nodes and Leases."""
 
 import re
+from typing import ClassVar
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy, new_errors, restore
-from podling.controlplane.apiserver.strategies.pod.pod_validation import TAINT_EFFECTS
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
     finalizer_domain_errors,
+    validate_annotated_list,
 )
 from podling.controlplane.apiserver.strategies.validation.resource_validation import (
-    validate_quantity,
+    validate_amount,
 )
 from podling.controlplane.apiserver.strategies.validation.rules import check, value_at
+from podling.controlplane.apiserver.strategies.validation.toleration_validation import TAINT_EFFECTS
 from podling.controlplane.apiserver.strategies.validation.value_rules import unique
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
@@ -23,6 +25,7 @@ NAME_LABEL = "kubernetes.io/metadata.name"
 KUBERNETES_FINALIZER = "kubernetes"
 ACTIVE, TERMINATING = "Active", "Terminating"
 
+_TAINTS_ANNOTATION = "scheduler.alpha.kubernetes.io/taints"
 _FEATURE = re.compile("[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
 _FEATURE_TEXT = (
     "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., "
@@ -32,6 +35,7 @@ _FEATURE_TEXT = (
 
 class NamespaceStrategy(BaseStrategy):
     has_status = True
+    new_status: ClassVar[Object] = {"phase": ACTIVE}
 
     def name_errors(self, name: str) -> list[str]:
         return names.dns_label_errors(name)
@@ -100,14 +104,8 @@ class NodeStrategy(BaseStrategy):
     def validate(self, obj: Object) -> list[FieldError]:
         spec = obj.get("spec") or {}
         errors = super().validate(obj) + _validate_node_status(obj)
-        for index, taint in enumerate(spec.get("taints") or ()):
-            errors += _validate_taint(taint, f"spec.taints[{index}]")
-        seen: set[tuple[str, str]] = set()
-        for index, taint in enumerate(spec.get("taints") or ()):
-            key = taint.get("key", ""), taint.get("effect", "")
-            if key in seen:
-                errors.append(FieldError.duplicate(f"spec.taints[{index}]", taint))
-            seen.add(key)
+        errors += _validate_taints(spec, "spec")
+        errors += validate_annotated_list(obj, _TAINTS_ANNOTATION, "NodeSpec", _validate_taints)
         networks = spec.get("podCIDRs") or ()
         if len(networks) > len({":" in network for network in networks}):
             text = "may specify no more than one CIDR for each IP family"
@@ -137,7 +135,9 @@ def _validate_node_status(node: Object) -> list[FieldError]:
     errors = check((unique("addresses"), unique("declaredFeatures")), status, "status")
     for field in ("capacity", "allocatable"):
         for name, amount in (status.get(field) or {}).items():
-            errors += validate_quantity(amount, f"status.{field}.{name}")
+            errors += validate_amount(name, amount, f"status.{field}.{name}")
+    if (swap := value_at(status, "nodeInfo.swap.capacity")) is not None and swap <= 0:
+        errors.append(FieldError.invalid("status.nodeInfo.swap.capacity", swap, "must be positive"))
     features = status.get("declaredFeatures") or []
     for index, name in enumerate(features):
         path = f"status.declaredFeatures[{index}]"
@@ -146,6 +146,18 @@ def _validate_node_status(node: Object) -> list[FieldError]:
             errors.append(FieldError.invalid(path, name, text))
         if index and name < features[index - 1]:
             errors.append(FieldError.invalid(path, name, "list must be sorted alphabetically"))
+    return errors
+
+
+def _validate_taints(spec: Object, path: str) -> list[FieldError]:
+    errors: list[FieldError] = []
+    seen: set[tuple[str, str]] = set()
+    for index, taint in enumerate(spec.get("taints") or ()):
+        errors += _validate_taint(taint, f"{path}.taints[{index}]")
+        key = taint.get("key", ""), taint.get("effect", "")
+        if key in seen:
+            errors.append(FieldError.duplicate(f"{path}.taints[{index}]", taint))
+        seen.add(key)
     return errors
 
 

@@ -2,6 +2,9 @@
 
 import base64
 import binascii
+from contextlib import suppress
+
+import orjson
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
@@ -66,8 +69,10 @@ class SecretStrategy(BaseStrategy):
         if size > MAX_BYTES:
             errors.append(FieldError.too_long("data", MAX_BYTES))
         for key in _REQUIRED_KEYS.get(obj.get("type", ""), ()):
-            if key not in data:
+            if key not in data or (key == "ssh-privatekey" and not data[key]):
                 errors.append(FieldError.required(f"data[{key}]"))
+            elif key in (".dockercfg", ".dockerconfigjson"):
+                errors += _validate_json(data[key], f"data[{key}]")
         return errors + _validate_secret_type(obj)
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
@@ -98,6 +103,15 @@ def _validate_base64(value: str, path: str) -> list[FieldError]:
     except (binascii.Error, ValueError) as error:
         return [FieldError.invalid(path, "", f"must be base64: {error}")]
     return []
+
+
+def _validate_json(value: str, path: str) -> list[FieldError]:
+    """Check that base64 data holds a JSON object, without quoting any of it."""
+    with suppress(ValueError):
+        if isinstance(orjson.loads(base64.b64decode(value).decode(errors="replace")), dict | None):
+            return []
+    detail = "must be a JSON object" if value else "unexpected end of JSON input"
+    return [FieldError.invalid(path, "<secret contents redacted>", detail)]
 
 
 def _decoded_size(value: str) -> int:

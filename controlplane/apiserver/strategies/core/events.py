@@ -11,7 +11,11 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     required,
     same,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    required_value,
+    text,
+    value,
+)
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -29,6 +33,9 @@ FIXED = (
 
 class EventStrategy(BaseStrategy):
     allow_create_on_update = True
+
+    def name_errors(self, name: str) -> list[str]:
+        return names.path_segment_errors(name)
 
     def validate(self, obj: Object) -> list[FieldError]:
         about = (obj.get("involvedObject") or {}).get("namespace") or ""
@@ -50,9 +57,9 @@ def _is_allowed_namespace(about: str, namespace: str, *, is_newer: bool) -> bool
     return namespace == "default" or (is_newer and namespace == "kube-system")
 
 
+_NEWER = value("metadata.name", text(names.dns_subdomain_errors)), required("eventTime")
 _REPORTER = (
-    required("reportingComponent"),
-    value("reportingComponent", text(names.qualified_name_errors)),
+    required_value("reportingComponent", text(names.qualified_name_errors)),
     *map(required, ("reportingInstance", "action", "reason")),
 )
 
@@ -70,7 +77,7 @@ def validate_new_event(new: Object, old: Object | None) -> list[FieldError]:
     if old is not None:
         errors = [] if same(new.get("series"), old.get("series")) else _validate_series(new)
         return errors + immutable(new, old, FIXED)
-    errors = _validate_series(new) + check((required("eventTime"),), new, "")
+    errors = _validate_series(new) + check(_NEWER, new, "")
     if new.get("type") not in TYPES:
         detail = f"has invalid value: {new.get('type') or ''}"
         errors.append(FieldError.invalid("type", "", detail))

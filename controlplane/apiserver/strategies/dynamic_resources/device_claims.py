@@ -35,7 +35,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     at_most,
     longest,
-    pointer,
+    required_value,
     text,
     unique,
     value,
@@ -72,8 +72,7 @@ def _validate_count(request: Object, path: str) -> list[FieldError]:
 
 
 _DEVICES = (
-    required("deviceClassName"),
-    value("deviceClassName", text(names.dns_subdomain_errors)),
+    required_value("deviceClassName", text(names.dns_subdomain_errors)),
     *SELECTORS,
     _validate_count,
     each("tolerations", toleration),
@@ -160,10 +159,8 @@ def default_claim(spec: Object) -> None:
 
 
 _RESULT = (
-    required("driver"),
-    value("driver", driver_name),
-    required("pool"),
-    value("pool", pool_name),
+    required_value("driver", driver_name),
+    required_value("pool", pool_name),
     lambda result, path: label(result.get("device") or "", f"{path}.device"),
 )
 _DEVICE_ID = ("driver", "pool", "device", "shareID")
@@ -199,7 +196,7 @@ def _validate_status_references(claim: Object) -> list[FieldError]:
         return [FieldError.invalid(path, shown, "must be an allocated device in the claim")]
 
     rules = (
-        each("allocation.devices.results", required("request"), value("request", request)),
+        each("allocation.devices.results", required_value("request", request)),
         each("allocation.devices.config", values("requests", request)),
         each("devices", is_allocated),
     )
@@ -291,6 +288,6 @@ class DeviceClassStrategy(DeclaredStrategy):
             *SELECTORS,
             value("config", at_most(MAX_CONFIGS)),
             each("config", *CONFIGURATION),
-            pointer("extendedResourceName", _extended_resource),
+            value("extendedResourceName", _extended_resource),
         ),
     )

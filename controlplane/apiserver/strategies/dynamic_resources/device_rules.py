@@ -18,7 +18,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     at_most,
-    pointer,
+    required_value,
     text,
     unique,
     value,
@@ -98,6 +98,8 @@ def device_expression(written: str, path: str) -> list[FieldError]:
 
 
 def _parameters(found: object, path: str) -> list[FieldError]:
+    if found is None:
+        return [FieldError.required(path)]
     if not isinstance(found, dict):
         return [FieldError.invalid(path, "<value omitted>", "must be a valid JSON object")]
     is_long = len(orjson.dumps(found)) > MAX_PARAMETER_BYTES
@@ -108,17 +110,15 @@ CONFIGURATION = (
     required("opaque"),
     under(
         "opaque",
-        required("driver"),
-        value("driver", driver_name),
-        required("parameters"),
-        value("parameters", _parameters),
+        required_value("driver", driver_name),
+        lambda opaque, path: _parameters(opaque.get("parameters"), f"{path}.parameters"),
     ),
 )
 """The validation rules for a DeviceConfiguration."""
 
 SELECTORS = (
     value("selectors", at_most(MAX_SELECTORS)),
-    each("selectors", required("cel"), pointer("cel.expression", device_expression)),
+    each("selectors", required("cel"), value("cel.expression", device_expression)),
 )
 
 TAINT = (

@@ -23,16 +23,16 @@ from podling.controlplane.apiserver.strategies.validation.condition_rules import
 from podling.controlplane.apiserver.strategies.validation.rules import (
     check,
     each,
-    required,
     under,
     value_at,
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     at_most,
     longest,
-    pointer,
+    required_value,
     text,
     unique,
+    unless_empty,
     value,
 )
 from podling.kube.objects import names, timestamps
@@ -99,20 +99,19 @@ def _counter_names(counters: Object, path: str) -> list[FieldError]:
     return [error for name in counters for error in label(name, f"{path}[{name}]")]
 
 
-_COUNTERS = (required("counters"), value("counters", at_most(32), _counter_names))
+_COUNTERS = required_value("counters", at_most(32), _counter_names)
 _DEVICE = (
     value("taints", at_most(MAX_TAINTS)),
     each("taints", *TAINT),
     each(
         "consumesCounters",
-        required("counterSet"),
-        value("counterSet", label),
-        *_COUNTERS,
+        required_value("counterSet", label),
+        _COUNTERS,
     ),
     unique("consumesCounters", "counterSet", at_key=False),
     value("consumesCounters", at_most(2)),
     *BINDING_CONDITIONS,
-    pointer("nodeName", text(names.dns_subdomain_errors)),
+    value("nodeName", text(names.dns_subdomain_errors)),
     value("nodeSelector", validate_node_selector),
 )
 
@@ -166,7 +165,7 @@ def _validate_counts(spec: Object, path: str) -> list[FieldError]:
 
 
 def _validate_pool(pool: Object, path: str) -> list[FieldError]:
-    errors = check((required("name"), value("name", pool_name)), pool, path)
+    errors = required_value("name", pool_name)(pool, path)
     for field, least, detail in (
         ("resourceSliceCount", 1, "must be greater than zero"),
         ("generation", 0, "must be greater than or equal to zero"),
@@ -183,10 +182,9 @@ class ResourceSliceStrategy(DeclaredStrategy):
     rules = (
         under(
             "spec",
-            required("driver"),
-            value("driver", driver_name),
+            required_value("driver", driver_name),
             under("pool", _validate_pool),
-            value("nodeName", text(names.dns_subdomain_errors)),
+            unless_empty("nodeName", text(names.dns_subdomain_errors)),
             value("nodeSelector", validate_node_selector),
             _validate_nodes,
             _validate_device_nodes,
@@ -194,7 +192,7 @@ class ResourceSliceStrategy(DeclaredStrategy):
             each("devices", _validate_device),
             unique("devices", "name", at_key=False),
             value("sharedCounters", at_most(MAX_COUNTER_SETS)),
-            each("sharedCounters", required("name"), value("name", label), *_COUNTERS),
+            each("sharedCounters", required_value("name", label), _COUNTERS),
             unique("sharedCounters", "name", at_key=False),
         ),
     )

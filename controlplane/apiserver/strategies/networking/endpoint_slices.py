@@ -1,18 +1,18 @@
 """EndpointSlice (API group discovery.k8s.io/v1)."""
 
-from ipaddress import ip_address
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
+from podling.controlplane.apiserver.strategies.networking.service_validation import app_protocol
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
-from podling.controlplane.apiserver.strategies.validation.rules import check, each, matches
+from podling.controlplane.apiserver.strategies.validation.rules import check, each, matches, recent
 from podling.controlplane.apiserver.strategies.validation.value_rules import at_most, unique, value
 from podling.controlplane.apiserver.strategies.validation.values_validation import PROTOCOLS
 from podling.kube.kinds import Kind
-from podling.kube.objects import names
+from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
-from podling.kube.objects.filling import fill, fill_zero, items
+from podling.kube.objects.filling import fill, items
 from podling.kube.objects.meta import Object
 
 ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
@@ -48,10 +48,10 @@ class EndpointSliceStrategy(BaseStrategy):
             fill(endpoint, "conditions", {})
         for port in items(obj, "ports"):
             fill(port, "name", "")
-            fill_zero(port, "protocol", "TCP")
+            fill(port, "protocol", "TCP")
 
     def generation_of(self, obj: Object) -> Any:
-        return {field: value for field, value in obj.items() if field != "metadata"}
+        return obj | {"metadata": meta.labels(obj)}
 
     def validate(self, obj: Object) -> list[FieldError]:
         errors = super().validate(obj)
@@ -82,11 +82,11 @@ class EndpointSliceStrategy(BaseStrategy):
         errors: list[FieldError] = []
         for index, address in enumerate(addresses):
             errors += self._validate_address(address, type_, f"{path}.addresses[{index}]")
-        if hostname := endpoint.get("hostname"):
+        if (hostname := endpoint.get("hostname")) is not None:
             errors += values_validation.dns_label(hostname, f"{path}.hostname")
-        if node := endpoint.get("nodeName"):
-            texts = names.dns_subdomain_errors(node)
-            errors += [FieldError.invalid(f"{path}.nodeName", node, text) for text in texts]
+        node = endpoint.get("nodeName")
+        if node is not None and (texts := names.dns_subdomain_errors(node)):
+            errors += recent(FieldError.invalid(f"{path}.nodeName", node, text) for text in texts)
         if hints := endpoint.get("hints"):
             errors += check(_HINTS, hints, f"{path}.hints")
         return errors
@@ -100,21 +100,10 @@ class EndpointSliceStrategy(BaseStrategy):
             if not texts and "." not in address.removesuffix("."):
                 texts = ["should be a domain with at least two segments separated by dots"]
             return [FieldError.invalid(path, address, text) for text in texts]
-        try:
-            parsed = ip_address(address)
-        except ValueError:
-            return ip_validation.address(address, path)
-        if type_ != f"IPv{parsed.version}":
+        parsed = ip_validation.parse_address(address)
+        if parsed is not None and type_ != f"IPv{parsed.version}":
             return [FieldError.invalid(path, address, f"must be an {type_} address")]
-        if parsed.is_loopback and not self._allow_loopback:
-            text = "may not be in the loopback range (127.0.0.0/8, ::1/128)"
-            return [FieldError.invalid(path, address, text)]
-        if parsed.is_unspecified:
-            return [FieldError.invalid(path, address, "may not be unspecified (0.0.0.0 or ::)")]
-        if parsed.is_link_local:
-            text = "may not be in the link-local range (169.254.0.0/16, fe80::/10)"
-            return [FieldError.invalid(path, address, text)]
-        return []
+        return ip_validation.endpoint_address(address, path, allow_loopback=self._allow_loopback)
 
 
 def _at_root(error: FieldError) -> FieldError:
@@ -136,7 +125,5 @@ def _validate_ports(obj: Object) -> list[FieldError]:
             errors.append(FieldError.duplicate(f"{path}.name", name))
         seen.add(name)
         errors += values_validation.one_of(port, "protocol", PROTOCOLS, path)
-        errors += matches("appProtocol", names.qualified_name_errors)(port, path)
-        if (number := port.get("port")) is not None:
-            errors += values_validation.port_number(number, f"{path}.port")
+        errors += value("appProtocol", app_protocol)(port, path)
     return errors

@@ -1,6 +1,7 @@
 """Endpoints (core/v1), which EndpointSlices have replaced."""
 
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
+from podling.controlplane.apiserver.strategies.networking.service_validation import app_protocol
 from podling.controlplane.apiserver.strategies.validation import ip_validation
 from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, each, one_of
 from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
@@ -47,28 +48,15 @@ class EndpointsStrategy(DeclaredStrategy):
                 _named if len(subset.get("ports") or ()) > 1 else _unnamed,
                 value("name", text(names.dns_label_errors)),
                 one_of("protocol", "SCTP", "TCP", "UDP"),
-                value("appProtocol", text(names.qualified_name_errors)),
+                value("appProtocol", app_protocol),
             ),
         )
         return errors + check(rules, subset, path)
 
     def _validate_ip(self, address: Object, path: str) -> list[FieldError]:
-        value_, path = address.get("ip") or "", f"{path}.ip"
-        if ip_validation.is_ordinary_ipv4(value_, allow_loopback=self._allow_loopback):
-            return []
-        found = ip_validation.parse_address(value_)
-        if found is None:
-            return ip_validation.address(value_, path)
-        details = []
-        if found.is_unspecified:
-            details.append(f"may not be unspecified ({value_})")
-        if found.is_loopback and not self._allow_loopback:
-            details.append("may not be in the loopback range (127.0.0.0/8, ::1/128)")
-        if found.is_link_local:
-            details.append("may not be in the link-local range (169.254.0.0/16, fe80::/10)")
-        return ip_validation.address(value_, path) + [
-            FieldError.invalid(path, value_, detail) for detail in details
-        ]
+        return ip_validation.endpoint_address(
+            address.get("ip") or "", f"{path}.ip", allow_loopback=self._allow_loopback
+        )
 
     def warnings(self, obj: Object) -> list[str]:
         return [

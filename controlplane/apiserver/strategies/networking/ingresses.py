@@ -18,6 +18,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     longest,
+    required_value,
     text,
     value,
     values,
@@ -42,10 +43,8 @@ segment = text(names.path_segment_errors)
 
 _REFERENCE = (
     value("apiGroup", subdomain),
-    required("kind"),
-    value("kind", segment),
-    required("name"),
-    value("name", segment),
+    required_value("kind", segment),
+    required_value("name", segment),
 )
 
 
@@ -70,10 +69,7 @@ def _validate_backend(backend: Object, path: str) -> list[FieldError]:
         return check(_REFERENCE, resource, f"{path}.resource")
     if service is None:
         return [FieldError.invalid(path, "", "resource or service backend is required")]
-    rules = (
-        required("name"),
-        value("name", text(names.dns_label_errors)),
-    )
+    rules = (required_value("name", text(names.dns_label_errors)),)
     errors, port = check(rules, service, f"{path}.service"), service.get("port") or {}
     name, number = port.get("name"), port.get("number")
     if name and number:
@@ -209,8 +205,7 @@ class IngressClassStrategy(DeclaredStrategy):
     has_generation = True
     immutable = ("spec.controller",)
     rules = (
-        required("spec.controller"),
-        value("spec.controller", longest(250), _validate_controller),
+        required_value("spec.controller", longest(250), _validate_controller),
         under("spec.parameters", *_REFERENCE, _validate_scope),
     )
 

@@ -9,17 +9,20 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     check,
     each,
     maybe_one_of,
-    required,
     selector,
     under,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import choice, value, values
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    choice,
+    required_value,
+    values,
+)
 from podling.controlplane.apiserver.strategies.validation.values_validation import (
     port_number,
     port_number_or_name,
 )
 from podling.kube.objects.errors import FieldError
-from podling.kube.objects.filling import fill_zero, items, section
+from podling.kube.objects.filling import fill, fill_zero, items, section
 from podling.kube.objects.meta import Object
 
 DIRECTIONS = {"ingress": "from", "egress": "to"}
@@ -64,8 +67,7 @@ def _validate_peer(peer: Object, path: str) -> list[FieldError]:
         selector("namespaceSelector"),
         under(
             "ipBlock",
-            required("cidr"),
-            value("cidr", ip_validation.network),
+            required_value("cidr", ip_validation.network),
             _validate_exceptions,
         ),
     )
@@ -111,7 +113,7 @@ class NetworkPolicyStrategy(DeclaredStrategy):
         for direction in DIRECTIONS:
             for rule in items(spec, direction):
                 for port in items(rule, "ports"):
-                    fill_zero(port, "protocol", "TCP")
+                    fill(port, "protocol", "TCP")
 
     def warnings(self, obj: Object) -> list[str]:
         return [

@@ -4,7 +4,12 @@ from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.validation import ip_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.controlplane.apiserver.strategies.validation.rules import required, under, value_at
-from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    required_value,
+    text,
+    unless_empty,
+    value,
+)
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -18,11 +23,9 @@ class IPAddressStrategy(DeclaredStrategy):
         required("spec.parentRef"),
         under(
             "spec.parentRef",
-            value("group", text(names.dns_subdomain_errors)),
-            required("resource"),
-            value("resource", _segment),
-            required("name"),
-            value("name", _segment),
+            unless_empty("group", text(names.dns_subdomain_errors)),
+            required_value("resource", _segment),
+            required_value("name", _segment),
             value("namespace", _segment),
         ),
     )

@@ -1,8 +1,5 @@
 """Validation of a Service. Source: kube-apiserver's `ValidateService`, texts included."""
 
-import contextlib
-from ipaddress import ip_address, ip_network
-
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
     IMMUTABLE,
@@ -11,13 +8,20 @@ from podling.controlplane.apiserver.strategies.validation.metadata_validation im
 from podling.controlplane.apiserver.strategies.validation.rules import (
     check,
     each,
+    forbidden,
     matches,
     maybe_one_of,
+    recent,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import unique
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    choice,
+    unique,
+    value,
+    values,
+)
 from podling.controlplane.apiserver.strategies.validation.values_validation import PROTOCOLS
-from podling.kube.objects import names
+from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -27,12 +31,30 @@ HEADLESS = "None"
 TRAFFIC_POLICIES = ("Cluster", "Local")
 MAX_AFFINITY_SECONDS = 86400
 HEALTH_CHECK_PORT = "healthCheckNodePort"
-BALANCER_FIELDS = ("allocateLoadBalancerNodePorts", "loadBalancerClass", "loadBalancerSourceRanges")
+BALANCER_FIELDS = ("allocateLoadBalancerNodePorts", "loadBalancerClass")
+"""The fields that are cleared when a Service stops being a LoadBalancer."""
+SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
+TOPOLOGY_MODE = "service.kubernetes.io/topology-mode"
+TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints"
+SINGLE_STACK = "SingleStack"
+FAMILY_FIELDS = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy")
+_ONLY_BALANCERS = "may only be used when `type` is 'LoadBalancer'"
+
+
+def app_protocol(name: str, path: str) -> list[FieldError]:
+    return recent(
+        FieldError.invalid(path, name, text) for text in names.qualified_name_errors(name)
+    )
+
+
 _RULES = (
     unique("ipFamilies"),
+    values("ipFamilies", choice("IPv4", "IPv6")),
+    maybe_one_of("ipFamilyPolicy", "PreferDualStack", "RequireDualStack", SINGLE_STACK),
+    values("externalIPs", ip_validation.endpoint_address),
     maybe_one_of("trafficDistribution", "PreferClose", "PreferSameNode", "PreferSameZone"),
     matches("loadBalancerClass", names.qualified_name_errors),
-    each("ports", matches("appProtocol", names.qualified_name_errors)),
+    each("ports", value("appProtocol", app_protocol)),
 )
 
 
@@ -68,8 +90,24 @@ def validate_service_spec(spec: Object) -> list[FieldError]:
         errors += values_validation.maybe_one_of(spec, field, TRAFFIC_POLICIES, "spec")
     if spec.get("externalTrafficPolicy") and not is_externally_accessible(spec):
         text = "may only be set for externally-accessible services"
-        value = spec["externalTrafficPolicy"]
-        errors.append(FieldError.invalid("spec.externalTrafficPolicy", value, text))
+        policy = spec["externalTrafficPolicy"]
+        errors.append(FieldError.invalid("spec.externalTrafficPolicy", policy, text))
+    return errors
+
+
+def validate_service_annotations(service: Object) -> list[FieldError]:
+    """Validate the annotations that are older spellings of other settings."""
+    annotations, spec, errors = meta.annotations(service), service.get("spec") or {}, []
+    mode = annotations.get(TOPOLOGY_MODE)
+    if mode is not None and mode != annotations.get(TOPOLOGY_HINTS, mode):
+        text = f"must match annotations[{TOPOLOGY_HINTS}] when both are specified"
+        errors.append(FieldError.invalid(f"metadata.annotations[{TOPOLOGY_MODE}]", mode, text))
+    if SOURCE_RANGES in annotations and not spec.get("loadBalancerSourceRanges"):
+        path, ranges = f"metadata.annotations[{SOURCE_RANGES}]", annotations[SOURCE_RANGES].strip()
+        if spec.get("type") != LOAD_BALANCER:
+            errors.append(FieldError.forbidden(path, _ONLY_BALANCERS))
+        for cidr in ranges.split(",") if ranges else ():
+            errors += ip_validation.network(cidr.strip(), path)
     return errors
 
 
@@ -83,6 +121,10 @@ def validate_service_spec_update(new: Object, old: Object) -> list[FieldError]:
         return [FieldError.forbidden(f"spec.{HEALTH_CHECK_PORT}", IMMUTABLE)]
     if EXTERNAL_NAME in (new.get("type"), old.get("type")):
         return []
+    policy = new.get("ipFamilyPolicy")
+    if policy != SINGLE_STACK and len(new.get("ipFamilies", ())) < len(old.get("ipFamilies", ())):
+        text = "must be 'SingleStack' to release the secondary IP family"
+        return [FieldError.invalid("spec.ipFamilyPolicy", policy, text)]
     before, after = old.get("clusterIPs") or [], new.get("clusterIPs") or []
     if not before or before[:1] == after[:1]:
         return []
@@ -135,12 +177,8 @@ def _validate_families(spec: Object) -> list[FieldError]:
 
 
 def _validate_external_name(spec: Object) -> list[FieldError]:
-    errors = []
-    for field in ("clusterIP", "clusterIPs"):
-        if spec.get(field):
-            text = "may not be set for ExternalName services"
-            errors.append(FieldError.forbidden(f"spec.{field}", text))
-    name = (spec.get("externalName") or "").rstrip(".")
+    errors = forbidden("may not be set for ExternalName services", *FAMILY_FIELDS)(spec, "spec")
+    name = (spec.get("externalName") or "").removesuffix(".")
     if not name:
         errors.append(FieldError.required("spec.externalName"))
     else:
@@ -158,24 +196,23 @@ def _validate_addresses(spec: Object) -> list[FieldError]:
     if addresses and spec.get("clusterIP") and addresses[0] != spec["clusterIP"]:
         text = "first value must match `clusterIP`"
         errors.append(FieldError.invalid("spec.clusterIPs", addresses, text))
-    for index, address in enumerate(spec.get("externalIPs") or ()):
-        path = f"spec.externalIPs[{index}]"
-        errors += ip_validation.address(address, path)
-        with contextlib.suppress(ValueError):
-            if ip_address(address).is_unspecified:
-                errors.append(
-                    FieldError.invalid(path, address, f"may not be unspecified ({address})")
-                )
-            elif ip_address(address).is_loopback:
-                text = "may not be in the loopback range (127.0.0.0/8, ::1/128)"
-                errors.append(FieldError.invalid(path, address, text))
+    elif addresses and not spec.get("clusterIP"):
+        text = "must be empty when `clusterIP` is not specified"
+        errors.append(FieldError.invalid("spec.clusterIPs", addresses, text))
+    for field, called in (("clusterIPs", "cluster IPs"), ("ipFamilies", "IP families")):
+        if spec.get("ipFamilyPolicy") == SINGLE_STACK and len(set(spec.get(field) or ())) > 1:
+            text = (
+                "must be 'RequireDualStack' or 'PreferDualStack' "
+                f"when multiple {called} are specified"
+            )
+            errors.append(FieldError.invalid("spec.ipFamilyPolicy", SINGLE_STACK, text))
     return errors
 
 
 def _validate_load_balancer(spec: Object) -> list[FieldError]:
     errors = [
-        FieldError.forbidden(f"spec.{field}", "may only be used when `type` is 'LoadBalancer'")
-        for field in BALANCER_FIELDS
+        FieldError.forbidden(f"spec.{field}", _ONLY_BALANCERS)
+        for field in (*BALANCER_FIELDS, "loadBalancerSourceRanges")
         if spec.get(field) not in (None, []) and spec.get("type") != LOAD_BALANCER
     ]
     if spec.get(HEALTH_CHECK_PORT) and not needs_health_check(spec):
@@ -186,11 +223,7 @@ def _validate_load_balancer(spec: Object) -> list[FieldError]:
             FieldError.invalid(f"spec.{HEALTH_CHECK_PORT}", spec[HEALTH_CHECK_PORT], text)
         )
     for index, cidr in enumerate(spec.get("loadBalancerSourceRanges") or ()):
-        try:
-            ip_network(cidr.strip(), strict=False)
-        except ValueError:
-            text = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
-            errors.append(FieldError.invalid(f"spec.LoadBalancerSourceRanges[{index}]", cidr, text))
+        errors += ip_validation.network(cidr.strip(), f"spec.LoadBalancerSourceRanges[{index}]")
     return errors
 
 

@@ -24,12 +24,15 @@ from podling.controlplane.apiserver.strategies.validation.resource_validation im
     validate_resources,
 )
 from podling.controlplane.apiserver.strategies.validation.rules import (
+    check,
     each,
     maybe_one_of,
     one_of,
+    recent,
     required,
     under,
 )
+from podling.controlplane.apiserver.strategies.validation.value_rules import at_most, value
 from podling.controlplane.apiserver.strategies.validation.values_validation import PROTOCOLS
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
@@ -52,6 +55,10 @@ _RESIZE_POLICY = each(
     one_of("restartPolicy", "NotRequired", RESTART),
 )
 _RESTART_POLICY = maybe_one_of("restartPolicy", "Always", "Never", "OnFailure")
+_RESTART_LIMITS = (
+    value("restartPolicyRules", at_most(20)),
+    each("restartPolicyRules", value("exitCodes.values", at_most(255))),
+)
 _RESTART_RULES = each(
     "restartPolicyRules",
     one_of("action", "Restart", "RestartAllContainers"),
@@ -134,7 +141,7 @@ def _validate_ephemeral_container(
     errors = [
         FieldError.forbidden(f"{path}.{field}", text)
         for field in _NOT_EPHEMERAL
-        if container.get(field)
+        if container.get(field) is not None and (field != "resources" or container[field])
     ]
     errors += [
         FieldError.forbidden(f"{path}.volumeMounts[{index}].{field}", text)
@@ -163,6 +170,8 @@ def _validate_restarts(container: Object, path: str) -> list[FieldError]:
     if rules and not container.get("restartPolicy"):
         text = "must specify restartPolicy when restart rules are used"
         errors.append(FieldError.required(f"{path}.restartPolicy", text))
+    if rules:
+        errors += recent(check(_RESTART_LIMITS, container, path))
     return errors + _RESTART_RULES(container, path)
 
 

@@ -5,7 +5,12 @@ from collections.abc import Mapping
 
 from podling.controlplane.apiserver.strategies.pod.mount_validation import without_steps_back
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import as_prefix
-from podling.controlplane.apiserver.strategies.validation.rules import check, matches, required
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    check,
+    matches,
+    recent,
+    required,
+)
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -88,6 +93,8 @@ def _validate_value_from(source: Object, path: str) -> list[FieldError]:
 
 def _validate_file(reference: Object, path: str, volumes: Mapping[str, Object]) -> list[FieldError]:
     errors = check((required("key"), required("path")), reference, path)
+    if reference.get("key"):
+        errors += recent(matches("key", names.environment_name_errors)(reference, path))
     errors += without_steps_back(reference.get("path") or "", f"{path}.path")
     name, where = reference.get("volumeName") or "", f"{path}.volumeName"
     if name not in volumes:
@@ -107,7 +114,11 @@ def validate_pod_field(
     if (version := reference.get("apiVersion") or "v1") != "v1":
         text = f"error converting fieldPath: unsupported pod version: {version}"
         return [FieldError.invalid(f"{path}.fieldPath", field, text)]
-    if _SUBSCRIPT.fullmatch(field) or field in supported:
+    if found := _SUBSCRIPT.fullmatch(field):
+        key = found[2].lower() if found[1] == "annotations" else found[2]
+        texts = names.qualified_name_errors(key)
+        return recent(FieldError.invalid(path, key, text) for text in texts)
+    if field in supported:
         return []
     if field not in (*POD_FIELDS, *_OTHER_FIELD_LABELS):
         text = f"error converting fieldPath: field label not supported: {field}"

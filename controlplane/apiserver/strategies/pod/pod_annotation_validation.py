@@ -9,6 +9,13 @@ from podling.controlplane.apiserver.strategies.pod.security_annotations import (
     APP_ARMOR,
     validate_profile_annotation,
 )
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
+    validate_annotated_list,
+)
+from podling.controlplane.apiserver.strategies.validation.rules import recent
+from podling.controlplane.apiserver.strategies.validation.toleration_validation import (
+    validate_tolerations,
+)
 from podling.kube.objects import meta
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import items
@@ -16,6 +23,7 @@ from podling.kube.objects.meta import MIRROR, Object
 from podling.kube.objects.pod_defaults import CONTAINER_LISTS
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
+_TOLERATIONS = "scheduler.alpha.kubernetes.io/tolerations"
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,9}")
 
 
@@ -30,6 +38,8 @@ def validate_pod_annotations(pod: Object, path: str) -> list[FieldError]:
         if key == MIRROR and not spec.get("nodeName"):
             text = "must set spec.nodeName if mirror pod annotation is set"
             errors.append(FieldError.invalid(f"{path}[{key}]", value, text))
+        elif key == _TOLERATIONS:
+            errors += recent(validate_annotated_list(pod, key, "PodSpec", validate_tolerations))
         elif key == DELETION_COST and not _is_int32(value):
             errors.append(FieldError.invalid(f"{path}[{key}]", value, "must be a 32bit integer"))
         elif key.startswith(APP_ARMOR) and (name := key.removeprefix(APP_ARMOR)) not in containers:

@@ -1,9 +1,10 @@
 """Validation of a pod's DNS and hostname settings, and its use of the node's namespaces."""
 
 import re
+from collections.abc import Iterable
 
 from podling.controlplane.apiserver.strategies.validation import ip_validation
-from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, each
+from podling.controlplane.apiserver.strategies.validation.rules import Rule, check, each, recent
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -19,7 +20,9 @@ _SEARCH = re.compile(r"[a-z0-9_]([-a-z0-9_]*[a-z0-9])?(\.[a-z0-9_]([-a-z0-9_]*[a
 
 def validate_network(spec: Object, path: str, *, is_pod: bool) -> list[FieldError]:
     errors = check(_RULES, spec, path)
-    errors += _validate_host_ports(spec, path)
+    errors += _validate_host_ports(spec.get("containers") or (), f"{path}.containers")
+    for container in spec.get("initContainers") or ():
+        errors += recent(_validate_host_ports([container], f"{path}.initContainers"))
     return errors + (_validate_same_ports(spec, path, is_pod) if spec.get("hostNetwork") else [])
 
 
@@ -126,16 +129,16 @@ def _hostname(spec: Object, path: str) -> list[FieldError]:
 _RULES: tuple[Rule, ...] = (_aliases, _dns, _namespaces, _hostname)
 
 
-def _validate_host_ports(spec: Object, path: str) -> list[FieldError]:
+def _validate_host_ports(containers: Iterable[Object], path: str) -> list[FieldError]:
     """Check that containers which run concurrently do not request the same host port."""
     errors: list[FieldError] = []
     taken: set[str] = set()
-    for index, container in enumerate(spec.get("containers") or ()):
+    for index, container in enumerate(containers):
         for position, port in enumerate(container.get("ports") or ()):
             if not port.get("hostPort"):
                 continue
             key = f"{port.get('protocol')}/{port.get('hostIP') or ''}/{port['hostPort']}"
-            where = f"{path}.containers[{index}].ports[{position}].hostPort"
+            where = f"{path}[{index}].ports[{position}].hostPort"
             if key in taken:
                 errors.append(FieldError.duplicate(where, key))
             taken.add(key)

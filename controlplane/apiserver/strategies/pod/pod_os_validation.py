@@ -1,6 +1,6 @@
 """Validation of pod fields that its operating system does not support."""
 
-from podling.controlplane.apiserver.strategies.validation.rules import one_of, value_at
+from podling.controlplane.apiserver.strategies.validation.rules import one_of, recent, value_at
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.pod_defaults import containers_with_paths
@@ -50,9 +50,9 @@ def _forbidden(
 ) -> list[FieldError]:
     places = [(spec, path, fields)]
     places += [(one, where, container_fields) for one, where in containers_with_paths(spec, path)]
-    return [
+    return recent(
         FieldError.forbidden(f"{where}.{field}", text)
         for holder, where, names in places
         for field in names
-        if value_at(holder, field) not in (None, False, [])
-    ]
+        if value_at(holder, field) is not None
+    )

@@ -4,6 +4,7 @@ Source: kube-apiserver's `ValidatePodStatusUpdate`, texts included.
 """
 
 from podling.controlplane.apiserver.strategies.validation import ip_validation, rules
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.controlplane.apiserver.strategies.validation.rules import (
     Rule,
     check,
@@ -16,10 +17,14 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     between,
+    longest,
+    not_empty,
+    required_value,
     unique,
     value,
     values,
 )
+from podling.controlplane.apiserver.strategies.validation.values_validation import dns_label
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -37,6 +42,8 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = check(_RULES, status, "status") + _claim_errors(status, old.get("spec") or {})
     errors += _validate_entries(status, old.get("spec") or {})
+    if status.get("qosClass") != before.get("qosClass"):
+        errors.append(FieldError.invalid("status.qosClass", status.get("qosClass"), IMMUTABLE))
     nominated = status.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         path = "status.nominatedNodeName"
@@ -68,7 +75,7 @@ def _addresses(single: str) -> Rule:
         if len(listed) > len(families):
             text = "may specify no more than one IP for each IP family"
             errors.append(FieldError.invalid(where, listed, text))
-        if listed and status.get(single) and status[single] != listed[0].get("ip"):
+        if listed and status.get(single, "") != listed[0].get("ip", ""):
             text = f"must be equal to `{single}`"
             errors.append(FieldError.invalid(f"{where}[0].ip", listed[0].get("ip"), text))
         return errors
@@ -93,11 +100,16 @@ _ID = between(0, 2**31 - 1, "must be between 0 and 2147483647, inclusive")
 _USER = under("user.linux", value("uid", _ID), value("gid", _ID), values("supplementalGroups", _ID))
 _HEALTH = rules.each(
     "allocatedResourcesStatus",
-    rules.each("resources", one_of("health", "Healthy", "Unhealthy", "Unknown")),
+    rules.each(
+        "resources",
+        one_of("health", "Healthy", "Unhealthy", "Unknown"),
+        value("message", not_empty("must be non-empty if specified"), longest(1024)),
+    ),
     unique("resources", "resourceID"),
 )
 _NO_HEALTH = forbidden("must not be specified in container status", "allocatedResourcesStatus")
 _CLAIM_NAME = matches("resourceClaimName", names.dns_subdomain_errors)
+_CLAIMS = rules.each("resourceClaimStatuses", _CLAIM_NAME), unique("resourceClaimStatuses", "name")
 _SYSTEM_CONDITIONS = frozenset(
     {"ContainersReady", "Initialized", "PodReadyToStartContainers", "PodScheduled", "Ready"}
 )
@@ -119,8 +131,8 @@ def _validate_entries(status: Object, spec: Object) -> list[FieldError]:
             if "user" in one or "allocatedResourcesStatus" in one:
                 health = _HEALTH if containers else _NO_HEALTH
                 errors += check((_USER, health), one, f"status.{field}[{index}]")
-    for index, claim in enumerate(status.get("resourceClaimStatuses") or ()):
-        errors += _CLAIM_NAME(claim, f"status.resourceClaimStatuses[{index}]")
+    if "resourceClaimStatuses" in status:
+        errors += check(_CLAIMS, status, "status")
     if (claim := status.get("extendedResourceClaimStatus")) is not None:
         errors += _extended_claim_errors(claim, spec)
     return errors
@@ -131,8 +143,7 @@ def _extended_claim_errors(claim: Object, spec: Object) -> list[FieldError]:
     unknown = "must match the name of an entry in spec.initContainers.name or spec.containers.name"
     mapping = (
         matches("containerName", lambda name: [] if name in known else [unknown]),
-        required("requestName"),
-        matches("requestName", names.dns_label_errors),
+        required_value("requestName", dns_label),
     )
     checks = (
         required("requestMappings", "at least one request mapping is required"),

@@ -6,6 +6,7 @@ Everything else of the pod stays what it was. Source: kube-apiserver's
 
 import copy
 
+from podling.controlplane.apiserver.strategies.base import new_errors
 from podling.controlplane.apiserver.strategies.pod.pod_validation import validate_pod_spec
 from podling.controlplane.apiserver.strategies.strategy import Part
 from podling.controlplane.apiserver.strategies.validation.rules import same
@@ -54,11 +55,15 @@ def _reset_with_spec(new: Object, old: Object, spec: Object) -> None:
     new.update({**old, "metadata": metadata, "spec": spec})
 
 
+def _validate_spec(pod: Object) -> list[FieldError]:
+    return validate_pod_spec(pod["spec"], "spec", is_pod=True)
+
+
 def validate_debugging(new: Object, old: Object) -> list[FieldError]:
     """Check that ephemeral containers are only added, never changed or removed."""
     if MIRROR in meta.annotations(old):
         return [FieldError.forbidden("", "static pods do not support ephemeral containers")]
-    path, errors = "spec.ephemeralContainers", validate_pod_spec(new["spec"], "spec", is_pod=True)
+    path, errors = "spec.ephemeralContainers", new_errors(_validate_spec, new, old)
     now = {each.get("name"): each for each in new["spec"].get("ephemeralContainers") or ()}
     for before in old["spec"].get("ephemeralContainers") or ():
         name = before.get("name")
@@ -78,7 +83,7 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     spec, before = new["spec"], old["spec"]
     if (before.get("os") or {}).get("name") == "windows":
         return [FieldError.forbidden("", "windows pods cannot be resized")]
-    errors = validate_pod_spec(spec, "spec", is_pod=True)
+    errors = new_errors(_validate_spec, new, old)
     if qos_class(spec) != qos_class(before):
         text = "Pod QOS Class may not change as a result of resizing"
         errors.append(FieldError.invalid("spec", (old.get("status") or {}).get("qosClass"), text))

@@ -5,7 +5,7 @@ rejected. Source: kube-apiserver's `ValidatePodUpdate`.
 """
 
 from podling.controlplane.apiserver.strategies.pod.pod_validation import MAX_DEADLINE
-from podling.controlplane.apiserver.strategies.validation.rules import value_at
+from podling.controlplane.apiserver.strategies.validation.rules import same, value_at
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -36,7 +36,7 @@ def validate_pod_spec_update(new: Object, old: Object) -> list[FieldError]:
     changed = sorted(
         field
         for field in {**new, **old}
-        if _without_allowed(new, old, field) != (old.get(field) or None)
+        if not same(_without_allowed(new, old, field), old.get(field))
     )
     if changed:
         listed = ", ".join(f"spec.{field}" for field in changed)
@@ -46,21 +46,29 @@ def validate_pod_spec_update(new: Object, old: Object) -> list[FieldError]:
 
 def _without_allowed(new: Object, old: Object, field: str) -> object:
     """Return a field of the new spec with its allowed changes undone."""
-    value = new.get(field) or None
+    value = new.get(field)
     if field in ("activeDeadlineSeconds", "tolerations", "schedulingGates"):
-        return old.get(field) or None  # checked on their own
+        return old.get(field)  # checked on their own
     if old.get("schedulingGates"):
         if field == "nodeSelector":
-            return old.get(field) or None
+            return old.get(field)
         if field == "affinity":
-            nodes = {k: v for k, v in (old.get(field) or {}).items() if k == "nodeAffinity"}
-            return {k: v for k, v in (value or {}).items() if k != "nodeAffinity"} | nodes or None
+            return _with_node_affinity(value, old.get(field))
     if field in ("containers", "initContainers") and value is not None:
         pairs = zip(value, old.get(field) or (), strict=True)
         return [container | {"image": before.get("image")} for container, before in pairs]
     if field == "terminationGracePeriodSeconds" and value == 1 and (old.get(field) or 0) < 0:
         return old[field]
     return value
+
+
+def _with_node_affinity(affinity: Object | None, source: Object | None) -> Object | None:
+    """Return `affinity` with the node affinity of `source`, to compare the rest of the two."""
+    nodes = value_at(source, "nodeAffinity")
+    if same(value_at(affinity, "nodeAffinity"), nodes):
+        return affinity
+    rest = {name: each for name, each in (affinity or {}).items() if name != "nodeAffinity"}
+    return None if source is None and not rest else rest | {"nodeAffinity": nodes}
 
 
 def _validate_gates(new: Object, old: Object) -> list[FieldError]:

@@ -31,19 +31,24 @@ from podling.controlplane.apiserver.strategies.validation.resource_validation im
     validate_amounts,
     validate_pod_level_resources,
 )
-from podling.controlplane.apiserver.strategies.validation.rules import check, maybe_one_of
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    check,
+    matches,
+    maybe_one_of,
+    recent,
+)
+from podling.controlplane.apiserver.strategies.validation.toleration_validation import (
+    validate_tolerations,
+)
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
 RESTART_POLICIES = ("Always", "Never", "OnFailure")
 DNS_POLICIES = ("ClusterFirst", "ClusterFirstWithHostNet", "Default", "None")
-TAINT_EFFECTS = ("NoExecute", "NoSchedule", "PreferNoSchedule")
-TOLERATION_OPERATORS = ("Equal", "Exists")
-
 MAX_DEADLINE = 2**31 - 1
 _CLAIM_SOURCES = ("resourceClaimName", "resourceClaimTemplateName")
-_SUBDOMAINS = ("serviceAccountName", "nodeName", "priorityClassName", "runtimeClassName")
+_SUBDOMAINS = ("serviceAccountName", "nodeName", "priorityClassName")
 _DEADLINE_TEXT = f"must be between 1 and {MAX_DEADLINE}, inclusive"
 
 
@@ -159,42 +164,10 @@ def _validate_names(spec: Object, path: str) -> list[FieldError]:
         if value := spec.get(field):
             texts = names.dns_subdomain_errors(value)
             errors += [FieldError.invalid(f"{path}.{field}", value, text) for text in texts]
+    if (name := spec.get("runtimeClassName")) is not None:
+        found = matches("runtimeClassName", names.dns_subdomain_errors)(spec, path)
+        errors += found if name else recent(found)
     for field in ("hostname", "subdomain"):
         if value := spec.get(field):
             errors += values_validation.dns_label(value, f"{path}.{field}")
     return errors
-
-
-def validate_tolerations(spec: Object, path: str) -> list[FieldError]:
-    errors: list[FieldError] = []
-    for index, toleration in enumerate(spec.get("tolerations") or ()):
-        errors += _validate_toleration(toleration, f"{path}.tolerations[{index}]")
-    return errors
-
-
-def _validate_toleration(toleration: Object, path: str) -> list[FieldError]:
-    key, operator = toleration.get("key") or "", toleration.get("operator") or "Equal"
-    effect, value = toleration.get("effect") or "", toleration.get("value") or ""
-    errors = []
-    if key:
-        texts = names.qualified_name_errors(key)
-        errors += [FieldError.invalid(f"{path}.key", key, text) for text in texts]
-    elif operator != "Exists":
-        text = (
-            "operator must be Exists when `key` is empty, which means "
-            '"match all values and all keys"'
-        )
-        errors.append(FieldError.invalid(f"{path}.operator", operator, text))
-    if operator not in TOLERATION_OPERATORS:
-        where = f"{path}.operator"
-        errors.append(FieldError.not_supported(where, operator, TOLERATION_OPERATORS))
-    elif operator == "Exists" and value:
-        text = "value must be empty when `operator` is 'Exists'"
-        errors.append(FieldError.invalid(f"{path}.operator", value, text))
-    elif value:
-        texts = names.label_value_errors(value)
-        errors += [FieldError.invalid(f"{path}.operator", value, text) for text in texts]
-    if toleration.get("tolerationSeconds") is not None and effect != "NoExecute":
-        text = "effect must be 'NoExecute' when `tolerationSeconds` is set"
-        errors.append(FieldError.invalid(f"{path}.effect", effect, text))
-    return errors + values_validation.maybe_one_of(toleration, "effect", TAINT_EFFECTS, path)

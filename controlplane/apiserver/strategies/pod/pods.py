@@ -24,6 +24,7 @@ from podling.controlplane.apiserver.strategies.pod.volume_validation import (
     validate_ephemeral_claim_names,
 )
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
+from podling.controlplane.apiserver.strategies.validation.rules import each, forbidden, recent
 from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, pod_state
 from podling.kube.objects.errors import FieldError
@@ -35,9 +36,14 @@ from podling.kube.objects.pod_defaults import (
 )
 from podling.kube.objects.qos import qos_class
 
+_NO_ACCOUNT = "must not be specified when serviceAccountName is not set"
+_NO_TOKENS = each(
+    "volumes", each("projected.sources", forbidden(_NO_ACCOUNT, "serviceAccountToken"))
+)
+
 
 def _validate_on_create(spec: Object, path: str) -> list[FieldError]:
-    """Reject what a new pod may not have: ephemeral containers, or a node while it is gated."""
+    """Reject what a new pod may not have, such as a node while it is gated."""
     errors = []
     if spec.get("ephemeralContainers"):
         text = "cannot be set on create"
@@ -45,6 +51,8 @@ def _validate_on_create(spec: Object, path: str) -> list[FieldError]:
     if spec.get("nodeName") and spec.get("schedulingGates"):
         text = "cannot be set until all schedulingGates have been cleared"
         errors.append(FieldError.forbidden(f"{path}.nodeName", text))
+    if not spec.get("serviceAccountName") and "volumes" in spec:
+        errors += recent(_NO_TOKENS(spec, path))
     return errors
 
 
@@ -106,8 +114,8 @@ class PodStrategy(BaseStrategy):
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
         super().prepare_status(new, old, context)
         status = new.setdefault("status", {})
-        # The QoS class follows from the spec; no client may set it.
-        restore(status, old.get("status") or {}, "qosClass")
+        if not status.get("qosClass"):
+            restore(status, old.get("status") or {}, "qosClass")
         _keep_observed(status, old.get("status") or {})
 
     def validate_status(self, new: Object, old: Object) -> list[FieldError]:

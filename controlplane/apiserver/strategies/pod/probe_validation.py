@@ -3,6 +3,7 @@
 import re
 
 from podling.controlplane.apiserver.strategies.validation import values_validation
+from podling.controlplane.apiserver.strategies.validation.rules import recent
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -61,13 +62,17 @@ def validate_lifecycle(lifecycle: Object, path: str, spec: Object) -> list[Field
                     f"must be non-negative and less than terminationGracePeriodSeconds ({period})"
                 )
                 errors.append(FieldError.invalid(f"{path}.{hook}.sleep", seconds, text))
-    if lifecycle.get("stopSignal") and not (spec.get("os") or {}).get("name"):
-        text = "may not be set for containers with empty `spec.os.name`"
-        errors.append(FieldError.forbidden(f"{path}.stopSignal", text))
-    elif lifecycle.get("stopSignal"):
-        signals = ("SIGKILL", "SIGTERM") if spec["os"]["name"] == "windows" else _LINUX_SIGNALS
-        errors += values_validation.one_of(lifecycle, "stopSignal", signals, path)
+    if (signal := lifecycle.get("stopSignal")) is not None:
+        errors += recent(_validate_signal(signal, f"{path}.stopSignal", spec))
     return errors
+
+
+def _validate_signal(signal: str, path: str, spec: Object) -> list[FieldError]:
+    if not (system := (spec.get("os") or {}).get("name")):
+        text = "may not be set for containers with empty `spec.os.name`"
+        return [FieldError.forbidden(path, text)]
+    signals = ("SIGKILL", "SIGTERM") if system == "windows" else _LINUX_SIGNALS
+    return [] if signal in signals else [FieldError.not_supported(path, signal, signals)]
 
 
 def _validate_handler(holder: Object, path: str, known: tuple[str, ...]) -> list[FieldError]:

@@ -59,7 +59,7 @@ def _profile(field: str, called: str) -> Rule:
         if kind != "Localhost":
             text = f"can only be set when {called} type is Localhost"
             return errors + ([] if local is None else [FieldError.invalid(where, local, text)])
-        if not (local or "").strip():
+        if local is None or (called == "AppArmor" and not local.strip()):
             text = f"must be set when {called} type is Localhost"
             return [*errors, FieldError.required(where, text)]
         return errors + _local_profile_errors(local, where, called)

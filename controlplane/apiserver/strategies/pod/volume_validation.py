@@ -24,7 +24,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     under,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import value
+from podling.controlplane.apiserver.strategies.validation.value_rules import required_value
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -104,8 +104,7 @@ _SOURCES: dict[str, tuple[Rule, ...]] = {
         ),
     ),
     "csi": (
-        required("driver"),
-        value("driver", persistent_volume_sources.driver_name),
+        required_value("driver", persistent_volume_sources.driver_name),
         _csi_secret_name,
         under("nodePublishSecretRef", required("name")),
     ),

@@ -7,7 +7,7 @@ Source: kube-apiserver's `validateWindowsSecurityContextOptions` and
 import re
 
 from podling.controlplane.apiserver.strategies.validation.rules import check, value_at
-from podling.controlplane.apiserver.strategies.validation.value_rules import pointer, text
+from podling.controlplane.apiserver.strategies.validation.value_rules import text, value
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -75,7 +75,7 @@ def _user_name_errors(name: str) -> list[str]:
 
 
 _RULES = (
-    pointer("gmsaCredentialSpecName", text(names.dns_subdomain_errors)),
-    pointer("gmsaCredentialSpec", text(_credential_errors)),
-    pointer("runAsUserName", text(_user_name_errors)),
+    value("gmsaCredentialSpecName", text(names.dns_subdomain_errors)),
+    value("gmsaCredentialSpec", text(_credential_errors)),
+    value("runAsUserName", text(_user_name_errors)),
 )

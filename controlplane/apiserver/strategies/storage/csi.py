@@ -17,7 +17,6 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     immutable,
     maybe_one_of,
     not_negative,
-    required,
     same,
     selector,
     under,
@@ -27,6 +26,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     between,
     choice,
     longest,
+    required_value,
     text,
     unique,
     value,
@@ -123,10 +123,8 @@ class CSINodeStrategy(DeclaredStrategy):
     rules = (
         each(
             "spec.drivers",
-            required("name"),
-            value("name", driver_name),
-            required("nodeID"),
-            value("nodeID", _validate_node_id),
+            required_value("name", driver_name),
+            required_value("nodeID", _validate_node_id),
             not_negative("allocatable.count"),
             unique("topologyKeys"),
             values("topologyKeys", text(names.qualified_name_errors)),
@@ -198,8 +196,7 @@ class VolumeAttachmentStrategy(DeclaredStrategy):
     rules = (
         under(
             "spec",
-            required("attacher"),
-            value("attacher", driver_name),
+            required_value("attacher", driver_name),
             lambda spec, path: _validate_attached(spec.get("source") or {}, f"{path}.source"),
             lambda spec, path: _subdomain(spec.get("nodeName") or "", f"{path}.nodeName"),
         ),

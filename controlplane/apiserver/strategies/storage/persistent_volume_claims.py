@@ -21,10 +21,16 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     under,
     value_at,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import choice, text, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    choice,
+    text,
+    unless_empty,
+    value,
+)
+from podling.controlplane.apiserver.users import CONTROLLER_MANAGER
 from podling.kube.objects import meta, names, quantity
 from podling.kube.objects.errors import FieldError
-from podling.kube.objects.filling import fill_zero, section
+from podling.kube.objects.filling import fill, fill_zero, section
 from podling.kube.objects.meta import Object
 
 STORAGE = "spec.resources.requests.storage"
@@ -60,8 +66,8 @@ def _source(field: str) -> Rule:
         required("name"),
         required("kind"),
         _validate_source_kind,
-        value("apiGroup", text(names.dns_subdomain_errors)),
-        value("namespace", text(names.dns_label_errors)),
+        unless_empty("apiGroup", text(names.dns_subdomain_errors)),
+        unless_empty("namespace", text(names.dns_label_errors)),
     )
 
 
@@ -112,12 +118,12 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
             selector("selector"),
             validate_access_modes,
             _validate_size,
-            value("storageClassName", text(names.dns_subdomain_errors)),
+            unless_empty("storageClassName", text(names.dns_subdomain_errors)),
             maybe_one_of("volumeMode", *VOLUME_MODES),
             _source("dataSource"),
             _source("dataSourceRef"),
             _validate_sources,
-            value("volumeAttributesClassName", text(names.dns_subdomain_errors)),
+            unless_empty("volumeAttributesClassName", text(names.dns_subdomain_errors)),
         ),
     )
     status_rules = (
@@ -127,11 +133,14 @@ class PersistentVolumeClaimStrategy(DeclaredStrategy):
     )
 
     def default(self, obj: Object) -> None:
-        fill_zero(section(obj, "spec"), "volumeMode", "Filesystem")
+        fill(section(obj, "spec"), "volumeMode", "Filesystem")
         fill_zero(section(obj, "status"), "phase", "Pending")
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
+        if context.user.name == CONTROLLER_MANAGER:
+            # In the claim templates of earlier releases, an empty mode stands for the default.
+            fill_zero(obj["spec"], "volumeMode", "Filesystem")
         _sync_data_source(obj["spec"], {})
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:

@@ -18,7 +18,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     between,
     longest,
     not_empty,
-    pointer,
+    required_value,
     text,
     value,
 )
@@ -82,11 +82,11 @@ def iscsi_rules(unknown_prefix: str) -> tuple[Rule, ...]:
         return [FieldError.invalid(path.replace("initiatorName", "initiatorname"), found, detail)]
 
     return (
-        *_needs("targetPortal", "iqn"),
-        value("iqn", name),
+        required("targetPortal"),
+        required_value("iqn", name),
         _LUN,
         _chap_secret,
-        pointer("initiatorName", name),
+        value("initiatorName", name),
     )
 
 
@@ -173,17 +173,15 @@ def _needs(*fields: str) -> tuple[Rule, ...]:
 
 _LUN = value("lun", between(0, 255, "must be between 0 and 255, inclusive"))
 _PARTITION = value("partition", between(0, 255, "must be between 1 and 255, inclusive"))
-STORAGE_OS = (*_needs("volumeName"), value("volumeName", _label), value("volumeNamespace", _label))
+STORAGE_OS = (required_value("volumeName", _label), value("volumeNamespace", _label))
 _SECRET = under("secretRef", *_needs("name", "namespace"))
 
 
 def _csi_secret(field: str) -> Rule:
     return under(
         field,
-        required("name"),
-        value("name", text(names.dns_subdomain_errors)),
-        required("namespace"),
-        value("namespace", _label),
+        required_value("name", text(names.dns_subdomain_errors)),
+        required_value("namespace", _label),
     )
 
 
@@ -195,12 +193,11 @@ SOURCES: Mapping[str, tuple[Rule, ...]] = {
         maybe_one_of("kind", "Dedicated", "Managed", "Shared"),
         _disk_uri,
     ),
-    "azureFile": (*_needs("secretName", "shareName"), pointer("secretNamespace", not_empty())),
+    "azureFile": (*_needs("secretName", "shareName"), value("secretNamespace", not_empty())),
     "cephfs": _needs("monitors"),
     "cinder": (*_needs("volumeID"), _SECRET),
     "csi": (
-        *_needs("driver", "volumeHandle"),
-        value("driver", driver_name),
+        required("volumeHandle"), required_value("driver", driver_name),
         *map(
             _csi_secret,
             (
@@ -215,15 +212,14 @@ SOURCES: Mapping[str, tuple[Rule, ...]] = {
     "gcePersistentDisk": (*_needs("pdName"), _PARTITION),
     "glusterfs": (
         *_needs("endpoints", "path"),
-        pointer("endpointsNamespace", text(_endpoints_namespace_errors)),
+        value("endpointsNamespace", text(_endpoints_namespace_errors)),
     ),
     "hostPath": (
-        *_needs("path"),
-        value("path", _validate_no_backsteps),
+        required_value("path", _validate_no_backsteps),
         maybe_one_of("type", *HOST_PATH_TYPES),
     ),
     "iscsi": (*iscsi_rules("must be valid format"), under("secretRef", required("name"))),
-    "local": (*_needs("path"), value("path", _validate_no_backsteps)),
+    "local": (required_value("path", _validate_no_backsteps),),
     "nfs": (*_needs("server", "path"), _absolute),
     "photonPersistentDisk": _needs("pdID"),
     "portworxVolume": _needs("volumeID"),

@@ -25,13 +25,14 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     not_empty,
-    pointer,
+    required_value,
     text,
+    unless_empty,
     value,
 )
 from podling.kube.objects import meta, names, quantity, timestamps
 from podling.kube.objects.errors import FieldError
-from podling.kube.objects.filling import fill_zero, section
+from podling.kube.objects.filling import fill, fill_zero, section
 from podling.kube.objects.meta import Object
 
 ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
@@ -155,16 +156,19 @@ class PersistentVolumeStrategy(DeclaredStrategy):
             maybe_one_of("persistentVolumeReclaimPolicy", *POLICIES),
             under(
                 "nodeAffinity",
-                required("required", "must specify required node constraints"),
-                value("required", validate_node_selector),
+                required_value(
+                    "required",
+                    validate_node_selector,
+                    detail="must specify required node constraints",
+                ),
             ),
             validate_source,
             _validate_local,
             _validate_recycling,
             value("storageClassName", text(names.dns_subdomain_errors)),
             maybe_one_of("volumeMode", *VOLUME_MODES),
-            value("volumeAttributesClassName", text(names.dns_subdomain_errors)),
-            pointer("volumeAttributesClassName", not_empty("an empty string is disallowed")),
+            unless_empty("volumeAttributesClassName", text(names.dns_subdomain_errors)),
+            value("volumeAttributesClassName", not_empty("an empty string is disallowed")),
             _validate_attributes,
         ),
         _validate_portal,
@@ -173,7 +177,7 @@ class PersistentVolumeStrategy(DeclaredStrategy):
     def default(self, obj: Object) -> None:
         spec = section(obj, "spec")
         fill_zero(spec, "persistentVolumeReclaimPolicy", "Retain")
-        fill_zero(spec, "volumeMode", "Filesystem")
+        fill(spec, "volumeMode", "Filesystem")
         fill_zero(section(obj, "status"), "phase", "Pending")
         for field, values in DEFAULTS.items():
             if spec.get(field) is not None:

@@ -10,7 +10,12 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     required,
     same,
 )
-from podling.controlplane.apiserver.strategies.validation.value_rules import text, unique, value
+from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    required_value,
+    text,
+    unique,
+    value,
+)
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import items
@@ -47,19 +52,32 @@ def _validate_parameters(obj: Object, path: str) -> list[FieldError]:
     return errors
 
 
-def _driver(field: str) -> tuple[Rule, Rule]:
+def _driver(field: str) -> Rule:
     def check(name: str, path: str) -> list[FieldError]:
         texts = names.qualified_name_errors(name.lower())
         return [FieldError.invalid(path, name.lower(), error) for error in texts]
 
-    return required(field), value(field, check)
+    return required_value(field, check)
+
+
+def _distinct_terms(terms: list[Object], path: str) -> list[FieldError]:
+    errors, seen = [], set()
+    for index, term in enumerate(terms):
+        expressions = frozenset(
+            (one.get("key"), frozenset(one.get("values") or ()))
+            for one in items(term, "matchLabelExpressions")
+        )
+        if expressions in seen:
+            errors.append(FieldError.duplicate(f"{path}[{index}].matchLabelExpressions", ""))
+        seen.add(expressions)
+    return errors
 
 
 class StorageClassStrategy(DeclaredStrategy):
     defaults = Defaults({"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"})
     immutable = ("parameters", "provisioner", "reclaimPolicy", "volumeBindingMode")
     rules = (
-        *_driver("provisioner"),
+        _driver("provisioner"),
         _validate_parameters,
         maybe_one_of("reclaimPolicy", "Delete", "Retain"),
         maybe_one_of("volumeBindingMode", "Immediate", "WaitForFirstConsumer"),
@@ -73,6 +91,7 @@ class StorageClassStrategy(DeclaredStrategy):
             ),
             unique("matchLabelExpressions", "key"),
         ),
+        value("allowedTopologies", _distinct_terms),
     )
 
     def warnings(self, obj: Object) -> list[str]:
@@ -87,7 +106,7 @@ class StorageClassStrategy(DeclaredStrategy):
 
 class VolumeAttributesClassStrategy(DeclaredStrategy):
     rules = (
-        *_driver("driverName"),
+        _driver("driverName"),
         _validate_parameters,
         required("parameters", "must contain at least one key/value pair"),
     )

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from podling.controlplane.apiserver.strategies.validation import values_validation
+from podling.controlplane.apiserver.strategies.validation.rules import recent
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -177,7 +178,9 @@ def _validate_constraint(constraint: Object, path: str) -> list[FieldError]:
         text = f"can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {action}"
         errors.append(FieldError.invalid(f"{path}.minDomains", least, text))
     for field in ("nodeAffinityPolicy", "nodeTaintsPolicy"):
-        errors += values_validation.maybe_one_of(constraint, field, INCLUSION_POLICIES, path)
+        errors += recent(
+            values_validation.maybe_one_of(constraint, field, INCLUSION_POLICIES, path)
+        )
     errors += _validate_label_keys(constraint, path)
     selector = constraint.get("labelSelector") or {}
     return errors + values_validation.label_selector(selector, f"{path}.labelSelector")

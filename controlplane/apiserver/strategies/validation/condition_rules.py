@@ -12,6 +12,7 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
     longest,
+    required_value,
     text,
     unique,
     value,
@@ -36,13 +37,11 @@ def conditions(field: str) -> Rule:
     rules = (
         each(
             field,
-            required("type"),
-            value("type", text(names.qualified_name_errors)),
+            required_value("type", text(names.qualified_name_errors)),
             one_of("status", "False", "True", "Unknown"),
             not_negative("observedGeneration"),
             required("lastTransitionTime"),
-            required("reason"),
-            value("reason", text(reason_errors), longest(1024)),
+            required_value("reason", text(reason_errors), longest(1024)),
             value("message", longest(32768)),
         ),
         unique(field, "type", at_key=False),

@@ -7,11 +7,14 @@ spelling. Source: apimachinery's `util/validation/ip.go`, including its texts.
 import re
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
+from podling.controlplane.apiserver.strategies.validation.rules import recent
 from podling.controlplane.apiserver.strategies.validation.value_rules import text
+from podling.kube.objects.errors import FieldError
 
 _OCTET = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 _CANONICAL_IPV4 = re.compile(rf"{_OCTET}(?:\.{_OCTET}){{3}}")
 """Matches canonical IPv4 addresses, the common case, ten times faster than parsing."""
+_SPECIAL = ("0.", "169.254.", "224.0.0.")
 _NO_ADDRESS = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 _NO_NETWORK = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 
@@ -21,7 +24,7 @@ def is_ordinary_ipv4(value: str, *, allow_loopback: bool) -> bool:
 
     Each change of one endpoint validates all the others of its Service again.
     """
-    special = ("0.", "169.254.") if allow_loopback else ("0.", "169.254.", "127.")
+    special = _SPECIAL if allow_loopback else (*_SPECIAL, "127.")
     return _CANONICAL_IPV4.fullmatch(value) is not None and not value.startswith(special)
 
 
@@ -91,6 +94,27 @@ def _spelling_errors(value: str, found: object) -> list[str]:
 address = text(address_errors)
 network = text(network_errors)
 canonical_network = text(canonical_network_errors)
+
+
+def endpoint_address(value: str, path: str, *, allow_loopback: bool = False) -> list[FieldError]:
+    """Validate an address that is to receive the traffic of a Service."""
+    if is_ordinary_ipv4(value, allow_loopback=allow_loopback):
+        return []
+    errors, found = address(value, path), parse_address(value)
+    if errors or found is None:
+        return errors
+    if found.is_unspecified:
+        detail = f"may not be unspecified ({value})"
+    elif found.is_loopback and not allow_loopback:
+        detail = "may not be in the loopback range (127.0.0.0/8, ::1/128)"
+    elif found.is_link_local:
+        detail = "may not be in the link-local range (169.254.0.0/16, fe80::/10)"
+    elif re.match(r"224\.0\.0\.|ff.2:", str(found)):
+        detail = "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)"
+        return recent([FieldError.invalid(path, value, detail)])
+    else:
+        return []
+    return [FieldError.invalid(path, value, detail)]
 
 
 def address_warnings(value: str, path: str) -> list[str]:

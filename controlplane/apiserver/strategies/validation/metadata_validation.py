@@ -4,7 +4,11 @@ Source: k8s.io/apimachinery `api/validation/objectmeta.go`, its texts included.
 """
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 
+import orjson
+
+from podling.kube import schema
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
@@ -83,6 +87,23 @@ def validate_annotations(annotations: Mapping[str, str], path: str) -> list[Fiel
     return errors
 
 
+def validate_annotated_list(
+    obj: Object, key: str, type_name: str, rule: Callable[[Object, str], list[FieldError]]
+) -> list[FieldError]:
+    """Validate an annotation that holds, as JSON, what is now a list field of a core type.
+
+    The field is named like the last part of `key`, and `rule` validates its holder.
+    """
+    if not (text := meta.annotations(obj).get(key)):
+        return []
+    path = f"metadata.annotations[{key}]"
+    with suppress(ValueError):
+        holder = {key.rpartition("/")[2]: orjson.loads(text)}
+        if not schema.check(f"io.k8s.api.core.v1.{type_name}", holder).type_errors:
+            return rule(holder, path)
+    return [FieldError.invalid(path, text, "must be a JSON list of objects")]
+
+
 def as_prefix(name: str) -> str:
     """Replace the trailing dash of a `generateName`, so that it can be validated as a name."""
     return f"{name[:-1]}a" if name.endswith("-") else name
@@ -108,7 +129,7 @@ def _validate_owners(obj: Object) -> list[FieldError]:
     controllers = []
     for owner in meta.owner_references(obj):
         version = owner.get("apiVersion", "").rpartition("/")[2]
-        if not version:
+        if not version or owner["apiVersion"].count("/") > 1:
             shown = owner.get("apiVersion", "")
             errors.append(
                 FieldError.invalid(f"{path}.apiVersion", shown, "version must not be empty")
@@ -118,6 +139,9 @@ def _validate_owners(obj: Object) -> list[FieldError]:
                 errors.append(
                     FieldError.invalid(f"{path}.{field}", "", f"{field} must not be empty")
                 )
+        if owner.get("kind") == "Event" and owner.get("apiVersion") == "v1":
+            text = "/v1, Kind=Event is disallowed from being an owner"
+            errors.append(FieldError.invalid(path, owner, text))
         if owner.get("controller"):
             controllers.append(owner.get("name", ""))
     if len(controllers) > 1:
@@ -145,7 +169,7 @@ def _validate_finalizers(obj: Object, kind: Kind) -> list[FieldError]:
     errors += [
         FieldError.invalid(f"{path}[{index}]", name, text)
         for index, name in enumerate(finalizers)
-        if kind.group in _STRICT_GROUPS
+        if kind.group in _STRICT_GROUPS and kind.kind != "Event"
         for text in finalizer_domain_errors(name)
     ]
     if ORPHAN in finalizers and FOREGROUND in finalizers:

@@ -82,9 +82,15 @@ def validate_amounts(amounts: Object, path: str, name_rule: NameRule) -> list[Fi
     errors: list[FieldError] = []
     for resource, amount in amounts.items():
         where = f"{path}[{resource}]"
-        errors += [*name_rule(resource, where), *validate_quantity(amount, where)]
-        if _is_counted(resource) and parsed(amount).nanos % NANO:
-            errors.append(FieldError.invalid(where, amount, "must be an integer"))
+        errors += [*name_rule(resource, where), *validate_amount(resource, amount, where)]
+    return errors
+
+
+def validate_amount(resource: str, amount: Any, path: str) -> list[FieldError]:
+    """Validate the amount of a resource, which is a whole number for those that are counted."""
+    errors = validate_quantity(amount, path)
+    if _is_counted(resource) and parsed(amount).nanos % NANO:
+        errors.append(FieldError.invalid(path, amount, "must be an integer"))
     return errors
 
 

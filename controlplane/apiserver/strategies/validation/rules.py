@@ -10,9 +10,13 @@
 A rule is a function that takes an object and its path, and returns errors. Fields are dotted paths
 below that object. An absent field is an error only for `required` and `one_of`. Any function with
 the same signature can stand among the rules.
+
+`schema.check` has removed every empty value that means "unset" in Go. An optional field that still
+holds `""`, `false`, `0` or `{}` is a pointer there, so only None counts as absent.
 """
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from typing import Any
 
 from podling.controlplane.apiserver.strategies.validation import values_validation
@@ -27,6 +31,14 @@ Rule = Callable[[Object, str], list[FieldError]]
 def check(rules: Iterable[Rule], obj: Object | None, path: str) -> list[FieldError]:
     """Apply the rules to an object, and return their errors. None counts as an empty object."""
     return [error for rule in rules for error in rule(obj or {}, path)]
+
+
+def recent(errors: Iterable[FieldError]) -> list[FieldError]:
+    """Mark the errors of a rule that earlier releases lacked, in a part that controllers copy.
+
+    Controllers are exempt from these, so that a stored template still gets its pods.
+    """
+    return [replace(error, is_recent=True) for error in errors]
 
 
 def value_at(obj: Object | None, field: str) -> Any:
@@ -74,9 +86,11 @@ def required(field: str, detail: str = "") -> Rule:
 
 
 def forbidden(detail: str, *fields: str) -> Rule:
-    """Return a rule that these fields are absent or empty."""
+    """Return a rule that these fields are absent."""
     return lambda obj, path: [
-        FieldError.forbidden(join(path, field), detail) for field in fields if value_at(obj, field)
+        FieldError.forbidden(join(path, field), detail)
+        for field in fields
+        if value_at(obj, field) is not None
     ]
 
 
@@ -108,7 +122,7 @@ def matches(field: str, check_text: Callable[[str], list[str]]) -> Rule:
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         value = value_at(obj, field)
-        texts = check_text(value) if value else []
+        texts = [] if value is None else check_text(value)
         return [FieldError.invalid(join(path, field), value, text) for text in texts]
 
     return rule
@@ -189,14 +203,14 @@ def immutable(new: Object, old: Object, fields: Iterable[str], path: str = "") -
 
 
 def same(one: Any, other: Any) -> bool:
-    """Return whether two values are equal, counting an empty list or map as absent."""
-    return bool(_without_empty(one) == _without_empty(other))
+    """Return whether two values are equal, counting null and an empty list as absent."""
+    return bool(one == other or _without_nulls(one) == _without_nulls(other))
 
 
-def _without_empty(value: Any) -> Any:
+def _without_nulls(value: Any) -> Any:
     if isinstance(value, dict):
-        kept = {name: _without_empty(each) for name, each in value.items()}
-        return {name: each for name, each in kept.items() if each is not None} or None
+        kept = {name: _without_nulls(each) for name, each in value.items()}
+        return {name: each for name, each in kept.items() if each is not None}
     if isinstance(value, list):
-        return [_without_empty(each) for each in value] or None
+        return [_without_nulls(each) for each in value] or None
     return value

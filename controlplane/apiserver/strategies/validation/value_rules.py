@@ -10,7 +10,12 @@ from typing import Any
 
 import orjson
 
-from podling.controlplane.apiserver.strategies.validation.rules import Rule, join, value_at
+from podling.controlplane.apiserver.strategies.validation.rules import (
+    Rule,
+    join,
+    required,
+    value_at,
+)
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
@@ -19,19 +24,7 @@ Check = Callable[[Any, str], list[FieldError]]
 
 
 def value(field: str, *checks: Check) -> Rule:
-    """Return a rule that checks a field's value, unless it is absent or an empty string."""
-
-    def rule(obj: Object, path: str) -> list[FieldError]:
-        found = value_at(obj, field)
-        if found is None or found == "":
-            return []
-        return [error for check in checks for error in check(found, join(path, field))]
-
-    return rule
-
-
-def pointer(field: str, *checks: Check) -> Rule:
-    """Like `value`, for a field that is a pointer in Go, so an empty string is checked too."""
+    """Return a rule that checks a field's value if it is present, even if it is empty."""
 
     def rule(obj: Object, path: str) -> list[FieldError]:
         found = value_at(obj, field)
@@ -40,6 +33,18 @@ def pointer(field: str, *checks: Check) -> Rule:
         return [error for check in checks for error in check(found, join(path, field))]
 
     return rule
+
+
+def required_value(field: str, *checks: Check, detail: str = "") -> Rule:
+    """Return a rule that a field is present and not empty, and passes the checks."""
+    is_there, is_right = required(field, detail), value(field, *checks)
+    return lambda obj, path: is_there(obj, path) or is_right(obj, path)
+
+
+def unless_empty(field: str, *checks: Check) -> Rule:
+    """Like `value`, for the few fields in which an empty string has a meaning."""
+    is_right = value(field, *checks)
+    return lambda obj, path: is_right(obj, path) if value_at(obj, field) else []
 
 
 def values(field: str, *checks: Check) -> Rule:
@@ -87,7 +92,7 @@ def text(name_errors: Callable[[str], list[str]]) -> Check:
 
 
 def not_empty(detail: str = "") -> Check:
-    """Return a check that a value is not empty; use it with `pointer` for optional fields."""
+    """Return a check that a value is not empty."""
     return lambda found, path: [] if found else [FieldError.required(path, detail)]
 
 

@@ -39,7 +39,7 @@ def one_of(obj: Object, field: str, choices: Collection[str], path: str) -> list
 def maybe_one_of(obj: Object, field: str, choices: Collection[str], path: str) -> list[FieldError]:
     """Check that a field, if present, holds one of the sorted `choices`."""
     value = obj.get(field)
-    if value and value not in choices:
+    if value is not None and value not in choices:
         return [FieldError.not_supported(f"{path}.{field}", value, choices)]
     return []
 
