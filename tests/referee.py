@@ -1,10 +1,11 @@
 """Runs a real kube-apiserver on a real etcd, for tests and benchmarks that compare with it.
 
-`KUBERNETES_PROGRAMS` names a directory with both programs; conda-forge has them as the packages
+`KUBERNETES_PROGRAMS` names a directory with the programs; conda-forge has them as the packages
 kubernetes-server and etcd.
 """
 
 import contextlib
+import json
 import os
 import ssl
 import subprocess
@@ -32,10 +33,32 @@ class Referee:
     """The TLS context of an administrator."""
     pids: list[int]
     """The process IDs of etcd and of the server."""
+    kubeconfig: Path
+    """An administrator's kubeconfig, in the folder of the certificates and logs."""
+
+    def running_scheduler(self):
+        return self._running_client("kube-scheduler")
+
+    def running_controllers(self, *flags: str):
+        folder = self.kubeconfig.parent
+        return self._running_client(
+            "kube-controller-manager",
+            f"--service-account-private-key-file={folder / 'server.key'}",
+            f"--root-ca-file={folder / 'ca.crt'}",
+            f"--flex-volume-plugin-dir={folder / 'flex'}",
+            *flags,
+        )
+
+    def _running_client(self, name: str, *flags: str):
+        arguments = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
+        unthrottled = ["--kube-api-qps=500", "--kube-api-burst=500"]
+        return _running(name, [*arguments, *unthrottled, *flags], self.kubeconfig.parent)
 
 
 @contextlib.contextmanager
-def running_referee(folder: Path, *flags: str, store_urls: str = "") -> Iterator[Referee]:
+def running_referee(
+    folder: Path, *flags: str, store_urls: str = "", durable: bool = True
+) -> Iterator[Referee]:
     """Run the server with more `flags`; its data and logs go to the existing `folder`.
 
     With `store_urls`, it uses that store, and no etcd is started.
@@ -49,6 +72,7 @@ def running_referee(folder: Path, *flags: str, store_urls: str = "") -> Iterator
             f"--listen-client-urls={store}",
             f"--advertise-client-urls={store}",
             f"--listen-peer-urls=http://{HOST}:{peer_port}",
+            f"--unsafe-no-fsync={not durable}",
         ],
         "kube-apiserver": [
             f"--etcd-servers={store_urls or store}",
@@ -71,14 +95,10 @@ def running_referee(folder: Path, *flags: str, store_urls: str = "") -> Iterator
     if store_urls:
         del commands["etcd"]
     with contextlib.ExitStack() as stack:
-        processes = []
-        for name, arguments in commands.items():
-            log = stack.enter_context((folder / f"{name}.log").open("wb"))
-            command = [Path(PROGRAMS, name), *arguments]
-            processes.append(stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log)))
-            stack.callback(processes[-1].kill)
+        processes = [stack.enter_context(_running(*each, folder)) for each in commands.items()]
         pids = [each.pid for each in processes]
-        referee = Referee(HOST, port, certificates.client_context("admin"), pids)
+        kubeconfig = _write_kubeconfig(folder, f"https://{HOST}:{port}")
+        referee = Referee(HOST, port, certificates.client_context("admin"), pids, kubeconfig)
         deadline = time.monotonic() + START_SECONDS  # noqa: TID251
         while not _is_ready(referee):
             with contextlib.suppress(subprocess.TimeoutExpired):
@@ -86,6 +106,32 @@ def running_referee(folder: Path, *flags: str, store_urls: str = "") -> Iterator
             if processes[-1].returncode is not None or time.monotonic() > deadline:  # noqa: TID251
                 raise RuntimeError((folder / "kube-apiserver.log").read_text()[-2000:])
         yield referee
+
+
+@contextlib.contextmanager
+def _running(name: str, arguments: list[str], folder: Path) -> Iterator[subprocess.Popen]:
+    with (
+        (folder / f"{name}.log").open("wb") as log,
+        subprocess.Popen([Path(PROGRAMS, name), *arguments], stdout=log, stderr=log) as process,
+    ):
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def _write_kubeconfig(folder: Path, url: str) -> Path:
+    user = {"client-certificate": "admin.crt", "client-key": "admin.key"}
+    config = {
+        "current-context": "real",
+        "contexts": [{"name": "real", "context": {"cluster": "real", "user": "admin"}}],
+        "clusters": [
+            {"name": "real", "cluster": {"server": url, "certificate-authority": "ca.crt"}}
+        ],
+        "users": [{"name": "admin", "user": user}],
+    }
+    (folder / "kubeconfig").write_text(json.dumps(config))
+    return folder / "kubeconfig"
 
 
 def _is_ready(referee: Referee) -> bool:

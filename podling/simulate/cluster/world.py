@@ -97,7 +97,8 @@ class World:
         main.result()
 
     async def _run(self, scenario: Scenario, volumes: Path) -> None:
-        config, api = self._config, self._new_api_server()
+        config = self._config
+        api = self.new_api_server()
         TaskSet("state", report_death).spawn(self.state.follow(self._storage), name="follow")
         await api.start()
         machines = Machines(api, self._clock, self._rng, config.heartbeat)
@@ -136,13 +137,14 @@ class World:
             state=self.state,
             faults=self.faults,
             classes=config.classes,
-            new_api_server=self._new_api_server,
+            new_api_server=self.new_api_server,
             provider=machines,
             controllers=controllers,
             retry_period=config.heartbeat / 5,
         )
 
-    def _new_api_server(self) -> MemoryApiServer:
+    def new_api_server(self) -> MemoryApiServer:
+        """Return another API server on this cluster's storage. It is not started yet."""
         return MemoryApiServer(self._clock, self._uid, API, storage=self._storage, rng=self._rng)
 
     def _uid(self) -> str:

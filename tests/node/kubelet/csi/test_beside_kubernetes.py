@@ -1,10 +1,7 @@
 """The kubelet under a real kube-apiserver, with the real attach and detach controller."""
 
 import contextlib
-import json
 import ssl
-import subprocess
-from pathlib import Path
 
 import pytest
 
@@ -38,31 +35,11 @@ ATTACH, DETACH = "ControllerPublishVolume", "ControllerUnpublishVolume"
 @pytest.fixture
 def server(tmp_path):
     """The URL of the API server, on which kube-controller-manager attaches volumes."""
-    with referee.running_referee(tmp_path, *FLAGS) as real:
-        url = f"https://{real.host}:{real.port}"
-        cluster = {"server": url, "certificate-authority": "ca.crt"}
-        user = {"client-certificate": "admin.crt", "client-key": "admin.key"}
-        kubeconfig = {
-            "current-context": "real",
-            "contexts": [{"name": "real", "context": {"cluster": "real", "user": "admin"}}],
-            "clusters": [{"name": "real", "cluster": cluster}],
-            "users": [{"name": "admin", "user": user}],
-        }
-        (tmp_path / "kubeconfig").write_text(json.dumps(kubeconfig))
-        command = [
-            Path(referee.PROGRAMS, "kube-controller-manager"),
-            f"--kubeconfig={tmp_path / 'kubeconfig'}",
-            f"--flex-volume-plugin-dir={tmp_path / 'flex'}",
-            "--controllers=attachdetach",
-            "--leader-elect=false",
-            "--secure-port=0",
-        ]
-        with (
-            (tmp_path / "kube-controller-manager.log").open("wb") as log,
-            subprocess.Popen(command, stdout=log, stderr=log) as manager,
-        ):
-            yield url
-            manager.kill()
+    with (
+        referee.running_referee(tmp_path, *FLAGS) as real,
+        real.running_controllers("--controllers=attachdetach"),
+    ):
+        yield f"https://{real.host}:{real.port}"
 
 
 @pytest.fixture

@@ -1,0 +1,55 @@
+"""The differences of controllers that fail no scenario, each with its source."""
+
+import re
+from typing import NamedTuple
+
+
+class Excuse(NamedTuple):
+    source: str
+    difference: str
+    """A pattern for the beginning of "KIND NAME FIELD: REAL / OURS"."""
+    steps: str = ""
+    """A pattern that the arguments of the steps so far must contain."""
+
+
+EXCUSES = [
+    Excuse("differences.md: no TTL annotation on Nodes", r"Node .*node\.alpha\.kubernetes\.io/ttl"),
+    Excuse("differences.md: a second attachment is refused", r"VolumeAttachment .*podling\.io/"),
+    Excuse(
+        "differences.md: metrics are built in", r"HorizontalPodAutoscaler .*no metrics returned"
+    ),
+    Excuse(
+        "versions.md: suspending a Job clears its start time",
+        r"Job \S+ status\.startTime: .* / .*absent",
+        "'suspend': True",
+    ),
+    Excuse(
+        "versions.md: OnDelete completes a revision",
+        r"StatefulSet \S+ status\.current",
+        "OnDelete",
+    ),
+    Excuse(
+        "versions.md: evictions have new refusals", r"Answer .* / .*does not allow evicting pods"
+    ),
+]
+
+REWORDED = {
+    r"no new claims to deallocate, ": "",
+    r"(0/(\d) nodes [^.]*\.) not found": r"\1 preemption: 0/\2 nodes are available: "
+    r"\2 Preemption is not helpful for scheduling.",
+}
+"""The scheduler's messages, where 1.34 has other words than the versions around it."""
+
+RACING_EVENTS = re.compile(
+    "the object has been modified|Precondition failed|informer cache is out of date"
+    "|waiting for pod .* to be scheduled|waiting for ephemeral volume|endpoints .* already exists"
+    "|ResourceClaim not created yet"
+)
+"""The messages of Events that say only that a controller has lost a race."""
+
+
+def is_excused(difference, steps):
+    return any(
+        re.match(each.difference, str(difference)) and re.search(each.steps, str(steps))
+        for each in EXCUSES
+    )
