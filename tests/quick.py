@@ -10,7 +10,6 @@ LEFT_OUT = """
     docs e2e faults house machines releases twin ui
     aiokit/test_components.py aiokit/test_file_trees.py aiokit/test_log_rotation.py
     aiokit/test_output_files.py aiokit/test_pidfds.py controlplane/apiserver/audit/test_log_file.py
-    controlplane/apiserver/admission/dynamic/test_beside_referee.py
     controlplane/apiserver/custom_resources controlplane/apiserver/frontends
     controlplane/apiserver/rest controlplane/apiserver/server_leases controlplane/apiserver/storage
     controlplane/apiserver/test_every_kind.py controlplane/apiserver/test_heavy_requests.py

@@ -36,7 +36,7 @@ class Side:
 
     def __init__(self, transport):
         self._transport = transport
-        self._client = Client(transport, user_agent="twin", request_timeout=TIMEOUT)
+        self.client = Client(transport, user_agent="twin", request_timeout=TIMEOUT)
         self.kinds = {}
 
     @classmethod
@@ -47,7 +47,7 @@ class Side:
         return side
 
     async def discover(self):
-        for served in await discovery.served_kinds(self._client):
+        for served in await discovery.served_kinds(self.client):
             self.kinds.setdefault(served.kind.kind, served.kind)
         return self.kinds
 
@@ -57,13 +57,17 @@ class Side:
     def version(self, kind):
         return self.kinds[kind].api_version
 
-    async def ask(self, method, url, body=None, media=JSON):
-        """Return the status code and the decoded response. Raises TransportError."""
+    async def request(self, method, url, body=None, media=JSON):
+        """Return the whole response. Raises TransportError."""
         path, _, query = url.partition("?")
         headers = {"Accept": JSON, "Content-Type": media, "User-Agent": "twin"}
         data = b"" if body is None else orjson.dumps(body)
         request = HttpRequest(method, path, dict(parse_qsl(query)), headers, data)
-        response = await self._transport.request(request, timeout=TIMEOUT)
+        return await self._transport.request(request, timeout=TIMEOUT)
+
+    async def ask(self, method, url, body=None, media=JSON):
+        """Return the status code and the decoded response. Raises TransportError."""
+        response = await self.request(method, url, body, media)
         if response.body.startswith(b"{"):
             return response.status, orjson.loads(response.body)
         return response.status, {"message": response.body.decode()}
@@ -85,12 +89,12 @@ class Side:
 
     async def watch(self, kind):
         """Yield the type and the object of every change, after the objects that exist."""
-        listed = await self._client.list(self.kinds[kind])
+        listed = await self.client.list(self.kinds[kind])
         for obj in listed.items:
             yield "ADDED", obj
         revision = listed.resource_version
         while True:
-            async with self._client.watch(self.kinds[kind], resource_version=revision) as events:
+            async with self.client.watch(self.kinds[kind], resource_version=revision) as events:
                 async for event in events:
                     revision = event.object["metadata"]["resourceVersion"]
                     if event.type != "BOOKMARK":
@@ -98,9 +102,9 @@ class Side:
 
 
 @contextlib.contextmanager
-def real_cluster(controllers):
+def real_cluster(controllers, *more_flags):
     """Run the real programs, and yield an administrator's kubeconfig."""
-    flags = ["--enable-priority-and-fairness=false"]
+    flags = ["--enable-priority-and-fairness=false", *more_flags]
     if not controllers:
         flags.append("--disable-admission-plugins=ServiceAccount,TaintNodesByCondition")
     with contextlib.ExitStack() as stack:
@@ -113,8 +117,8 @@ def real_cluster(controllers):
 
 
 @contextlib.contextmanager
-def podling_cluster(controllers):
-    """Run Podling as the version of the real programs, and yield an administrator's kubeconfig."""
+def podling_cluster(controllers, version=""):
+    """Run Podling, by default as the version of the real programs, and yield a kubeconfig."""
     command = [Path(referee.PROGRAMS, "kube-apiserver"), "--version"]
     with contextlib.closing(Clusters()) as clusters:
         cluster = clusters.shared(
@@ -122,7 +126,7 @@ def podling_cluster(controllers):
             network="loopback",
             timings="upstream",
             audit_log=False,
-            kubernetes_version=subprocess.check_output(command, text=True).split()[-1],
+            kubernetes_version=version or subprocess.check_output(command, text=True).split()[-1],
             controllers="*" if controllers else "",
         )
         yield cluster.kubeconfig
@@ -139,9 +143,9 @@ async def connected(path):
 
 
 @contextlib.asynccontextmanager
-async def both_sides(controllers, candidate=podling_cluster):
+async def both_sides(controllers, candidate=podling_cluster, flags=()):
     """Yield the `Side` of the real programs and that of the candidate, both new."""
-    with real_cluster(controllers) as first, candidate(controllers) as second:
+    with real_cluster(controllers, *flags) as first, candidate(controllers) as second:
         async with connected(first) as real, connected(second) as ours:
             await unset_default_classes(ours)
             yield real, ours
