@@ -57,15 +57,19 @@ _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
     "io.k8s.api.core.v1.PreferredSchedulingTerm": {"preference": dict},
     "io.k8s.api.core.v1.SleepAction": {"seconds": int},
     "io.k8s.api.core.v1.Sysctl": {"value": str},
+    "io.k8s.api.discovery.v1.ForZone": {"name": str},
     "io.k8s.api.resource.v1.ResourcePool": {"generation": int},
     "io.k8s.api.storage.v1.CSIDriver": {"spec": dict},
     "io.k8s.api.storage.v1.CSINode": {"spec": dict},
     "io.k8s.api.storage.v1.TokenRequest": {"audience": str},
+    "io.k8s.apimachinery.pkg.apis.meta.v1.LabelSelectorRequirement": {"key": str, "operator": str},
     f"{_CRD_TYPES}.CustomResourceDefinitionVersion": {"served": bool, "storage": bool},
 }
 """Required fields that may be missing, because Go decodes them to a zero value that is valid."""
 _DROPPED_MAX = 20
 """Most dropped fields that warnings name."""
+_EMPTIED_MAX = 32
+"""Most empty collections that are noted, because their paths can be long."""
 _IRREGULAR = frozenset({_SCHEMA_TYPE, *_ZERO_IF_LEFT_OUT, *DISABLED_FIELDS})
 
 
@@ -95,6 +99,8 @@ class Findings:
     """The type of the whole object."""
     gated: list[GatedField] = field(default_factory=list)
     """The fields that were dropped."""
+    emptied: list[str] = field(default_factory=list)
+    """The paths of the empty lists and maps that were removed."""
 
     def excuse(self, stored: "Findings") -> None:
         """Drop the findings that the stored object also has, since another release may have written
@@ -211,10 +217,16 @@ def _struct(kind: Type, obj: Object, path: _Path, findings: Findings, *, strict:
             obj[name] = _value(rule, value, (path, name), findings, strict)
         if not value and name in kind.omitempty and value is not None and not findings.keep_empty:
             gone.append(name)
+            _note_empty(fields[name], (path, name), findings)
     if strict and kind.required:
         _require(kind, obj, path, findings)
     for name in gone:
         del obj[name]
+
+
+def _note_empty(rule: Field, path: _Path, findings: Findings) -> None:
+    if rule.form in (_LIST, _MAP, Form.BYTES) and len(findings.emptied) < _EMPTIED_MAX:
+        findings.emptied.append(_text(path))
 
 
 def _irregular(kind: Type, obj: Object, path: _Path, findings: Findings) -> None:
@@ -236,7 +248,7 @@ def _nested_schemas(obj: Object, path: _Path, findings: Findings) -> None:
     """Check the union-typed keywords of a CRD schema, which the type table allows to be
     anything.
     """
-    for word, other in (("items", list), ("additionalProperties", bool)):
+    for word, other in (("items", list), ("additionalProperties", bool), ("additionalItems", bool)):
         value = obj.get(word)
         if value is None or type(value) is other is bool:
             continue

@@ -73,7 +73,7 @@ class Field:
     item: "Field | None" = None
     """The type of a LIST's items or a MAP's values."""
     enum: frozenset[str] | None = None
-    """The values that a STRING may have. The empty string, which means unset, is always allowed."""
+    """The values that a STRING may have. The empty string is left to the strategies."""
     bits: int = 64
     """The width of an INTEGER in bits, including the sign."""
     list_type: str = ""

@@ -53,6 +53,13 @@ class Feature:
 NULL_TIMESTAMPS = "omitted creationTimestamp of templates"
 POD_STATUS_GATES = "gates in the status of pods"
 ENDPOINTS_WARNING = "deprecation of Endpoints"
+NOT_DROPPED_UNTIL = {
+    "ContainerStatus.stopSignal": 34,
+    "DeviceConstraint.distinctAttribute": 34,
+    "DeviceSubRequest.tolerations": 34,
+    "ExactDeviceRequest.tolerations": 34,
+}
+"""The fields that upstream keeps although their gate is off, and the last version known to."""
 
 _DRA = "resource.v1"
 

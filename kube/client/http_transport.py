@@ -471,7 +471,10 @@ async def _open_stream(server: _Server, response: aiohttp.ClientResponse) -> _St
 
 
 def _headers(response: aiohttp.ClientResponse) -> dict[str, str]:
-    return {name.lower(): value for name, value in response.headers.items()}
+    headers = {name.lower(): value for name, value in response.headers.items()}
+    if "warning" in headers:  # kube-apiserver sends each on a line of its own.
+        headers["warning"] = ", ".join(response.headers.getall("Warning"))
+    return headers
 
 
 def _authorization(token: str) -> dict[str, str]:

@@ -152,15 +152,19 @@ def _root(schema: OpenApi, path: str, has_status: bool) -> Iterator[FieldError]:
             text = 'only "object" is allowed as the type at the root of the schema '
             text += "if the status subresource is enabled"
             yield FieldError.invalid(f"{path}.type", schema["type"], text)
-        elif any(
-            structural_rules.is_set(schema, word) for word in schema if word not in _ROOT_WORDS
-        ):
-            allowed = " ".join(_ROOT_WORDS.values())
-            text = f"only [{allowed}] fields are allowed at the root of the schema "
-            text += "if the status subresource is enabled"
-            yield FieldError.invalid(path, dict(schema), text)
+        else:
+            yield from root_keyword_errors(schema, path)
     if schema.get("nullable"):
         yield FieldError.forbidden(f"{path}.nullable", "nullable cannot be true at the root")
+
+
+def root_keyword_errors(schema: OpenApi, path: str) -> Iterator[FieldError]:
+    """Yield an error if the root of a schema has a keyword that rules out a status subresource."""
+    if any(structural_rules.is_set(schema, word) for word in schema if word not in _ROOT_WORDS):
+        allowed = " ".join(_ROOT_WORDS.values())
+        text = f"only [{allowed}] fields are allowed at the root of the schema "
+        text += "if the status subresource is enabled"
+        yield FieldError.invalid(path, dict(schema), text)
 
 
 def _name(definition: Object) -> Iterator[FieldError]:

@@ -56,6 +56,8 @@ def unsupported(schema: OpenApi) -> str:
 def is_set(schema: OpenApi, word: str) -> bool:
     """Whether a keyword is set to something other than Go's zero value."""
     value = schema[word]
+    if word == "$ref":  # It is a pointer.
+        return value is not None
     return value not in (None, "") and (value is not False or word == "additionalProperties")
 
 

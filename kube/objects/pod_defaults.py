@@ -23,7 +23,14 @@ from podling.kube.objects.pod_resources import HUGE_PAGES, total
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 FILE_MODE = 0o644
 
-_REFERENCE = re.compile(r"([^/\s]+/)?[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*)?", re.ASCII)
+_HOST_LABEL = "[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
+_COMPONENT = "[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
+_LATEST = re.compile(
+    rf"(?![a-f0-9]{{64}}$)(?:(?:{_HOST_LABEL}(?:\.{_HOST_LABEL})*|\[[a-fA-F0-9:]+\])(?::[0-9]+)?/)?"
+    rf"(?P<path>{_COMPONENT}(?:/{_COMPONENT})*)(?::latest(?:@sha256:[a-f0-9]{{64}})?)?"
+)
+"""A valid image reference, other than an image ID, whose tag is `latest` or defaults to it."""
+_PATH_MAX = 255
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _PROBE_DEFAULTS = {
     "timeoutSeconds": 1,
@@ -130,10 +137,10 @@ def _default_container(container: Object) -> None:
 def pull_policy(image: str) -> str:
     """`Always` for an image whose tag is `latest` or left out, else `IfNotPresent`."""
     # Upstream finds no tag in what is not a valid reference, such as a repository in upper case.
-    if "@" in image or not _REFERENCE.fullmatch(image):
+    if not (found := _LATEST.fullmatch(image)):
         return "IfNotPresent"
-    tag = image.rpartition("/")[2].partition(":")[2]
-    return "Always" if tag in ("", "latest") else "IfNotPresent"
+    path = found["path"] if "/" in image else f"library/{found['path']}"
+    return "Always" if len(path) <= _PATH_MAX else "IfNotPresent"
 
 
 def _default_probe(probe: Object) -> None:

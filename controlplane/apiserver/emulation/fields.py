@@ -15,7 +15,7 @@ from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.kube.schema import Findings, GatedField
 from podling.kube.schema_table import Type
-from podling.kube.version_table import NULL_TIMESTAMPS, POD_STATUS_GATES, Feature
+from podling.kube.version_table import NOT_DROPPED_UNTIL, NULL_TIMESTAMPS, POD_STATUS_GATES, Feature
 
 _POD = type_name("Pod")
 
@@ -44,7 +44,7 @@ class Fields:
                 name = type_name(short, row.package)
                 if minor < row.added:
                     self.unknown.setdefault(name, set()).add(field)
-                else:
+                elif minor > NOT_DROPPED_UNTIL.get(place, 0):
                     value = orjson.loads(default or "null")
                     self._gated.setdefault(name, {})[field] = row.name, value
         self._places = Places({*self.unknown, *self._gated, *self._with_null_timestamps})

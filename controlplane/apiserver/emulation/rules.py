@@ -98,6 +98,11 @@ def _least_replicas(spec: Object, prefix: str) -> Iterator[FieldError]:
         yield FieldError.invalid(f"{prefix}minReplicas", 0, "must be greater than or equal to 1")
 
 
+def _matched_attribute(constraint: Object, prefix: str) -> Iterator[FieldError]:
+    if "matchAttribute" not in constraint:
+        yield FieldError.required(f"{prefix}matchAttribute")
+
+
 def _quota_scopes(spec: Object, prefix: str) -> Iterator[FieldError]:
     if "VolumeAttributesClass" in (spec.get("scopes") or ()):
         yield FieldError.invalid(f"{prefix}scopes", spec["scopes"], "unsupported scope")
@@ -143,6 +148,7 @@ def _memory_limits(new: Object, old: Object) -> Iterator[FieldError]:
 
 RULES: Mapping[str, Mapping[str, Rule]] = {
     "ContainerRestartRules": {"PodSpec": _restart_policies},
+    "DRAConsumableCapacity": {"resource.v1.DeviceConstraint": _matched_attribute},
     "HPAScaleToZero": {"autoscaling.v2.HorizontalPodAutoscalerSpec": _least_replicas},
     "MatchLabelKeysInPodTopologySpreadSelectorMerge": {"TopologySpreadConstraint": _spread_keys},
     "PodLifecycleSleepActionAllowZero": {"PodSpec": _sleeps},

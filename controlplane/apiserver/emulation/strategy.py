@@ -124,6 +124,11 @@ class OlderStrategy:
             each.get(plural) for name, each in rules.TOLERATED.items() if name in writes.off
         )
         self._tolerated = tuple(filter(None, tolerated))
+        self._has_early_pod_resources = (
+            newest.kind == kinds.POD
+            and "PodLevelResourcesFixDefaulting" in writes.off
+            and "PodLevelResources" not in writes.off
+        )
         self.parts: Mapping[str, Part] = {
             name: replace(
                 part,
@@ -145,8 +150,7 @@ class OlderStrategy:
         self._newest.default(obj)
         for image in without_policy:
             del image["pullPolicy"]
-        is_early = "PodLevelResourcesFixDefaulting" in off and "PodLevelResources" not in off
-        if is_early and self._newest.kind == kinds.POD and "resources" in (spec := obj["spec"]):
+        if self._has_early_pod_resources and "resources" in (spec := obj["spec"]):
             given = copy.deepcopy(spec["resources"])
             default_pod_level_resources(spec)
             spec["resources"] = _without_default_limits(spec["resources"], given)
@@ -171,7 +175,10 @@ class OlderStrategy:
             self._drop(new, old)
         else:
             self._drop(new, old)
+            is_removed = self._has_early_pod_resources and "resources" not in new["spec"]
             self._newest.prepare_update(new, old, context)
+            if is_removed:
+                new["spec"].pop("resources", None)  # The newest version has restored them.
 
     def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
         """Keep what the client cannot see, in each field of the status that it left as it was."""

@@ -39,6 +39,8 @@ class Call:
     weight: int = 0
     """The number of JSON values in the body or the largest object, as a measure of cost."""
 
+    emptied: list[str] = field(default_factory=list)
+    """The paths of the empty lists and maps that were removed from the request's object."""
     version: Resource | None = None
     """The resource in the request's version, if the pipeline works in another."""
     replaces: KeyValue | None = None

@@ -17,7 +17,6 @@ _SERVER_OWNED = (
     "creationTimestamp",
     "deletionTimestamp",
     "deletionGracePeriodSeconds",
-    "generation",
     "selfLink",
     "resourceVersion",
 )
@@ -80,6 +79,8 @@ def keep_server_fields(new: Object, old: Object) -> None:
     for field in _KEPT:
         if field in old["metadata"]:
             metadata[field] = old["metadata"][field]
+        elif field in metadata:
+            del metadata[field]
     metadata["resourceVersion"] = old["metadata"]["resourceVersion"]
 
 

@@ -14,7 +14,7 @@ and store nothing, so a write that loses a race can run them again on a fresh on
 """
 
 from podling.controlplane.apiserver.heavy_work import CODING
-from podling.controlplane.apiserver.registry import object_meta, version_rules
+from podling.controlplane.apiserver.registry import empty_collections, object_meta, version_rules
 from podling.controlplane.apiserver.registry.call import Call
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
@@ -45,9 +45,10 @@ def finish_create(resource: Resource, obj: Object, call: Call) -> None:
     strategy.default(obj)
     strategy.prepare_create(obj, call.context())
     resource.structure.fill_zeros(obj, ("status",))
-    _reject_or_warn(
-        kind, meta.name(obj), version_rules.validate(strategy, obj, None, call.version), call
-    )
+    wrong = version_rules.validate(strategy, obj, None, call.version)
+    if call.emptied:
+        wrong += empty_collections.errors(kind, call.emptied, obj, None)
+    _reject_or_warn(kind, meta.name(obj), wrong, call)
     call.warn(strategy.warnings(obj))
 
 
@@ -64,6 +65,9 @@ def finish_update(
     elif part := strategy.parts.get(subresource):
         part.prepare(new, old)
     wrong = version_rules.update_errors(strategy, new, old, call.version, subresource)
+    if call.emptied and not subresource:
+        wrong += empty_collections.errors(kind, call.emptied, new, old)
+        empty_collections.count_generation(kind, call.emptied, new, old)
     object_meta.keep_managers(new, entries)
     _reject_or_warn(kind, meta.name(old), wrong, call)
     if subresource not in STATUS_WRITES:  # warnings are for the author of the spec

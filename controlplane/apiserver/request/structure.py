@@ -40,15 +40,19 @@ def accept(
     duplicates: Sequence[str] = (),
     partial: bool = False,
     stored: Callable[[], Object] | None = None,
+    emptied: list[str] | None = None,
 ) -> list[str]:
     """Check `obj`, normalize it in place, and return the warnings for the client.
 
     `check` knows the structure of the kind, or of a subresource's body. A `partial` object is an
     apply configuration: required fields may be missing, and unknown fields that its own check
     allows are pruned with a warning. `stored` returns a copy of the object being replaced; errors
-    that it has too are accepted. Raises Undecodable or errors.Invalid.
+    that it has too are accepted. `emptied` receives the paths of the empty collections that were
+    removed. Raises Undecodable or errors.Invalid.
     """
     findings = check(obj)
+    if emptied is not None:
+        emptied[:] = findings.emptied
     if not (findings.errors or findings.unknown or findings.dropped or duplicates):
         return []
     if stored is not None:

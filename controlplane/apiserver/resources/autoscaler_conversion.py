@@ -5,13 +5,16 @@ a v1 client can write back what it read. Source: pkg/apis/autoscaling/v1/convers
 Kubernetes.
 """
 
+import copy
 from collections.abc import Callable, Mapping
 from typing import Any
 
 import orjson
 
+from podling.controlplane.apiserver.strategies.autoscaling.autoscalers import DEFAULT_METRICS
 from podling.kube import schema
 from podling.kube.objects import meta
+from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 METRICS = "autoscaling.alpha.kubernetes.io/metrics"
@@ -68,13 +71,15 @@ def autoscaler_v2(obj: Object) -> Object:
     """Convert an autoscaling/v1 HorizontalPodAutoscaler to the storage version. The input must not
     be reused.
     """
-    spec, status = obj.get("spec") or {}, obj.get("status") or {}
+    spec, status = section(obj, "spec"), obj.get("status") or {}
     annotations = dict(meta.annotations(obj))
     metrics = [_metric_v2(metric, _SOURCES) for metric in _read(annotations, METRICS, list)]
     spec["metrics"] = _typed(metrics, "MetricSpec")
     if (utilization := spec.pop("targetCPUUtilizationPercentage", None)) is not None:
         target = {"type": "Utilization", "averageUtilization": utilization}
         spec["metrics"].append(_cpu({"target": target}))
+    # As upstream, the conversion has the default, so an apply in v2 never prunes a target of v1.
+    spec["metrics"] = spec["metrics"] or copy.deepcopy(DEFAULT_METRICS)
     measured = [
         _metric_v2(metric, _STATUSES) for metric in _read(annotations, CURRENT_METRICS, list)
     ]

@@ -444,7 +444,11 @@ def _accept(request: ObjectRequest, obj: Object, call: Call, duplicates: Sequenc
         check = partial(ignoring_spec, check)
     kv, validation = call.replaces, call.options.field_validation
     stored = None if kv is None else lambda: resource.from_hub(request.hub.load(kv))
-    call.warn(accept(kind, check, obj, validation=validation, duplicates=duplicates, stored=stored))
+    warnings = accept(
+        kind, check, obj, validation=validation, duplicates=duplicates, stored=stored,
+        emptied=call.emptied,
+    )  # fmt: skip
+    call.warn(warnings)
     return resource.to_hub(obj)
 
 

@@ -109,8 +109,6 @@ class BaseStrategy:
     def _set_generation(self, obj: Object, generation: int) -> None:
         if self.has_generation:
             obj["metadata"]["generation"] = generation
-        else:
-            obj["metadata"].pop("generation", None)
 
 
 def new_errors(

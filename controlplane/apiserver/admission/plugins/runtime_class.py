@@ -22,16 +22,17 @@ class RuntimeClass:
         spec = admission.obj.get("spec") or {}
         found = await self._class_of(spec, admission)
         overhead = (found.get("overhead") or {}).get("podFixed")
-        if overhead is None:
-            if spec.get("overhead") is not None:
-                text = "Pod Overhead set without corresponding RuntimeClass defined Overhead"
-                raise admission.forbidden(f"pod rejected: {text}")
-        elif spec.get("overhead") is not None and not same(spec["overhead"], overhead):
+        if overhead is not None and not same(spec.setdefault("overhead", overhead), overhead):
             text = "Pod's Overhead doesn't match RuntimeClass's defined Overhead"
             raise admission.forbidden(f"pod rejected: {text}")
-        else:
-            spec["overhead"] = overhead
         _merge_scheduling(spec, found.get("scheduling") or {}, admission)
+
+    async def validate(self, admission: Admission) -> None:
+        assert admission.obj is not None
+        spec = admission.obj["spec"]
+        if "overhead" in spec and not (await self._class_of(spec, admission)).get("overhead"):
+            text = "Pod Overhead set without corresponding RuntimeClass defined Overhead"
+            raise admission.forbidden(f"pod rejected: {text}")
 
     async def _class_of(self, spec: Object, admission: Admission) -> Object:
         name = spec.get("runtimeClassName")

@@ -63,7 +63,8 @@ def _validate_resources(rule: Object, path: str) -> list[FieldError]:
     if "*/*" in found and len(found) > 1:
         detail = "if '*/*' is present, must not specify other resources"
         errors.append(FieldError.invalid(path, found, detail))
-    if "*" in found and any(name != "*" and "/" not in name for name in found):
+    # Upstream looks only at the last resource without a subresource.
+    if "*" in found and [name for name in found if "/" not in name][-1] != "*":
         detail = "if '*' is present, must not specify other resources without subresources"
         errors.append(FieldError.invalid(path, found, detail))
     return errors

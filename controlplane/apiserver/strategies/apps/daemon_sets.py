@@ -1,5 +1,6 @@
 """Defaults and validation of DaemonSets."""
 
+import re
 from typing import ClassVar
 
 from podling.controlplane.apiserver.strategies.apps.workloads import WorkloadStrategy, is_nothing
@@ -11,11 +12,12 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     not_negative,
 )
 from podling.kube.objects import meta
-from podling.kube.objects.errors import FieldError
+from podling.kube.objects.errors import BadRequest, FieldError
 from podling.kube.objects.filling import section
 from podling.kube.objects.meta import Object
 
 ROLLING_UPDATE, ON_DELETE = "RollingUpdate", "OnDelete"
+_INTEGER = re.compile("[-+]?[0-9]+")
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 """The annotation that counts changes of the DaemonSet's pod template; its pods carry the value as a
 label.
@@ -52,16 +54,28 @@ class DaemonSetStrategy(WorkloadStrategy):
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
+        _check_generation(obj)
         _count_templates(obj, max(1, _template_generation(obj)))
 
     def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
         super().prepare_update(new, old, context)
+        if meta.annotations(new) != meta.annotations(old):
+            _check_generation(new)
         changed = new["spec"]["template"] != old["spec"]["template"]
         _count_templates(new, _template_generation(old) + changed)
 
     def validate(self, obj: Object) -> list[FieldError]:
         strategy = rules.value_at(obj, "spec.updateStrategy") or {}
         return [*super().validate(obj), *_validate_update(strategy, "spec.updateStrategy")]
+
+
+def _check_generation(obj: Object) -> None:
+    """Raise BadRequest unless the annotation is a number, as upstream's conversion does."""
+    if not _INTEGER.fullmatch(text := meta.annotations(obj).get(TEMPLATE_GENERATION, "0")):
+        raise BadRequest(
+            'DaemonSet in version "v1" cannot be handled as a DaemonSet: '
+            f'strconv.ParseInt: parsing "{text}": invalid syntax'
+        )
 
 
 def _template_generation(obj: Object) -> int:

@@ -46,6 +46,8 @@ class EndpointSliceStrategy(BaseStrategy):
     def default(self, obj: Object) -> None:
         for endpoint in items(obj, "endpoints"):
             fill(endpoint, "conditions", {})
+            if "deprecatedTopology" in endpoint:  # Only v1beta1 could write it.
+                del endpoint["deprecatedTopology"]
         for port in items(obj, "ports"):
             fill(port, "name", "")
             fill(port, "protocol", "TCP")

@@ -11,9 +11,11 @@ from podling.controlplane.apiserver.strategies.validation.rules import (
     same,
 )
 from podling.controlplane.apiserver.strategies.validation.value_rules import (
+    choice,
     required_value,
     text,
     unique,
+    unless_empty,
     value,
 )
 from podling.kube.objects import names
@@ -67,7 +69,7 @@ def _distinct_terms(terms: list[Object], path: str) -> list[FieldError]:
             (one.get("key"), frozenset(one.get("values") or ()))
             for one in items(term, "matchLabelExpressions")
         )
-        if expressions in seen:
+        if expressions in seen or not expressions:  # Upstream calls an empty term a duplicate.
             errors.append(FieldError.duplicate(f"{path}[{index}].matchLabelExpressions", ""))
         seen.add(expressions)
     return errors
@@ -79,7 +81,7 @@ class StorageClassStrategy(DeclaredStrategy):
     rules = (
         _driver("provisioner"),
         _validate_parameters,
-        maybe_one_of("reclaimPolicy", "Delete", "Retain"),
+        unless_empty("reclaimPolicy", choice("Delete", "Retain")),
         maybe_one_of("volumeBindingMode", "Immediate", "WaitForFirstConsumer"),
         each(
             "allowedTopologies",

@@ -44,6 +44,8 @@ def validate_metadata(obj: Object, kind: Kind, name_rule: NameRule) -> list[Fiel
         ]
     errors += validate_labels(meta.labels(obj), "metadata.labels")
     errors += validate_annotations(meta.annotations(obj), "metadata.annotations")
+    if (generation := meta.generation(obj)) < 0:
+        errors.append(FieldError.invalid("metadata.generation", generation, NOT_NEGATIVE))
     errors += _validate_owners(obj)
     errors += _validate_finalizers(obj, kind)
     return errors
