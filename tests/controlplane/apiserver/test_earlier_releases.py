@@ -7,6 +7,7 @@ import pytest
 
 from podling.controlplane.controllers.apps import history, revisions
 from podling.kube import kinds
+from tests.controlplane.apiserver.strategies.trying import created
 
 LABEL = {"metadata": {"labels": {"new": "label"}}}
 MAIN = {"name": "a", "image": "a:1"}
@@ -16,6 +17,7 @@ OLD_SPECS = {
     "without a zero value": {"containers": [MAIN], "volumes": [{"name": "v", "projected": {}}]},
     "gated": {"containers": [MAIN], "volumes": [{"name": "v", "emptyDir": {"mode": 448}}]},
     "invalid": {"containers": [MAIN], "activeDeadlineSeconds": -1},
+    "empty pointer": {"containers": [MAIN], "runtimeClassName": ""},
     "unknown value": {"containers": [MAIN | {"terminationMessagePolicy": "Other"}]},
 }
 
@@ -69,3 +71,32 @@ async def test_the_controllers_find_the_copies_of_a_template_that_was_written_si
     written["spec"]["template"]["spec"]["containers"][0]["image"] = "a:2"
     assert revisions.find_new(written, [old]) is None
     assert history.plan(written, [revision], "hash").create is not None
+
+
+HEADLESS = {"clusterIP": "None", "selector": {"a": "a"}, "ipFamilyPolicy": "RequireDualStack"}
+OLD_OBJECTS = [
+    (kinds.SERVICE, {"spec": HEADLESS}),
+    (kinds.SERVICE, {"spec.ports.0.appProtocol": "", "spec.internalTrafficPolicy": ""}),
+    (kinds.SECRET, {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": ""}}),
+    (kinds.INGRESS, {"spec.ingressClassName": ""}),
+    (kinds.CONFIG_MAP, {"immutable": True, "data": {}}),
+    (kinds.JOB, {"spec.template.spec.nodeSelector": {}}),
+    (kinds.POD, {"spec.hostNetwork": False, "spec.nodeSelector": {}}),
+]
+
+
+async def test_objects_with_values_that_are_now_refused_or_omitted_stay_writable(api):
+    for kind, changes in OLD_OBJECTS:
+        path = await store(api, kind, created(kind, changes))
+        for reply in (
+            await api.put(path, (await api.get(path)).json),
+            await api.patch(path, LABEL),
+            await api.delete(path),
+        ):
+            assert reply.status == 200, reply.json["message"]
+
+
+async def test_a_pod_that_is_now_invalid_can_be_debugged(api):
+    path = await store(api, kinds.POD, {"spec": OLD_SPECS["empty pointer"]})
+    added = {"spec": {"ephemeralContainers": [MAIN | {"name": "debug"}]}}
+    assert (await api.patch(f"{path}/ephemeralcontainers", added)).status == 200

@@ -15,12 +15,13 @@ from podling.controlplane.apiserver.emulation import rules
 from podling.controlplane.apiserver.rest.request_handler import RequestHandler
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import MASTERS, NODES, User
-from podling.kube import versions
+from podling.kube import kinds, versions
 from podling.kube.version_table import FEATURES
 from podling.simulate.api_server import STANDALONE, MemoryApiServer
 from tests.controlplane.apiserver.api import PODS, Api, MemorySink
 from tests.controlplane.apiserver.emulation import cases
 from tests.controlplane.apiserver.emulation.record import RECORDED
+from tests.controlplane.apiserver.smallest import smallest
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 CLAIMS = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
@@ -154,3 +155,20 @@ async def test_a_gate_switches_a_field_and_objects_that_use_it_keep_it():
         assert patched.json["spec"]["volumes"] == volumes
         other = await api.create(PODS, pod | {"metadata": {"name": "b"}})
         assert other["spec"].get("volumes") != volumes
+
+
+async def test_an_empty_lifecycle_stays_unless_an_earlier_release_has_dropped_it():
+    manifest = smallest(kinds.DEPLOYMENT)
+    manifest["spec"]["template"]["spec"]["containers"][0]["lifecycle"] = {}
+    storage = MemoryStorage()
+    async with serving("1.34", storage=storage) as (api, _):
+        assert b'"lifecycle":{}' in (await api.apply(f"{DEPLOYMENTS}/a", manifest)).body
+        kv = (await storage.get(b"/registry/deployments/default/a")).kv
+        dropped = kv.value.replace(b',"lifecycle":{}', b"")
+        await storage.put(kv.key, dropped, expected_revision=kv.mod_revision)
+        for reply in (
+            await api.patch(f"{DEPLOYMENTS}/a", manifest, "strategic-merge-patch"),
+            await api.apply(f"{DEPLOYMENTS}/a", manifest),
+        ):
+            assert b'"lifecycle"' not in reply.body
+            assert reply.json["metadata"]["generation"] == 1

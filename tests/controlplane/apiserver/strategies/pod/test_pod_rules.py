@@ -197,7 +197,7 @@ def test_a_container(changes: Object, expected: str) -> None:
     ],
 )
 def test_a_projected_volume(source: Object, expected: str) -> None:
-    [found] = refusals(POD, projected(**source))
+    [found] = refusals(POD, projected(**source) | {"spec.serviceAccountName": "a"})
     assert expected in found
 
 

@@ -53,8 +53,9 @@ def test_a_rule_names_the_field_that_breaks_it(
     assert [str(each) for each in rules.check([rule], bad, "at")] == [error]
 
 
-def test_what_is_empty_is_as_good_as_absent_to_an_immutable_field() -> None:
-    old: Object = {"a": {"b": [], "c": {}}, "d": 1}
-    assert rules.immutable({"d": 1}, old, ["a", "d"]) == []
+def test_only_an_empty_list_is_as_good_as_absent_to_an_immutable_field() -> None:
+    old: Object = {"a": {"b": [], "c": None}, "d": 1}
+    assert rules.immutable({"a": {}, "d": 1}, old, ["a", "d"]) == []
+    assert rules.immutable({"d": 1}, old, ["a"])
     [error] = rules.immutable({"a": {"b": [1]}, "d": 1}, old, ["a", "d"])
     assert str(error) == 'a: Invalid value: {"b":[1]}: field is immutable'

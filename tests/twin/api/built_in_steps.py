@@ -9,8 +9,9 @@ from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.kube.patches import merge_patch
 from tests.controlplane.apiserver.custom_resources.definitions import definition
-from tests.controlplane.apiserver.differential.pair import APPLY, MERGE, Pair, other_count
 from tests.controlplane.apiserver.smallest import smallest
+from tests.twin.api.pair import Pair, other_count
+from tests.twin.api.responses import APPLY, MERGE
 
 SPECIAL = (kinds.POD,) * 6 + (kinds.NAMESPACE, kinds.CUSTOM_RESOURCE_DEFINITION) * 2
 """The kinds that have a deletion of their own, each as often as it is chosen."""
@@ -22,15 +23,6 @@ OTHERS = (
     kinds.STORAGE_CLASS, kinds.ROLE, kinds.NETWORK_POLICY, kinds.PRIORITY_CLASS,
 )  # fmt: skip
 KINDS = SPECIAL + SCALED + OTHERS
-IGNORED = {
-    kinds.SERVICE: frozenset(["clusterIP", "clusterIPs"]),
-    kinds.PERSISTENT_VOLUME_CLAIM: frozenset(["storageClassName"]),
-    kinds.STATEFUL_SET: frozenset(["maxUnavailable", "f:maxUnavailable"]),
-    kinds.CUSTOM_RESOURCE_DEFINITION: frozenset(["f:lastTransitionTime"]),
-}
-"""Addresses, Podling's default StorageClass, a default that Kubernetes 1.34 lacks, and a field
-that changes only if a second has passed.
-"""
 
 
 class BuiltInSteps:
@@ -40,8 +32,7 @@ class BuiltInSteps:
         self._pair, self._kind, self._rng = pair, kind, rng
         self._first = self._new(name)
         self._name = meta.name(self._first)
-        root = f"/apis/{kind.api_version}" if kind.group else "/api/v1"
-        self._collection = f"{root}{'/namespaces/default' * kind.namespaced}/{kind.plural}"
+        self._collection = kind.path("default")
         self._url = f"{self._collection}/{self._name}"
 
     def _new(self, name: str) -> Object:
@@ -51,6 +42,7 @@ class BuiltInSteps:
         # Upstream would store the default labels of a Job only with the first update.
         obj["metadata"]["labels"] = {"app": "a"}
         if self._kind == kinds.POD:
+            obj["spec"]["schedulerName"] = "nobody"
             obj["spec"] |= self._some(nodeName="n", terminationGracePeriodSeconds=self._grace())
         return obj
 
@@ -65,9 +57,8 @@ class BuiltInSteps:
             steps += [self._delete_collection]
         if self._kind in SCALED:
             steps += [self._scale] * 4
-        pair.ignored = IGNORED.get(self._kind, frozenset())
         pair.is_settled = _is_settled
-        await pair.watch(self._collection, self._name)
+        await pair.watch(self._kind, self._name)
         for step in self._rng.choices(steps, k=count):
             await (step if pair.watched else self._create)()
 

@@ -4,19 +4,17 @@ Codes, reasons, messages and warnings must agree, and so must what the webhooks 
 """
 
 import asyncio
-import re
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-import aiohttp
 import orjson
 import pytest
 from aiohttp import web
 
-from podling.controlplane.apiserver.request import warning_headers
+from podling.kube.client.client import JSON
 from podling.kube.objects.meta import Object
-from tests import referee
 from tests.controlplane.apiserver.admission.dynamic.hooks import (
     ALLOWED,
     DEPLOYMENTS,
@@ -31,73 +29,41 @@ from tests.controlplane.apiserver.admission.dynamic.hooks import (
     patching,
     policy,
     rule,
+    running_hooks,
 )
-from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, Api, config_map
+from tests.controlplane.apiserver.api import CONFIG_MAPS, PODS, config_map
 from tests.manifests import pod
 from tests.ports import free_ports
+from tests.twin import sides
+from tests.twin.api.excuses import excuse
+from tests.twin.api.responses import MERGE, differences, send
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.timeout(400),
-    pytest.mark.skipif(not referee.PROGRAMS, reason=f"${referee.VARIABLE} is not set"),
-]
+pytestmark = sides.MARKS
 
 FLAGS = (
-    "--disable-admission-plugins=ServiceAccount",
-    "--default-not-ready-toleration-seconds=5",
-    "--default-unreachable-toleration-seconds=5",
     # Mutating policies are in v1 only from Kubernetes 1.36 on.
     "--feature-gates=MutatingAdmissionPolicy=true",
     "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
 )
-VARYING = re.compile(r"[0-9a-f]{8}-[-0-9a-f]{27}|uid-\d+|\d{4}-\d\d-\d\dT[\d:]+Z")
-UNCOMPARED = ("resourceVersion", "managedFields", "extra")
-ZEROS = {"boundObjectRef": None, "status": {"token": "", "expirationTimestamp": None}}
-"""What Go writes into a TokenRequest, and Podling leaves out."""
+UNCOMPARED = ("managedFields", "extra")
 PARAMS = {"apiVersion": "v1", "kind": "ConfigMap"}
 Request = tuple[str, str, Any]
 
 
-def comparable(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {
-            key: comparable(item)
-            for key, item in value.items()
-            if key not in UNCOMPARED and ZEROS.get(key, ...) != item
-        }
-    if isinstance(value, list):
-        return list(map(comparable, value))
-    return VARYING.sub("*", value) if isinstance(value, str) else value
+class Admitted:
+    """Sends each request to both sides, and collects the differences, also in what webhooks see."""
 
-
-class Pair:
-    """Sends each request to both servers, and collects the differences."""
-
-    def __init__(self, api: Api, session: aiohttp.ClientSession, hooks: Hooks) -> None:
-        self._api, self._session, self._hooks = api, session, hooks
+    def __init__(self, both: tuple[sides.Side, sides.Side], hooks: Hooks) -> None:
+        self._sides = both
+        self._hooks = hooks
         self.compared = 0
         self.differences: list[str] = []
 
-    async def _theirs(self, method: str, url: str, body: Any) -> tuple[int, Object, list[str]]:
-        url = url.replace("v1/mutatingadmissionpol", "v1beta1/mutatingadmissionpol")
-        headers = self._headers(method)
-        async with self._session.request(method, url, json=body, headers=headers) as response:
-            joined = {"Warning": ", ".join(response.headers.getall("Warning", ()))}
-            return response.status, await response.json(), warning_headers.decode(joined)
-
-    async def _ours(self, method: str, url: str, body: Any) -> tuple[int, Object, list[str]]:
-        reply = await self._api.ask(method, url, body, **self._headers(method))
-        return reply.status, reply.json, warning_headers.decode(reply.headers)
-
-    def _headers(self, method: str) -> dict[str, str]:
-        kind = "merge-patch+json" if method == "PATCH" else "json"
-        return {"content-type": f"application/{kind}", "user-agent": "test"}
-
     async def create(self, *objects: tuple[str, Object]) -> None:
+        real, ours = self._sides
         for url, body in objects:
-            for send in (self._theirs, self._ours):
-                status, answer, _ = await send("POST", url, body)
-                assert status == 201, answer["message"]
+            await real.must("POST", url.replace("v1/mutatingadm", "v1beta1/mutatingadm"), body)
+            await ours.must("POST", url, body)
 
     async def settle(self) -> None:
         """Wait until the real server acts on everything created so far."""
@@ -105,52 +71,35 @@ class Pair:
         for spec in ({"validations": checks("false")}, {"mutations": [failing]}):
             name = f"last-{next(iter(spec))}"
             secrets = rule("secrets", operations="CREATE")
-            for url, body in bound(policy(secrets, name=name, **spec)):
-                await self._theirs("POST", url, body)
-            probe = (
-                "POST",
-                "/api/v1/namespaces/default/secrets?dryRun=All",
-                {"metadata": {"name": "a"}},
-            )
-            while name not in (await self._theirs(*probe))[1].get("message", ""):
+            await self.create(*bound(policy(secrets, name=name, **spec)))
+            url = "/api/v1/namespaces/default/secrets?dryRun=All"
+            while name not in str(
+                await self._sides[0].ask("POST", url, {"metadata": {"name": "a"}})
+            ):
                 pass
 
     async def compare(self, method: str, url: str, body: Any = None) -> None:
         outcomes = []
-        for send in (self._theirs, self._ours):
+        for side in self._sides:
             self._hooks.seen.clear()
-            status, answer, warnings = await send(method, url, body)
-            if answer["kind"] == "Status":
-                answer = {key: answer.get(key) for key in ("reason", "message")}
-            outcomes.append(comparable([status, answer, warnings, self._hooks.seen]))
+            response = await send(side, method, url, body, MERGE if method == "PATCH" else JSON)
+            outcomes.append(response.outcome() | {"seen": list(self._hooks.seen)})
         self.compared += 1
-        if outcomes[0] != outcomes[1]:
-            self.differences += [f"{method} {url} {each}" for each in _differences(*outcomes)]
-
-
-def _differences(theirs: Any, ours: Any, path: str = "") -> Iterator[str]:
-    if isinstance(theirs, list) and isinstance(ours, list):
-        theirs, ours = dict(enumerate(theirs)), dict(enumerate(ours))
-    if isinstance(theirs, dict) and isinstance(ours, dict):
-        for key in theirs | ours:
-            yield from _differences(theirs.get(key, ...), ours.get(key, ...), f"{path}.{key}")
-    elif theirs != ours:
-        yield f"{path}\n  theirs: {theirs}\n  ours:   {ours}"
+        lines = (f"{method} {url} {each}" for each in differences(*outcomes, UNCOMPARED))
+        self.differences += [line for line in lines if not excuse(line)]
 
 
 @pytest.fixture
-def real(tmp_path: Path) -> Iterator[referee.Referee]:
-    (tmp_path / "referee").mkdir()
-    with referee.running_referee(tmp_path / "referee", *FLAGS) as running:
+async def hooks(tmp_path: Path) -> AsyncIterator[Hooks]:
+    async with running_hooks(tmp_path) as running:
         yield running
 
 
 @pytest.fixture
-async def pair(real: referee.Referee, api: Api, hooks: Hooks) -> AsyncIterator[Pair]:
-    connector = aiohttp.TCPConnector(ssl=real.context)
-    base = f"https://{real.host}:{real.port}"
-    async with aiohttp.ClientSession(base, connector=connector) as session:
-        yield Pair(api, session, hooks)
+async def pair(hooks: Hooks) -> AsyncIterator[Admitted]:
+    newest = partial(sides.podling_cluster, version="1.37")
+    async with sides.both_sides(controllers=False, candidate=newest, flags=FLAGS) as both:
+        yield Admitted(both, hooks)
 
 
 def webhook_cases(hooks: Hooks) -> list[tuple[str, Any, Object]]:
@@ -256,7 +205,7 @@ def requests_of_every_shape() -> list[Request]:
         ("PATCH", f"{DEPLOYMENTS}/a/scale?dryRun=All", {"spec": {"replicas": 2}}),
         ("PATCH", f"{DEPLOYMENTS}/a/status", {"status": {"replicas": 1}}),
         ("DELETE", f"{DEPLOYMENTS}/a", {"propagationPolicy": "Background"}),
-        ("POST", PODS, pod("a")),
+        ("POST", PODS, pod("a", schedulerName="nobody")),
         ("POST", f"{PODS}/a/binding", {**named, "target": {"name": "node"}}),
         ("GET", f"{PODS}/a/exec?command=ls&stdout=true&stderr=true", None),
         ("POST", f"{PODS}/a/eviction?dryRun=All", named),
@@ -281,7 +230,7 @@ def allow_most(request: Object) -> Object:
     return {"allowed": not is_refused and b'"refused' not in orjson.dumps(request["object"])}
 
 
-async def test_codes_and_messages_agree_with_kube_apiserver(pair: Pair, hooks: Hooks) -> None:
+async def test_codes_and_messages_agree_with_kube_apiserver(pair: Admitted, hooks: Hooks) -> None:
     await pair.create((CONFIG_MAPS, config_map("params", {"text": "from the parameters"})))
     names = []
 

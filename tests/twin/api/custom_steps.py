@@ -5,12 +5,14 @@ import itertools
 from random import Random
 from typing import Any
 
+from podling.kube.kinds import Kind
 from podling.kube.objects.meta import Object
 from podling.kube.patches import manager_entries, merge_patch
 from tests.controlplane.apiserver.api import PATIENCE
 from tests.controlplane.apiserver.custom_resources.definitions import CRDS
 from tests.controlplane.apiserver.custom_resources.widgets import GROUP, Version, Widgets
-from tests.controlplane.apiserver.differential.pair import APPLY, MERGE, Pair, other_count
+from tests.twin.api.pair import Pair, other_count
+from tests.twin.api.responses import APPLY, MERGE, send
 
 MANAGERS = ("a", "b", "c")
 REVISIONS = itertools.count()
@@ -163,8 +165,8 @@ class CustomSteps:
             await self._pair.update(self._url(widgets.storage), lambda obj: obj)
         patch = {"status": {"storedVersions": [widgets.storage]}}
         self._pair.history.append(f"trim storedVersions to {widgets.storage}")
-        for server in self._pair.servers:
-            assert (await server.send("PATCH", f"{self._crd}/status", patch, MERGE)).status == 200
+        for side in self._pair.sides:
+            assert (await send(side, "PATCH", f"{self._crd}/status", patch, MERGE)).status == 200
         if is_careful and self._rng.random() < 0.5:
             widgets.versions = {widgets.storage: widgets.versions[widgets.storage]}
             await self._define()
@@ -175,11 +177,14 @@ class CustomSteps:
         await pair.unwatch()
         pair.history.append(f"define: {widgets.storage} is stored, {widgets.versions}")
         crd = widgets.definition(deprecated=True, deprecationWarning=marker)
-        for server in pair.servers:
-            written = await server.send("PATCH", f"{self._crd}?fieldManager=test", crd, APPLY)
+        for side in pair.sides:
+            written = await send(side, "PATCH", f"{self._crd}?fieldManager=test", crd, APPLY)
             assert written.status in (200, 201), written.body
             url = widgets.url(widgets.storage)
             async with asyncio.timeout(PATIENCE):
-                while marker not in (await server.send("GET", url)).warnings:
+                while marker not in (await send(side, "GET", url)).warnings:
                     pass
-        await pair.watch(widgets.url(self._version()), self._name)
+        kind = Kind(
+            GROUP, self._version(), crd["spec"]["names"]["kind"], widgets.plural, namespaced=True
+        )
+        await pair.watch(kind, self._name)

@@ -1,0 +1,167 @@
+"""Lists the changes of one field of an object to a boundary value, from its OpenAPI schema."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from podling.kube.objects.meta import Object
+
+REMOVED = "<removed>"
+BY_TYPE: dict[str, list[Any]] = {
+    "string": [
+        "",
+        "other",
+        "Bad_Name!",
+        "UPPER",
+        "a.b",
+        "1st",
+        "../a",
+        " a",
+        "*",
+        "a" * 64,
+        "a" * 254,
+    ],
+    "integer": [0, 2, -1, 1, 101, 65536, 2**31 - 1, 2**31, "1"],
+    "number": [0, 1.5, -1],
+    "boolean": [False, True],
+    "byte": ["", "b3RoZXI=", "not base64"],
+    "Quantity": ["0", "3", "-1", "", 0.5, "1.5Gi", "1000m", "0.0001", "1e3", "9Ei", "1GB"],
+    "IntOrString": [0, 2, -1, "", 65536, "2", "0%", "100%", "101%", "other", "Bad_Name!"],
+    "Time": ["", "2001-02-03T04:05:06Z", "2001-02-03", "2001-02-03T04:05:06.5+01:00"],
+    "MicroTime": ["", "2001-02-03T04:05:06.000007Z", "2001-02-03T04:05:06Z"],
+    "object": [{}],
+    "array": [[]],
+}
+"""The first three values are empty, valid and invalid. Only they are tried everywhere."""
+BY_LOOK = {
+    r"192\.0\.2\.\d+": ["0.0.0.0", "224.0.0.1", "fe80::1", "2001:db8::1", "192.0.2"],
+    r"192\.0\.2\.\d+/\d+": ["192.0.2.1", "0.0.0.0/0", "2001:db8::/64", "192.0.2.0/33"],
+    r"/.*": ["/", "/a/../b", "/a//b", "/a/", "/a*", "/a b", "/a:b"],
+    r".*\.example\.com": ["example.com.", "example.com..", "*.example.com", "192.0.2.1"],
+    r"[\w.]+/\w+": ["a/b/c", "/a", "a/", "kubernetes.io/a"],
+    r"metadata\..*": ["metadata.labels['a b']", "metadata.annotations['A/b']", "status.phase"],
+    r"\*/5 .*": ["@daily", "@every 1h", "* * * *", "60 * * * *", "* * * * 7", "*/0 * * * *"],
+    r"https://.*": [
+        "https://",
+        "https://a b.invalid",
+        "https://a.invalid:b",
+        "https://a.invalid/%",
+    ],
+}
+"""Further strings, by the pattern of the one that they replace."""
+KEYS = ["other", "Bad Key!", "", "example.com/other", "kubernetes.io/other", "a" * 64, ".."]
+UNWALKED = {"apiVersion", "kind", "metadata.managedFields", "metadata.resourceVersion"}
+LARGE = {
+    "ObjectMeta": "ConfigMap/rich|StatefulSet/rich|Job/queued|Event/old",
+    "PodSpec": "Pod/(containers|placement|windows|security)|Deployment/rich|Job/queued",
+    "Container": "Pod/(containers|files)|Deployment/rich",
+    "Volume": "Pod/volumes",
+    "PersistentVolumeSpec": "PersistentVolume/(csi|host)|VolumeAttachment/inline",
+    "JSONSchemaProps": "CustomResourceDefinition/.*",
+}
+"""The types whose absent fields are added only to these specimens, and at one place in each."""
+
+Path = tuple[str | int, ...]
+
+
+class Change(NamedTuple):
+    """A new value for one field. With an empty path, it changes nothing."""
+
+    path: Path = ()
+    value: Any = None
+
+    def applied_to(self, obj: Any) -> Any:
+        """Return the changed object, which shares the rest with `obj`."""
+        if not self.path:
+            return obj
+        key = self.path[0]
+        result = obj.copy()
+        if rest := self.path[1:]:
+            inner = obj[key] if isinstance(key, int) else obj.get(key) or {}
+            result[key] = Change(rest, self.value).applied_to(inner)
+        elif self.value != REMOVED:
+            result[key] = self.value
+        elif isinstance(key, int) or key in result:
+            del result[key]
+        return result
+
+    def __str__(self) -> str:
+        value = re.sub("a{60,}", lambda run: f"<{len(run[0])} letters>", json.dumps(self.value))
+        return f"{dotted(self.path)} = {value[:100]}" if self.path else "unchanged"
+
+
+def dotted(path: Path) -> str:
+    return ".".join(map(str, path))
+
+
+class Walker:
+    """Lists the changes to one specimen for one mode: `create`, `update` or `status`."""
+
+    def __init__(self, schemas: Object, specimen: str, mode: str) -> None:
+        self._schemas = schemas
+        self._specimen = specimen
+        self._mode = mode
+        self._seen: set[str] = set()
+
+    def changes(self, obj: Object) -> Iterator[Change]:
+        name = next(name for name in self._schemas if name.endswith(f".{obj['kind']}"))
+        return self._inside(obj, {"$ref": name}, ())
+
+    def _at(self, value: Any, schema: Object, path: Path) -> Iterator[Change]:
+        if dotted(path) in UNWALKED or (path[0] == "status") != (self._mode == "status"):
+            return
+        nulls = [None] if value != REMOVED and self._mode == "create" else []
+        for other in [REMOVED, *nulls, *self._values(schema, value), *_alike(value)]:
+            if other != value:
+                yield Change(path, other)
+        yield from self._inside(value, schema, path)
+
+    def _inside(self, value: Any, reference: Object, path: Path) -> Iterator[Change]:
+        name, schema = self._resolve(reference)
+        if isinstance(value, list) and "items" in schema:
+            for index, item in enumerate(value):
+                yield from self._at(item, schema["items"], (*path, index))
+        elif isinstance(value, dict) and value and "additionalProperties" in schema:
+            for key, item in value.items():
+                yield from self._at(item, schema["additionalProperties"], (*path, key))
+            for key in KEYS[:2] if self._mode == "update" else KEYS:
+                yield Change((*path, key), next(iter(value.values())))
+        elif isinstance(value, dict):
+            for key, inner in schema.get("properties", {}).items():
+                if self._is_wanted(name, key, value.get(key, REMOVED)):
+                    yield from self._at(value.get(key, REMOVED), inner, (*path, key))
+
+    def _resolve(self, schema: Object) -> tuple[str, Object]:
+        """Return the name of a type and its schema."""
+        if reference := schema.get("allOf", [schema])[0].get("$ref"):
+            return reference.rpartition(".")[2], self._schemas[reference.rpartition("/")[2]]
+        return "byte" if schema.get("format") == "byte" else schema.get("type", ""), schema
+
+    def _is_wanted(self, type_name: str, key: str, value: Any) -> bool:
+        if type_name not in LARGE:
+            return True
+        case = f"{type_name}.{key} {value}"
+        if case in self._seen:
+            return False
+        self._seen.add(case)
+        return value != REMOVED or bool(re.fullmatch(LARGE[type_name], self._specimen))
+
+    def _values(self, reference: Object, present: Any) -> list[Any]:
+        name, schema = self._resolve(reference)
+        if "enum" in schema:
+            return ["", *schema["enum"][:8], "Wrong"]
+        if present == REMOVED and "items" in schema:
+            return [[], *([each] for each in self._values(schema["items"], REMOVED))]
+        if present == REMOVED and "additionalProperties" in schema:
+            return [{}, {"other": "1"}, {"Bad Key!": "1"}]
+        if isinstance(present, list) and present:
+            return [[], [*present, present[0]], present[::-1]]
+        values = BY_TYPE.get(name) or BY_TYPE.get(schema.get("type", ""), [{}, "other"])
+        return values if present != REMOVED and self._mode == "create" else values[:3]
+
+
+def _alike(value: Any) -> Iterator[str]:
+    for pattern, others in BY_LOOK.items():
+        if isinstance(value, str) and re.fullmatch(pattern, value):
+            yield from others

@@ -1,0 +1,25 @@
+"""Validation and defaults agree with kube-apiserver's, field by field."""
+
+import os
+import re
+from collections import Counter
+
+from tests.twin import sides
+from tests.twin.api.boundaries import Boundaries, specimens
+from tests.twin.api.excuses import excuse
+
+pytestmark = sides.MARKS
+
+
+async def test_boundary_values_get_the_same_responses() -> None:
+    async with sides.both_sides(controllers=False) as both:
+        boundaries = Boundaries(both, share=1 if sides.EVERYTHING else 0.03)
+        for name, specimen in specimens().items():
+            if re.search(os.environ.get("SPECIMENS", ""), name):
+                await boundaries.examine(specimen)
+
+    for reason, count in Counter(excuse(case[0]) for case in boundaries.differing).items():
+        print(f"{count:5} {reason or 'No reason is known'}")
+    print(f"{boundaries.count - len(boundaries.differing)} of {boundaries.count} cases agree")
+    assert boundaries.count
+    assert all(excuse(line) for case in boundaries.differing for line in case)
