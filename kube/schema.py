@@ -31,6 +31,7 @@ _ZERO = {
     Form.STRING: "", Form.BYTES: "", Form.INTEGER: 0, Form.BOOLEAN: False, Form.QUANTITY: "0",
     Form.INT_OR_STRING: 0,
 }  # fmt: skip
+_CRD_TYPES = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1"
 _MAY_BE_LEFT_OUT = frozenset(
     {
         ("io.k8s.api.batch.v1.PodFailurePolicy", "rules"),
@@ -44,11 +45,12 @@ _MAY_BE_LEFT_OUT = frozenset(
         ("io.k8s.api.discovery.v1.EndpointSlice", "endpoints"),
         ("io.k8s.api.rbac.v1.ClusterRole", "rules"),
         ("io.k8s.api.rbac.v1.Role", "rules"),
+        ("io.k8s.api.resource.v1.DeviceCapacity", "value"),
         ("io.k8s.api.storage.v1.CSINodeSpec", "drivers"),
+        (f"{_CRD_TYPES}.WebhookConversion", "conversionReviewVersions"),
     }
 )
 """Fields that the published definitions require but kube-apiserver does not."""
-_CRD_TYPES = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1"
 _SCHEMA_TYPE = f"{_CRD_TYPES}.JSONSchemaProps"
 _ZERO_IF_LEFT_OUT: dict[str, dict[str, type]] = {
     "io.k8s.api.core.v1.HTTPHeader": {"value": str},

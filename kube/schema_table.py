@@ -24,8 +24,11 @@ _FREE = frozenset({_RAW_EXTENSION, f"{_PREFIX}apis.meta.v1.FieldsV1"})
 """Free-form types. Any other type without listed fields is empty."""
 
 
-_EMPTY_IS_A_VALUE = {"io.k8s.api.autoscaling.v2.HPAScalingRules": {"policies"}}
-"""Lists that get a default only where they are absent, and are invalid where they are empty."""
+_EMPTY_IS_A_VALUE = {
+    "io.k8s.api.autoscaling.v2.HPAScalingRules": {"policies"},
+    "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps": {"dependencies"},
+}
+"""Lists and maps that may be absent, but are invalid where they are empty."""
 
 
 class Form(IntEnum):

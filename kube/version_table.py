@@ -56,6 +56,7 @@ ENDPOINTS_WARNING = "deprecation of Endpoints"
 NOT_DROPPED_UNTIL = {
     "ContainerStatus.stopSignal": 34,
     "DeviceConstraint.distinctAttribute": 34,
+    "DeviceRequestAllocationResult.tolerations": 34,
     "DeviceSubRequest.tolerations": 34,
     "ExactDeviceRequest.tolerations": 34,
 }

@@ -11,6 +11,7 @@ from typing import Any, Final
 from podling.kube.custom import (
     api_approval,
     default_rules,
+    embedded,
     schema_rules,
     structural_rules,
     version_rules,
@@ -18,7 +19,7 @@ from podling.kube.custom import (
 )
 from podling.kube.custom.structural import OpenApi
 from podling.kube.objects import conditions, names
-from podling.kube.objects.field_errors import FieldError
+from podling.kube.objects.field_errors import OMIT_VALUE, FieldError
 from podling.kube.objects.meta import Object
 
 RuleCheck = Callable[[OpenApi, str], list[FieldError]]
@@ -62,6 +63,8 @@ def set_defaults(definition: Object) -> None:
         named["listKind"] = f"{kind}List"
     if not spec.get("conversion"):
         spec["conversion"] = {"strategy": "None"}
+    if spec["conversion"].get("webhook") == {}:
+        del spec["conversion"]["webhook"]
     client = (spec["conversion"].get("webhook") or {}).get("clientConfig") or {}
     if client.get("service"):
         client["service"].setdefault("port", 443)
@@ -91,7 +94,9 @@ def validate(
     spec. A schema that an update leaves unchanged is not checked again.
     """
     spec, status = definition["spec"], definition.get("status") or {}
-    errors = [*_name(definition)] if old is None else [*_immutables(spec, old)]
+    errors = (
+        [*_name(definition)] if old is None else [*_immutables(spec, old), *_ca_bundle(spec, old)]
+    )
     errors += _spec(spec)
     known = [schema_of(version) for version in versions(old or {})]
     for schema, path, has_status in _schemas(spec):
@@ -140,6 +145,8 @@ def schema_violations(
     if not unsupported:
         found = structural_rules.violations(schema, path)
         errors += found or default_rules.violations(schema, path)
+        if isinstance(default := schema.get("default"), dict):  # The root is a whole resource.
+            errors += embedded.resource_violations(default, f"{path}.default")
     errors += schema_rules.violations(schema, path)
     if unsupported and not errors:
         errors.append(FieldError.invalid(path, "", unsupported))
@@ -305,6 +312,13 @@ def _conversion(conversion: Mapping[str, Any], path: str) -> Iterator[FieldError
     else:
         yield from webhook_config.violations(client, client_path)
     yield from _review_versions(reviews, reviews_path)
+
+
+def _ca_bundle(spec: Object, old: Object) -> Iterator[FieldError]:
+    """Yield an error if an update makes the CA bundle of an established CRD invalid."""
+    before, after = map(webhook_config.ca_bundle_error, (old["spec"], spec))
+    if after and not before and conditions.status_of(old, "Established") == conditions.TRUE:
+        yield FieldError.invalid("spec.conversion.webhookClientConfig.caBundle", OMIT_VALUE, after)
 
 
 def _review_versions(reviews: list[str], path: str) -> Iterator[FieldError]:

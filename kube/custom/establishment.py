@@ -137,9 +137,7 @@ def _established(crd: Object, names: _Names) -> tuple[str, str, str]:
         return conditions.FALSE, "NotAccepted", "not all names are accepted"
     if conditions.status_of(crd, NAMES_ACCEPTED) != conditions.TRUE:
         return conditions.FALSE, "Installing", "the initial names have been accepted"
-    webhook = (crd["spec"].get("conversion") or {}).get("webhook") or {}
-    bundle = (webhook.get("clientConfig") or {}).get("caBundle")
-    if bundle and webhook_config.ca_bundle_error(bundle):
+    if webhook_config.ca_bundle_error(crd["spec"]):
         text = "The conversion webhook CABundle is invalid"
         return conditions.FALSE, "InvalidCABundle", text
     return conditions.TRUE, "InitialNamesAccepted", "the initial names have been accepted"

@@ -94,7 +94,7 @@ def _words(schema: OpenApi, place: _Place) -> Iterator[FieldError]:
     if schema.get("default") is not None and place.no_defaults:
         yield FieldError.forbidden(f"{path}.default", f"must not be set {place.no_defaults}")
     for word, text in _NOT_SUPPORTED.items():
-        if schema.get(word) is not None and schema[word] not in ("", {}):
+        if schema.get(word) is not None:
             yield FieldError.forbidden(f"{path}.{word}", text)
     if kind == "null":
         text = "type cannot be set to null, use nullable as an alternative"

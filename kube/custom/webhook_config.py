@@ -1,6 +1,7 @@
 """Validates a webhook's `clientConfig`: its URL or Service, and its CA bundle."""
 
 import binascii
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import urlsplit
@@ -10,6 +11,7 @@ from cryptography import x509
 from podling.kube.objects import names
 from podling.kube.objects.field_errors import FieldError
 
+_HOST = re.compile(r"(\[.*\]|[^\s:{}|\\^`]*)(:[0-9]*)?")
 _FORM = "; desired format: https://host[/path]"
 
 
@@ -29,6 +31,8 @@ def url_violations(url: str, path: str) -> Iterator[FieldError]:
     try:
         parts = urlsplit(url)
         host = parts.netloc.rpartition("@")[2]
+        if not _HOST.fullmatch(host) or re.search("%(?![0-9a-fA-F]{2})", parts.path):
+            raise ValueError("invalid host, port or escape")
     except ValueError as error:
         yield FieldError.required(path, f"url must be a valid URL: {error}{_FORM}")
         return
@@ -68,8 +72,11 @@ def service_violations(service: Mapping[str, Any], path: str) -> Iterator[FieldE
             yield FieldError.invalid(where, url_path, f"segment[{index}]: {text}")
 
 
-def ca_bundle_error(bundle: str) -> str:
-    """Return why a base64 CA bundle holds no certificates; empty if it is valid."""
+def ca_bundle_error(spec: Mapping[str, Any]) -> str:
+    """Return why the CA bundle in a CRD's spec holds no certificates; empty if valid or absent."""
+    webhook = (spec.get("conversion") or {}).get("webhook") or {}
+    if not (bundle := (webhook.get("clientConfig") or {}).get("caBundle")):
+        return ""
     try:
         certificates = binascii.a2b_base64(bundle)
         x509.load_pem_x509_certificates(certificates)

@@ -127,6 +127,13 @@ def _started_job(new: Object, old: Object) -> Iterator[FieldError]:
         yield FieldError.invalid("spec.template", template, "field is immutable")
 
 
+def _volume_counts(new: Object, old: Object) -> Iterator[FieldError]:
+    before = {driver["name"]: driver for driver in value_at(old, "spec.drivers") or ()}
+    for driver in value_at(new, "spec.drivers") or ():
+        if not same(driver, before.get(driver["name"], driver)):
+            yield FieldError.invalid("spec.drivers", driver, "field is immutable")
+
+
 def _pod_resources(new: Object, old: Object) -> Iterator[FieldError]:
     if old["spec"].get("resources") and not same(new["spec"], old["spec"]):
         text = "pods with pod-level resources cannot be resized"
@@ -174,6 +181,7 @@ RULES: Mapping[str, Mapping[str, Rule]] = {
 """Further rules, by the type of the part that they validate."""
 UPDATE_RULES: Mapping[str, Mapping[str, UpdateRule]] = {
     "InPlacePodLevelResourcesVerticalScaling": {"pods/resize": _pod_resources},
+    "MutableCSINodeAllocatableCount": {"csinodes": _volume_counts},
     "MutablePodResourcesForSuspendedJobs": {"jobs": _job_resources},
     "MutableSchedulingDirectivesForSuspendedJobs": {"jobs": _started_job},
     "resizing to a lower memory limit": {"pods/resize": _memory_limits},

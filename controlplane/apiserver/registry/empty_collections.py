@@ -17,6 +17,10 @@ from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
 
 _POD_CLAIMS = re.compile(r"(.*\.)?spec\.resources\.claims")
+_GROUPS = ".securityContext.supplementalGroups"
+_NOT_EPHEMERAL = re.compile(
+    r"spec\.ephemeralContainers\[\d+\]\.(ports|resizePolicy|resources\.\w+)"
+)
 _ROOT_KEYWORD = re.compile(r"(spec\.versions\[(\d+)\]\.schema\.openAPIV3Schema)\.([\w-]+)")
 _COUNTED = {
     kinds.NETWORK_POLICY: "spec.",
@@ -57,6 +61,11 @@ def _errors_at(path: str, new: Object, old: Object) -> Iterator[FieldError]:
         text = "claims may not be set for Resources at pod-level"
         if value_at(new, path.removesuffix(".claims")) is not None:  # Its gate may be off.
             yield from recent([FieldError.forbidden(path, text)])
+    elif _NOT_EPHEMERAL.fullmatch(path):
+        yield FieldError.forbidden(path, "cannot be set for an Ephemeral Container")
+    elif path.endswith(_GROUPS):
+        if value_at(new, f"{path.removesuffix(_GROUPS)}.os.name") == "windows":
+            yield from recent([FieldError.forbidden(path, "cannot be set for a windows pod")])
     elif path == "spec.overhead" and not old and "overhead" not in new["spec"]:
         text = "Pod Overhead set without corresponding RuntimeClass defined Overhead"
         yield from recent([FieldError.forbidden(path, text)])

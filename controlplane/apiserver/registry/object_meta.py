@@ -6,7 +6,8 @@ Source: the Kubernetes documents "Objects: names and IDs" and the API convention
 
 from typing import Any
 
-from podling.kube.kinds import LIMIT_RANGE, Kind
+from podling.controlplane.apiserver.resources.record import Resource
+from podling.kube.kinds import CUSTOM_RESOURCE_DEFINITION, LIMIT_RANGE, POD, Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.meta import Object
@@ -123,18 +124,23 @@ def check_uid(kind: Kind, new: Object, old: Object) -> None:
         )
 
 
-def check_deletion(kind: Kind, new: Object, old: Object, subresource: str) -> None:
+def check_deletion(resource: Resource, new: Object, old: Object, subresource: str) -> None:
     """Raise errors.Invalid if an update sets what only a deletion may set."""
-    if subresource:
-        return
     given, stored = new["metadata"], old["metadata"]
     fields = ["deletionGracePeriodSeconds"]
     if "deletionTimestamp" not in stored:  # Another time than the stored one is ignored.
         fields.append("deletionTimestamp")
     for field in fields:
-        if field in given and given[field] not in (None, stored.get(field)):
+        is_changed = field in given and given[field] not in (None, stored.get(field))
+        if is_changed and (not subresource or _status_has_metadata(resource, subresource)):
             wrong = FieldError.invalid(f"metadata.{field}", given[field], "field is immutable")
-            raise errors.Invalid(kind=kind, name=meta.name(old), errors=[wrong])
+            raise errors.Invalid(kind=resource.kind, name=meta.name(old), errors=[wrong])
+
+
+def _status_has_metadata(resource: Resource, subresource: str) -> bool:
+    """Whether upstream leaves the deletion fields in this write, instead of resetting them."""
+    is_special = resource.kind in (POD, CUSTOM_RESOURCE_DEFINITION) or resource.versions is not None
+    return subresource == "status" and not is_special and bool(resource.strategy.status_metadata)
 
 
 def check_mutated(kind: Kind, new: Object, old: Object) -> None:

@@ -299,7 +299,7 @@ class Registry:
         namespace, name = meta.namespace(old), meta.name(old)
         object_meta.check_identity(resource.kind, new, namespace, name)
         object_meta.check_uid(resource.kind, new, old)
-        object_meta.check_deletion(resource.kind, new, old, subresource)
+        object_meta.check_deletion(resource, new, old, subresource)
         object_meta.keep_server_fields(new, old)
         new = await self._heavy.run(
             call.weight, write_steps.manage, resource, new, old, call, subresource

@@ -65,7 +65,7 @@ def finish_update(
     elif part := strategy.parts.get(subresource):
         part.prepare(new, old)
     wrong = version_rules.update_errors(strategy, new, old, call.version, subresource)
-    if call.emptied and not subresource:
+    if call.emptied and subresource in ("", "ephemeralcontainers"):
         wrong += empty_collections.errors(kind, call.emptied, new, old)
         empty_collections.count_generation(kind, call.emptied, new, old)
     object_meta.keep_managers(new, entries)

@@ -96,6 +96,8 @@ def autoscaler_v2(obj: Object) -> Object:
     for part, field, value in kept:
         if value:
             part[field] = value
+    if status:
+        obj["status"] = status
     return _changed(obj, "autoscaling/v2", annotations)
 
 

@@ -46,6 +46,10 @@ NOT_CREATED = {
     "StorageClass/rich": {"volumeBindingMode": "", "allowedTopologies": [{}]},
     "PersistentVolumeClaim/clone": {"spec.volumeMode": ""},
     "CustomResourceDefinition/widgets.example.com": {f"{ROOT}.allOf": []},
+    "CustomResourceDefinition/gadgets.example.com": {f"{ROOT}.$ref": "", f"{ROOT}.default": {}},
+    "MutatingWebhookConfiguration/rich": {"webhooks.0.clientConfig.url": "https://a.invalid:b"},
+    "ResourceSlice/rich": {"spec.nodeSelector.nodeSelectorTerms": [{}, {}]},
+    "Role/rich": {"metadata.finalizers": ["other"]},
 }
 NOT_UPDATED = {
     "ConfigMap/rich": {

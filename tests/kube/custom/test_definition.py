@@ -269,3 +269,14 @@ def test_cel_rules_are_asked_about_only_in_sound_schemas() -> None:
 def test_formats_without_meaning_are_warned_about() -> None:
     schema = {"properties": {"a": {"type": "string", "format": "int64"}, "b": {"format": "uri"}}}
     assert schema_rules.warnings(schema) == ['unrecognized format "int64"']
+
+
+def test_an_established_definition_cannot_get_an_invalid_ca_bundle():
+    old, new = crontab(), crontab()
+    client = {"url": "https://a.invalid", "caBundle": "Cg=="}
+    webhook = {"clientConfig": client, "conversionReviewVersions": ["v1"]}
+    new["spec"]["conversion"] = {"strategy": "Webhook", "webhook": webhook}
+    assert not definition.validate(new, old)
+    old["status"]["conditions"] = [{"type": "Established", "status": "True"}]
+    [error] = definition.validate(new, old)
+    assert error.field.endswith("caBundle")

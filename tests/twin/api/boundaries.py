@@ -23,6 +23,8 @@ from tests.twin.sides import TIMEOUT, Side
 from tests.waiting import until
 
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+HUNG_UP = 599
+"""Stands for a status code. A few invalid objects make kube-apiserver panic, which is a refusal."""
 CONCURRENCY = 20
 WRITTEN_LAST = {"APIService": "ServiceNotFound", "CustomResourceDefinition": "InitialNamesAccepted"}
 """The reason of the condition with which the server finishes the status of a new object."""
@@ -50,7 +52,9 @@ class Boundaries:
         """Try to create variants of a specimen. Then store it, and try to update it."""
         kind = self._sides[0].kinds[given["kind"]]
         specimen = {"apiVersion": kind.api_version, **given}
-        status = specimen.pop("status", None)
+        subresources = dict(specimen.pop("subresources", {}))
+        if "status" in specimen:
+            subresources["status"] = {"status": specimen.pop("status")}
         group, _, version = specimen["apiVersion"].rpartition("/")
         namespace = f"{kind.kind.lower()}-{meta.name(specimen).partition('.')[0]}"
         url = Kind(group, version, kind.kind, kind.plural, kind.namespaced).path(namespace)
@@ -58,9 +62,9 @@ class Boundaries:
         await self._walk("create", url, [specimen, specimen])
         await self._on_both("POST", url, specimen)
         url = f"{url}/{meta.name(specimen)}"
-        if status:
-            stored = await self._on_both("PATCH", f"{url}/status", {"status": status}, MERGE)
-            await self._walk("status", f"{url}/status", stored)
+        for part, patch in subresources.items():
+            stored = await self._on_both("PATCH", f"{url}/{part}", patch, MERGE)
+            await self._walk(part, f"{url}/{part}", stored)
         await self._walk("update", url, await self._settled(url, kind.kind))
 
     async def _on_both(self, *request: object) -> list[Object]:
@@ -113,6 +117,8 @@ class Boundaries:
     async def _compare(self, method: str, url: str, bodies: list[Object]) -> list[str]:
         real = await _dry_run(self._sides[0], method, url, bodies[0])
         ours = await _dry_run(self._sides[1], method, url, bodies[1])
+        if real.status == HUNG_UP and 400 <= ours.status < 500:
+            return []
         if real.status != ours.status:
             shown = (f"{each.status} {each.body.get('message', '')!r}" for each in (real, ours))
             return [" / ".join(shown)]
@@ -125,5 +131,5 @@ class Boundaries:
 async def _dry_run(side: Side, method: str, url: str, body: Object) -> Response:
     try:
         return await send(side, method, f"{url}?dryRun=All", body)
-    except TransportError:  # A few invalid objects make kube-apiserver panic.
-        return Response(599, {"message": "the server hung up"}, [])
+    except TransportError:
+        return Response(HUNG_UP, {"message": "the server hung up"}, [])

@@ -51,6 +51,20 @@ BY_LOOK = {
 }
 """Further strings, by the pattern of the one that they replace."""
 KEYS = ["other", "Bad Key!", "", "example.com/other", "kubernetes.io/other", "a" * 64, ".."]
+METADATA = [
+    ("deletionTimestamp", "2001-02-03T04:05:06Z"),
+    ("finalizers", ["other"]),
+    ("generation", 5),
+    ("labels", {"other": "1"}),
+    ("annotations", {"other": "1"}),
+]
+"""What kinds treat differently in their metadata, so that it is tried on every specimen."""
+WRITTEN = {
+    "status": "status",
+    "resize": r"spec\.\w+\.\d\.(name|resources|resizePolicy)",
+    "ephemeralcontainers": "spec.ephemeralContainers",
+}
+"""The fields that each subresource takes from a request."""
 UNWALKED = {"apiVersion", "kind", "metadata.managedFields", "metadata.resourceVersion"}
 LARGE = {
     "ObjectMeta": "ConfigMap/rich|StatefulSet/rich|Job/queued|Event/old",
@@ -72,14 +86,13 @@ class Change(NamedTuple):
     value: Any = None
 
     def applied_to(self, obj: Any) -> Any:
-        """Return the changed object, which shares the rest with `obj`."""
+        """Return the changed object, which shares the rest with `obj`. Raises LookupError."""
         if not self.path:
             return obj
         key = self.path[0]
         result = obj.copy()
         if rest := self.path[1:]:
-            inner = obj[key] if isinstance(key, int) else obj.get(key) or {}
-            result[key] = Change(rest, self.value).applied_to(inner)
+            result[key] = Change(rest, self.value).applied_to(obj[key])
         elif self.value != REMOVED:
             result[key] = self.value
         elif isinstance(key, int) or key in result:
@@ -96,7 +109,7 @@ def dotted(path: Path) -> str:
 
 
 class Walker:
-    """Lists the changes to one specimen for one mode: `create`, `update` or `status`."""
+    """Lists the changes to one specimen for one mode: `create`, `update` or a subresource."""
 
     def __init__(self, schemas: Object, specimen: str, mode: str) -> None:
         self._schemas = schemas
@@ -106,10 +119,13 @@ class Walker:
 
     def changes(self, obj: Object) -> Iterator[Change]:
         name = next(name for name in self._schemas if name.endswith(f".{obj['kind']}"))
-        return self._inside(obj, {"$ref": name}, ())
+        yield from (Change(("metadata", field), value) for field, value in METADATA)
+        for change in self._inside(obj, {"$ref": name}, ()):
+            if re.match(WRITTEN.get(self._mode, "(?!status)"), dotted(change.path)):
+                yield change
 
     def _at(self, value: Any, schema: Object, path: Path) -> Iterator[Change]:
-        if dotted(path) in UNWALKED or (path[0] == "status") != (self._mode == "status"):
+        if dotted(path) in UNWALKED:
             return
         nulls = [None] if value != REMOVED and self._mode == "create" else []
         for other in [REMOVED, *nulls, *self._values(schema, value), *_alike(value)]:

@@ -3,9 +3,42 @@
 import re
 
 EXCUSES = {
+    # Both sides refuse these.
+    "Upstream reports an internal error": (
+        r": 500 '(resource name may not|duplicate nodePort).* / 422"
+    ),
+    "Admission refuses there what validation refuses here": (
+        r"(preemptionPolicy|overhead) = .*: 403 .* / 422"
+    ),
+    # Only Podling refuses these.
+    "Go decodes a string in place of a schema as nothing": r'\.items = "other": .* / 400',
+    "Upstream checks the bounds of an integer only in objects": r" / 422 .*Minimum boundary value",
+    "Upstream checks the generateName of some kinds only at creation": (
+        r"update .*, metadata.generateName = .*: 200 .* / 422"
+    ),
+    "Upstream ignores the spec in an update of a signing request": (
+        r"update CertificateSigningRequest/.*: 200 .* / 422 .*Required value"
+    ),
+    "Kubernetes 1.34 overlooks a second slash": r'matchAttribute = "a/b/c": 201',
+    "Later versions nominate no node for a bound pod": r": 200 .* / 422 .*already bound to a node",
     "Upstream's dry run does not check the range of node ports": (
         r"Service/.*: 20. .* / 422 .*[nN]odePort: .*(valid range|between)"
     ),
+    "Upstream checks no finalizers in a CronJob's status": r"status CronJob/.*finalizers = .*: 200",
+    # Both sides accept these.
+    "Autoscalers show no generation in 1.34, not even one that the client has set": (
+        r"create HorizontalPodAutoscaler/.*: metadata\.generation"
+    ),
+    "Upstream clears a selfLink in its store, which a dry run skips": r": metadata\.selfLink: ",
+    "Kubernetes 1.34 lets empty pod-level resources decide the QoS class": (
+        r"spec\.resources = \{\}: status\.qosClass"
+    ),
+    "Kubernetes 1.34 writes null for no devices": r"ResourceSlice/.*: spec\.devices: None",
+    "Kubernetes 1.34 matches devices by a shareID that it then drops": (
+        r"shareID = .*: status\.devices"
+    ),
+    "Podling rounds an overhead to thousandths, like other resources": r": overhead\.podFixed\.cpu",
+    "Client certificates have no credential ID here": r"CertificateSigningRequest/.*: spec\.extra",
     "What writes the status of policies and FlowSchemas does not run on the real side": (
         r"update (ValidatingAdmissionPolicy|FlowSchema)/.*: status\.\w+: '<absent>'"
     ),

@@ -1,7 +1,6 @@
 """MutatingWebhookConfiguration and ValidatingWebhookConfiguration."""
 
 from typing import Any
-from urllib.parse import urlsplit
 
 from podling.controlplane.apiserver.strategies.admissionregistration.match_rules import (
     RULE,
@@ -26,6 +25,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     value,
     values,
 )
+from podling.kube.custom.webhook_config import url_violations
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill, items
@@ -34,9 +34,6 @@ from podling.kube.objects.meta import Object
 REVIEW_VERSIONS = ("v1", "v1beta1")
 SIDE_EFFECTS = ("None", "NoneOnDryRun")
 STATIC_SUFFIX = ".static.k8s.io"
-FORM = "; desired format: https://host[/path]"
-"""The suffix of error messages about a webhook's URL."""
-
 _NEVER_CALLED = {
     "authentication.k8s.io": ("selfsubjectreviews", "tokenreviews"),
     "authorization.k8s.io": (
@@ -64,25 +61,6 @@ def _hook_name(name: str, path: str) -> list[FieldError]:
         return []
     detail = "should be a domain with at least three segments separated by dots"
     return [FieldError.invalid(path, name, detail)]
-
-
-def webhook_url(url: str, path: str) -> list[FieldError]:
-    """Validate that a webhook URL has the form `https://host[/path]`, and nothing more."""
-    try:
-        parts = urlsplit(url)
-    except ValueError as error:
-        return [FieldError.required(path, f"url must be a valid URL: {error}{FORM}")]
-    user, at, host = parts.netloc.rpartition("@")
-    mistakes = (
-        (parts.scheme != "https", parts.scheme, f"'https' is the only allowed URL scheme{FORM}"),
-        (not host, host, f"host must be specified{FORM}"),
-        (bool(at), user, "user information is not permitted in the URL"),
-        (bool(parts.fragment), parts.fragment, "fragments are not permitted in the URL"),
-        (bool(parts.query), parts.query, "query parameters are not permitted in the URL"),
-    )
-    return [
-        FieldError.invalid(path, found, detail) for is_wrong, found, detail in mistakes if is_wrong
-    ]
 
 
 def _service_path(url: str, path: str) -> list[FieldError]:
@@ -117,7 +95,7 @@ def _validate_client(hook: Object, path: str) -> list[FieldError]:
     if (url is None) == (service is None):
         return [FieldError.required(path, "exactly one of url or service is required")]
     if url is not None:
-        return webhook_url(url, f"{path}.url")
+        return list(url_violations(url, f"{path}.url"))
     return check(_SERVICE, service, f"{path}.service")
 
 

@@ -51,6 +51,12 @@ class DaemonSetStrategy(WorkloadStrategy):
             for field, value in (("maxUnavailable", 1), ("maxSurge", 0)):
                 if rolling.get(field) is None:
                     rolling[field] = value
+        elif "rollingUpdate" in strategy:  # Upstream's conversion writes the zeros.
+            strategy["rollingUpdate"] = {
+                "maxUnavailable": 0,
+                "maxSurge": 0,
+                **strategy["rollingUpdate"],
+            }
 
     def prepare_create(self, obj: Object, context: WriteContext) -> None:
         super().prepare_create(obj, context)
@@ -63,6 +69,10 @@ class DaemonSetStrategy(WorkloadStrategy):
             _check_generation(new)
         changed = new["spec"]["template"] != old["spec"]["template"]
         _count_templates(new, _template_generation(old) + changed)
+
+    def prepare_status(self, new: Object, old: Object, context: WriteContext) -> None:
+        super().prepare_status(new, old, context)
+        _count_templates(new, _template_generation(old))
 
     def validate(self, obj: Object) -> list[FieldError]:
         strategy = rules.value_at(obj, "spec.updateStrategy") or {}

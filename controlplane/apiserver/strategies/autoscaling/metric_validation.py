@@ -60,7 +60,7 @@ def validate_reference(target: Object, path: str, *, allow_core: bool) -> list[F
     text = ""
     if version.count("/") > 1:
         text = f"unexpected GroupVersion string: {version}"
-    elif "/" not in version and not allow_core:
+    elif not version.rpartition("/")[0] and not allow_core:
         text = "apiVersion must specify API group"
     return [*errors, FieldError.invalid(f"{path}.apiVersion", version, text)] if text else errors
 

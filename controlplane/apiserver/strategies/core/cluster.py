@@ -26,6 +26,7 @@ KUBERNETES_FINALIZER = "kubernetes"
 ACTIVE, TERMINATING = "Active", "Terminating"
 
 _TAINTS_ANNOTATION = "scheduler.alpha.kubernetes.io/taints"
+_SWAP = "status.nodeInfo.swap.capacity"
 _FEATURE = re.compile("[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
 _FEATURE_TEXT = (
     "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., "
@@ -106,6 +107,8 @@ class NodeStrategy(BaseStrategy):
         errors = super().validate(obj) + _validate_node_status(obj)
         errors += _validate_taints(spec, "spec")
         errors += validate_annotated_list(obj, _TAINTS_ANNOTATION, "NodeSpec", _validate_taints)
+        if (swap := value_at(obj, _SWAP)) is not None and swap <= 0:
+            errors.append(FieldError.invalid(_SWAP, swap, "must be greater than zero"))
         networks = spec.get("podCIDRs") or ()
         if len(networks) > len({":" in network for network in networks}):
             text = "may specify no more than one CIDR for each IP family"
@@ -136,8 +139,6 @@ def _validate_node_status(node: Object) -> list[FieldError]:
     for field in ("capacity", "allocatable"):
         for name, amount in (status.get(field) or {}).items():
             errors += validate_amount(name, amount, f"status.{field}.{name}")
-    if (swap := value_at(status, "nodeInfo.swap.capacity")) is not None and swap <= 0:
-        errors.append(FieldError.invalid("status.nodeInfo.swap.capacity", swap, "must be positive"))
     features = status.get("declaredFeatures") or []
     for index, name in enumerate(features):
         path = f"status.declaredFeatures[{index}]"

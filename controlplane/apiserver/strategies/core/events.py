@@ -5,6 +5,9 @@ accepts only those. Source: kube-apiserver's `ValidateEventCreate`.
 """
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
+from podling.controlplane.apiserver.strategies.validation.metadata_validation import (
+    finalizer_domain_errors,
+)
 from podling.controlplane.apiserver.strategies.validation.rules import (
     check,
     immutable,
@@ -15,6 +18,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     required_value,
     text,
     value,
+    values,
 )
 from podling.kube.objects import meta, names
 from podling.kube.objects.errors import FieldError
@@ -57,7 +61,12 @@ def _is_allowed_namespace(about: str, namespace: str, *, is_newer: bool) -> bool
     return namespace == "default" or (is_newer and namespace == "kube-system")
 
 
-_NEWER = value("metadata.name", text(names.dns_subdomain_errors)), required("eventTime")
+_FINALIZERS = values("metadata.finalizers", text(finalizer_domain_errors))
+_NEWER = (
+    _FINALIZERS,
+    value("metadata.name", text(names.dns_subdomain_errors)),
+    required("eventTime"),
+)
 _REPORTER = (
     required_value("reportingComponent", text(names.qualified_name_errors)),
     *map(required, ("reportingInstance", "action", "reason")),
@@ -76,7 +85,7 @@ def validate_new_event(new: Object, old: Object | None) -> list[FieldError]:
     """Apply the additional rules of events.k8s.io/v1, where an update may change only `series`."""
     if old is not None:
         errors = [] if same(new.get("series"), old.get("series")) else _validate_series(new)
-        return errors + immutable(new, old, FIXED)
+        return errors + _FINALIZERS(new, "") + immutable(new, old, FIXED)
     errors = _validate_series(new) + check(_NEWER, new, "")
     if new.get("type") not in TYPES:
         detail = f"has invalid value: {new.get('type') or ''}"

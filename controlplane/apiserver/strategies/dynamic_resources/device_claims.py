@@ -187,12 +187,17 @@ def _validate_status_references(claim: Object) -> list[FieldError]:
     known = frozenset(_request_names(value_at(claim, "spec.devices") or {}))
     results = value_at(claim, "status.allocation.devices.results") or ()
     allocated = {tuple(map(result.get, _DEVICE_ID)) for result in results}
+    reported: set[tuple[object, ...]] = set()
     request = text(lambda name: [] if name in known else [_NO_REQUEST])
 
     def is_allocated(device: Object, path: str) -> list[FieldError]:
-        if (found := tuple(map(device.get, _DEVICE_ID))) in allocated:
-            return []
+        found = tuple(map(device.get, _DEVICE_ID))
         shown = "/".join(filter(None, found))
+        if found in reported:
+            return [FieldError.duplicate(f"{path}.deviceID", shown)]
+        reported.add(found)
+        if found in allocated:
+            return []
         return [FieldError.invalid(path, shown, "must be an allocated device in the claim")]
 
     rules = (

@@ -116,6 +116,11 @@ _DEVICE = (
 )
 
 
+def _one_term(terms: list[Object], path: str) -> list[FieldError]:
+    detail = "must have exactly one node selector term"
+    return [FieldError.invalid(path, terms, detail)] if len(terms) > 1 else []
+
+
 def _validate_nodes(spec: Object, path: str) -> list[FieldError]:
     """Check that a ResourceSlice uses exactly one way of selecting its nodes."""
     errors, given = [], []
@@ -186,6 +191,7 @@ class ResourceSliceStrategy(DeclaredStrategy):
             under("pool", _validate_pool),
             unless_empty("nodeName", text(names.dns_subdomain_errors)),
             value("nodeSelector", validate_node_selector),
+            value("nodeSelector.nodeSelectorTerms", _one_term),
             _validate_nodes,
             _validate_device_nodes,
             _validate_counts,

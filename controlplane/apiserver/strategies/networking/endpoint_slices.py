@@ -4,6 +4,7 @@ from typing import Any
 
 from podling.controlplane.apiserver.strategies.base import BaseStrategy
 from podling.controlplane.apiserver.strategies.networking.service_validation import app_protocol
+from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation import ip_validation, values_validation
 from podling.controlplane.apiserver.strategies.validation.metadata_validation import IMMUTABLE
 from podling.controlplane.apiserver.strategies.validation.rules import check, each, matches, recent
@@ -46,11 +47,18 @@ class EndpointSliceStrategy(BaseStrategy):
     def default(self, obj: Object) -> None:
         for endpoint in items(obj, "endpoints"):
             fill(endpoint, "conditions", {})
-            if "deprecatedTopology" in endpoint:  # Only v1beta1 could write it.
-                del endpoint["deprecatedTopology"]
         for port in items(obj, "ports"):
             fill(port, "name", "")
             fill(port, "protocol", "TCP")
+
+    def prepare_create(self, obj: Object, context: WriteContext) -> None:
+        super().prepare_create(obj, context)
+        _drop_topology(obj)
+
+    def prepare_update(self, new: Object, old: Object, context: WriteContext) -> None:
+        super().prepare_update(new, old, context)
+        if new.get("endpoints") != old.get("endpoints"):
+            _drop_topology(new)
 
     def generation_of(self, obj: Object) -> Any:
         return obj | {"metadata": meta.labels(obj)}
@@ -106,6 +114,13 @@ class EndpointSliceStrategy(BaseStrategy):
         if parsed is not None and type_ != f"IPv{parsed.version}":
             return [FieldError.invalid(path, address, f"must be an {type_} address")]
         return ip_validation.endpoint_address(address, path, allow_loopback=self._allow_loopback)
+
+
+def _drop_topology(obj: Object) -> None:
+    """Drop the field that only the version v1beta1 could write."""
+    for endpoint in items(obj, "endpoints"):
+        if "deprecatedTopology" in endpoint:
+            del endpoint["deprecatedTopology"]
 
 
 def _at_root(error: FieldError) -> FieldError:

@@ -24,7 +24,11 @@ NOT_NEGATIVE = "must be greater than or equal to 0"
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 _STANDARD_FINALIZERS = ("kubernetes", ORPHAN, FOREGROUND)
-_STRICT_GROUPS = ("", "apps", "autoscaling", "batch", "networking.k8s.io", "storage.k8s.io")
+_STRICT_GROUPS = (
+    "", "apps", "autoscaling", "batch", "certificates.k8s.io", "discovery.k8s.io",
+    "flowcontrol.apiserver.k8s.io", "networking.k8s.io", "rbac.authorization.k8s.io",
+    "resource.k8s.io", "scheduling.k8s.io", "storage.k8s.io",
+)  # fmt: skip
 """The API groups in which a non-standard finalizer must have a domain prefix."""
 
 

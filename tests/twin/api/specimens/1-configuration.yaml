@@ -1,5 +1,6 @@
 # Valid objects, each in the preferred version of its kind unless it names another. They are really
 # stored, so none may act on another: no scheduler takes the pods, and the webhooks match nothing.
+# A `status`, and the merge patches under `subresources`, are written after the creation.
 
 - kind: ConfigMap
   metadata:

@@ -219,6 +219,21 @@
         resources: {requests: {cpu: "1"}}
         volumeMounts: [{name: a, mountPath: /a}]
         state: {waiting: {reason: Pulling}}
+- kind: Pod
+  metadata: {name: changing}
+  spec:
+    schedulerName: nobody
+    initContainers:
+      - {name: init, image: web, resources: {requests: {cpu: "1"}}}
+      - {name: side, image: web, restartPolicy: Always, resources: {requests: {cpu: "2"}}}
+    containers:
+      - name: main
+        image: web
+        resizePolicy: [{resourceName: memory, restartPolicy: RestartContainer}]
+        resources: {requests: {cpu: "1"}, limits: {memory: 1Gi, ephemeral-storage: 1Gi}}
+  subresources:
+    resize: {}
+    ephemeralcontainers: {spec: {ephemeralContainers: [{name: debug, image: web}]}}
 - kind: PodTemplate
   metadata: {name: disks}
   template:
