@@ -16,6 +16,9 @@ jobs:
         include:
           - command: scripts/test --all
             packages: busybox redis-server
+          - command: scripts/test-foreign twin
+          - command: scripts/test-foreign growing
+            packages: busybox containerd containernetworking-plugins
           - command: scripts/long_simulation --hours 2
           - command: scripts/check_dependencies wheels
           - command: scripts/check_dependencies lowest

@@ -1,6 +1,6 @@
 """Compares Podling with the real programs of Kubernetes, by doing the same to both.
 
-`KUBERNETES_PROGRAMS` names the directory of those programs, which `scripts/test-foreign twin`
+`KUBERNETES_PROGRAMS` names the directory of those programs, which `scripts/kubernetes_programs`
 installs. The tests run a sample, or everything with `TWIN=all`. To work on a difference, use:
 
     python -m tests.twin --only REGEX     written scenarios, by name or module

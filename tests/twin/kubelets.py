@@ -7,7 +7,6 @@ from collections import defaultdict
 from podling.kube.client.client import MERGE_PATCH, STRATEGIC_MERGE_PATCH
 from podling.kube.objects.timestamps import format_micro_time, format_time
 
-LEASE_SECONDS = 10
 BEYOND_ANY_BACKOFF = 900
 """Containers are said to have exited so many seconds ago, so that a Job need not wait."""
 
@@ -61,10 +60,10 @@ class Kubelets:
     def wake(self, stage, uid):
         self._woken.put_nowait((stage, uid))
 
-    async def renew_leases(self):
+    async def renew_leases(self, heartbeat):
         while True:
             await asyncio.gather(*map(self._renew_lease, sorted(self.nodes)))
-            await asyncio.sleep(LEASE_SECONDS)
+            await asyncio.sleep(heartbeat)
 
     async def _renew_lease(self, name):
         leases = self._side.path("Lease", "kube-node-lease")

@@ -30,7 +30,7 @@ class Cluster:
         self.stages = {}
 
     @contextlib.asynccontextmanager
-    async def running(self):
+    async def running(self, heartbeat=20):
         async def serves_widgets():
             return "Widget" in await self.side.discover()
 
@@ -38,7 +38,7 @@ class Cluster:
         await until(serves_widgets, "Widgets are served", seconds=TIMEOUT, pause=0.2)
         await self.side.until_found(self.side.path("Widget"))
         await self.side.until_found(self.side.path("ServiceAccount", "default", "default"))
-        duties = [self.kubelets.run_pods(), self.kubelets.renew_leases()]
+        duties = [self.kubelets.run_pods(), self.kubelets.renew_leases(heartbeat)]
         duties += map(self._follow, WATCHED.split())
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(duty) for duty in duties]

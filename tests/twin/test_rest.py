@@ -9,6 +9,7 @@ from podling.simulate.cluster.world import World, WorldConfig
 from tests.twin import generator, sides
 from tests.twin.stage import Cluster, Stage
 
+HEARTBEAT = 3600
 QUIET_SECONDS = 15
 MOST_SECONDS = 1500
 WRITES_FOR_EACH_POD = 40
@@ -16,10 +17,11 @@ WRITES_FOR_EACH_POD = 40
 
 
 class Meter:
-    """Fails the simulation at the write that exceeds a step's budget, which ends a hot loop."""
+    """Cancels the current task at the write that exceeds a step's budget, even in a hot loop."""
 
     def __init__(self, world):
         self._trace = world.trace
+        self._task = asyncio.current_task()
         self._step = ""
         self._left = float("inf")
         world.state.observers.append(self._count)
@@ -30,9 +32,9 @@ class Meter:
 
     def _count(self, _before, _after):
         self._left -= 1
-        if self._left < 0:
+        if self._left == -1:
             last = "\n".join(map(str, self._trace.lines[-20:]))
-            self._trace.fail("rest", f"too many writes after {self._step}\n{last}")
+            self._task.cancel(f"too many writes after {self._step}\n{last}")
 
 
 async def rest(stage, seconds):
@@ -44,12 +46,12 @@ async def rest(stage, seconds):
 
 
 def play(seeds):
-    world = World(WorldConfig(seeds[0], replicas=1, nodes=0, max_nodes=0, heartbeat=3600))
+    world = World(WorldConfig(seeds[0], replicas=1, nodes=0, max_nodes=0, heartbeat=HEARTBEAT))
 
     async def run(user):
         api = world.new_api_server()
         await api.start()
-        async with Cluster(await sides.Side.of(api), user.clock).running() as cluster:
+        async with Cluster(await sides.Side.of(api), user.clock).running(HEARTBEAT) as cluster:
             meter = Meter(world)
             for scenario in map(generator.scenario, seeds):
                 stage = Stage(cluster, scenario, f"{scenario.name.replace(' ', '-')}-run")
@@ -63,7 +65,10 @@ def play(seeds):
                 meter.allow(f"the end of {scenario.name}", len(stage.of("Pod")))
                 await stage.end()
 
-    world.run(run)
+    try:
+        world.run(run)
+    except asyncio.CancelledError as error:
+        pytest.fail(str(error), pytrace=False)
 
 
 def test_a_few_clusters_come_to_rest():

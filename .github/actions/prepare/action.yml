@@ -13,6 +13,9 @@ runs:
     - uses: actions/setup-python@v6
       with:
         python-version: ${{ inputs.python }}
+    - uses: mamba-org/setup-micromamba@v2 # It installs Helm and the real programs of Kubernetes.
+      with:
+        init-shell: none
     - shell: bash
       env:
         PACKAGES: ${{ inputs.packages }}

@@ -1,0 +1,60 @@
+"""The comparison excuses a difference only for a race or with a source, and can shrink it."""
+
+from tests.twin import generator, objects, steps
+from tests.twin.scripts import Script, call
+from tests.twin.shrinking import shrink
+from tests.twin.verdicts import AGREES, DIFFERS, RACES, Run, decide
+
+STEPS = [[steps.create(objects.job())], [steps.change("Job/web", suspend=True)]]
+
+
+def job(**status):
+    return {("Job", "web"): {"status": status}}
+
+
+def outcome(*pairs):
+    return decide(STEPS, [Run([real], [ours]) for real, ours in pairs]).outcome
+
+
+def test_one_run_that_agrees_is_enough():
+    assert outcome((job(active=1), job(active=2))) == DIFFERS
+    assert outcome((job(active=1), job(active=2)), (job(active=2), job(active=2))) == AGREES
+
+
+def test_it_is_no_excuse_that_podling_differs_from_itself():
+    assert outcome((job(), job(active=1)), (job(), job(failed=1))) == DIFFERS
+
+
+def test_a_race_of_kubernetes_excuses_only_the_field_that_it_affects():
+    assert outcome((job(active=1), job(active=3)), (job(active=2), job(active=3))) == RACES
+    assert outcome((job(active=1), job(failed=1)), (job(active=2), job(failed=1))) == DIFFERS
+
+
+def test_an_excuse_applies_only_after_its_step():
+    assert outcome((job(startTime="<time>"), job())) == DIFFERS
+    assert decide(STEPS, [Run([job(), job(startTime="<time>")], [job(), job()])]).outcome == AGREES
+
+
+def test_a_printed_script_is_the_source_code_of_its_steps():
+    for seed in range(30):
+        names = vars(objects) | vars(steps)
+        exec(f"def script():\n{generator.scenario(seed).script}", names)
+        assert str(list(names["script"]())) == str(generator.scenario(seed).script())
+
+
+async def test_shrinking_keeps_only_what_the_difference_needs():
+    async def judge(scenario, _runs=1):
+        run = Run([], [])
+        for count in range(1, len(scenario.script.calls) + 1):
+            text = str(scenario.script.calls[:count])
+            run.real.append(job())
+            run.ours.append(job(failed=1) if "completions" in text and "evict" in text else job())
+            if run.real != run.ours:
+                break
+        return decide(scenario.steps(), [run])
+
+    create = call(steps.create, call(objects.job, completions=3, parallelism=2))
+    calls = call(steps.add_nodes, "a"), create, call(steps.linger), call(steps.evict, "*"), create
+    scenario = steps.Scenario("long", Script(calls), generated=True)
+    short = await shrink(scenario, await judge(scenario), judge)
+    assert str(short.script.calls) == "(add_nodes('a'), create(job(completions=3)), evict('*'))"
