@@ -7,6 +7,7 @@ Source: kube-controller-manager's ControllerRefManager and RecheckDeletionTimest
 """
 
 from podling.controlplane.controllers import indexes, ownership
+from podling.controlplane.controllers.ownership import USUAL, Terms
 from podling.kube.client.client import Client
 from podling.kube.control.informer import Informer
 from podling.kube.kinds import Kind
@@ -16,18 +17,18 @@ from podling.kube.objects.meta import Object
 
 
 async def claim_children(
-    client: Client, kind: Kind, owner: Object, children: Informer
+    client: Client, kind: Kind, owner: Object, children: Informer, terms: Terms = USUAL
 ) -> list[Object]:
     """Adopt and release children of `owner`, an object of `kind`, and return those it now controls.
 
     Raises SelectorError if the owner's selector is invalid, and NotFound if the owner is gone.
     """
     selector = ownership.selector(owner)
-    claims = ownership.claim(owner, selector, indexes.candidates(children, owner, selector))
+    claims = ownership.claim(owner, selector, indexes.candidates(children, owner, selector), terms)
     if claims.adopt:
         await _confirm(client, kind, owner)
     for child in claims.adopt:
-        patch = ownership.adoption_patch(child, owner)
+        patch = ownership.adoption_patch(child, owner, terms.finalizer)
         adopted = await _patch(client, children.kind, child, patch)
         if adopted is not None:
             claims.mine.append(adopted)

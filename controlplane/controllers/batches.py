@@ -38,6 +38,16 @@ async def slow_start(
     return None
 
 
+async def in_turn(items: Sequence[T], act: Callable[[T], Awaitable[None]]) -> Failure | None:
+    """Call `act` for one item after the other until it fails, and return that failure."""
+    try:
+        for item in items:
+            await act(item)
+    except FAILURES as error:
+        return error
+    return None
+
+
 async def all_of(
     items: Sequence[T], act: Callable[[T], Awaitable[None]], name: str
 ) -> Failure | None:

@@ -24,6 +24,8 @@ class ControllerContext:
     recorder: EventRecorder
     clock: WallClock
     rng: Random
+    disabled_gates: frozenset[str] = frozenset()
+    """The feature gates that are off in the version of Kubernetes that the cluster behaves as."""
 
     def named(self, component: str) -> "ControllerContext":
         """Return a copy of the context whose Events name `component` as their source."""

@@ -120,12 +120,11 @@ class Controller(KeyController):
         self._observed.append((informer, subscriber))
 
     async def _subscribe(self) -> None:
-        enqueue = self._reconciler.enqueue
         # Subscribe before any key is enqueued.
         for informer, subscriber in self._observed:
             await self._subscriptions.add(informer, subscriber)
         for informer, relate in self._relations:
-            await self._subscriptions.relate(informer, relate, enqueue)
+            await self._subscriptions.relate(informer, relate, self._relative_changed)
         await self._subscriptions.add(self.owners, self._owner_changed)
 
     def clock_jumped(self) -> None:
@@ -144,6 +143,9 @@ class Controller(KeyController):
         if meta.resource_version(written) != meta.resource_version(owner):
             self._superseded[meta.key(owner)] = meta.resource_version(owner)
         return True
+
+    def _relative_changed(self, key: str) -> None:
+        self._reconciler.enqueue(key)
 
     def _owner_changed(self, key: str) -> None:
         owner = self.owners.view(key)

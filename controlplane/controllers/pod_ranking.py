@@ -2,7 +2,7 @@
 
 In order of weight: not bound to a node; Pending before Unknown before Running; not ready; the
 lowest `controller.kubernetes.io/pod-deletion-cost`; on a node with many pods of the same workload;
-ready for the shortest time (by powers of ten, so that a second's difference decides nothing among
+ready for the shortest time (by powers of two, so that a second's difference decides nothing among
 old pods); most restarts; youngest.
 Source: the Kubernetes document "ReplicaSet: scaling down".
 """
@@ -33,12 +33,25 @@ def rank_for_deletion(
     return ranked[:count]
 
 
+def progress(pod: Object) -> tuple[Any, ...]:
+    """Return the sort key of Jobs, which ignore costs and crowds, and compare exact times."""
+    return (
+        *_stage(pod),
+        -(pod_state.ready_since(pod) or 0),
+        -pod_state.restarts(pod),
+        -_created(pod),
+    )
+
+
+def _stage(pod: Object) -> tuple[bool, int, bool]:
+    phase = _PHASES.get(pod_state.phase(pod), 2)
+    return bool(pod_state.node_name(pod)), phase, pod_state.is_ready(pod)
+
+
 def _rank(pod: Object, crowd: Counter[str], now: float) -> tuple[Any, ...]:
     node, since = pod_state.node_name(pod), pod_state.ready_since(pod)
     return (
-        bool(node),
-        _PHASES.get(pod_state.phase(pod), 2),
-        since is not None,
+        *_stage(pod),
         _cost(pod),
         -crowd[node],
         0.0 if since is None else _magnitude(now - since),
@@ -49,7 +62,8 @@ def _rank(pod: Object, crowd: Counter[str], now: float) -> tuple[Any, ...]:
 
 
 def _magnitude(seconds: float) -> int:
-    return int(math.log10(seconds)) if seconds >= 1 else 0
+    """Upstream takes the logarithm of nanoseconds, which decides where the steps are."""
+    return int(math.log2(seconds * 1e9)) if seconds > 0 else -1
 
 
 def _created(pod: Object) -> float:

@@ -6,8 +6,9 @@ Source: the Kubernetes document "DaemonSet", pkg/controller/daemon.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.apps.history import POD_HASH_LABEL
@@ -28,6 +29,8 @@ BURST = 250
 """Most pods created or deleted in one sync."""
 FAILED, SUCCEEDED = "FailedDaemonPod", "SucceededDaemonPod"
 NODE_NAME = "metadata.name"
+TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+GENERATION_LABEL = "pod-template-generation"
 
 _TOLERATED = (
     (taints.NOT_READY, NO_EXECUTE),
@@ -60,6 +63,18 @@ class Wanted:
     """Whether a daemon pod that is already on the node may keep running."""
 
 
+class _Place(NamedTuple):
+    """A node during a rolling update, with its pods of an old and of the current template."""
+
+    node: str
+    is_home: bool
+    old: Object | None
+    new: Object | None
+
+
+Available = Callable[[Object | None], bool]
+
+
 def wanted(daemon_set: Object, node: Object) -> Wanted:
     spec, name = daemon_set["spec"]["template"]["spec"], meta.name(node)
     fits = spec.get("nodeName", name) in ("", name)
@@ -71,14 +86,25 @@ def wanted(daemon_set: Object, node: Object) -> Wanted:
     return Wanted(run=not refused, stay=all(one["effect"] != NO_EXECUTE for one in refused))
 
 
-def by_node(pods: Iterable[Object]) -> dict[str, list[Object]]:
-    """Group a DaemonSet's pods by their target node, oldest first.
+def is_concerned(daemon_set: Object, node: Object, has_pod: bool) -> bool:
+    """Whether a changed node needs a pod, must lose one, or may end one's being misscheduled."""
+    want = wanted(daemon_set, node)
+    if not has_pod:
+        return want.run
+    return not want.stay or bool((daemon_set.get("status") or {}).get("numberMisscheduled"))
 
-    A finished pod that is being deleted is left out, however long a finalizer keeps it.
+
+def by_node(pods: Iterable[Object]) -> dict[str, list[Object]]:
+    """Group a DaemonSet's pods by their target node: bound ones first, and then the oldest.
+
+    A finished pod that is being deleted is left out, however long a finalizer keeps it. So is an
+    adopted pod that has no target.
     """
     found: dict[str, list[Object]] = {}
-    for pod in sorted(pods, key=pod_state.age_rank):
-        if not (pod_state.is_finished(pod) and meta.is_deleting(pod)):
+    for pod in sorted(
+        pods, key=lambda pod: (not pod_state.node_name(pod), pod_state.age_rank(pod))
+    ):
+        if target(pod) and not (pod_state.is_finished(pod) and meta.is_deleting(pod)):
             found.setdefault(target(pod), []).append(pod)
     return found
 
@@ -97,11 +123,11 @@ def target(pod: Object) -> str:
 
 
 def plan_pods(
-    daemon_set: Object, nodes: Sequence[Object], pods: Mapping[str, Sequence[Object]]
+    daemon_set: Object, nodes: Sequence[Object], pods: Mapping[str, Sequence[Object]], current: str
 ) -> DaemonPlan:
     """Plan the creates and deletes that leave one pod on each eligible node, and none elsewhere."""
     plan = DaemonPlan()
-    surging = _bounds(daemon_set, len(nodes))[0] > 0
+    surging = _rolls(daemon_set) and _bounds(daemon_set, len(nodes))[0] > 0
     for node in nodes:
         here = [pod for pod in pods.get(meta.name(node), ()) if not meta.is_deleting(pod)]
         want = wanted(daemon_set, node)
@@ -111,10 +137,12 @@ def plan_pods(
         ended = [pod for pod in here if pod_state.is_finished(pod)]
         plan.ended += ended
         alive = [pod for pod in here if not pod_state.is_finished(pod)]
-        # With surge, a node may have one pod per template, but never two of the same template.
-        oldest = {_hash(pod) if surging else None: pod for pod in reversed(alive)}
-        plan.delete += ended + [pod for pod in alive if pod not in oldest.values()]
-        if want.run and not (here if surging else pods.get(meta.name(node))):
+        # With surge, a node may have one new pod, and one old pod for as long as that is ready.
+        kept = {surging and _hash(pod) == current: pod for pod in reversed(alive)}
+        if len(kept) > 1 and not pod_state.is_ready(kept[False]):
+            del kept[False]
+        plan.delete += ended + [pod for pod in alive if pod not in kept.values()]
+        if want.run and not (alive if surging else pods.get(meta.name(node))):
             plan.create.append(meta.name(node))
     known = {meta.name(node) for node in nodes}
     plan.delete += [
@@ -139,42 +167,55 @@ def plan_update(
     With a surge, new pods are created beside old ones, which are deleted once the new ones are
     available.
     """
-    plan = DaemonPlan()
-    strategy = daemon_set["spec"].get("updateStrategy") or {}
-    if strategy.get("type", "RollingUpdate") != "RollingUpdate":
-        return plan
-    homes = [meta.name(node) for node in nodes if wanted(daemon_set, node).run]
+    if not _rolls(daemon_set):
+        return DaemonPlan()
+    homes = {meta.name(node) for node in nodes if wanted(daemon_set, node).run}
     surge, unavailable = _bounds(daemon_set, len(homes))
     wait = daemon_set["spec"].get("minReadySeconds") or 0
-    replaceable: list[Object] = []
-    used = 0
-    for name in homes:
-        alive = [pod for pod in pods.get(name, ()) if pod_state.is_active(pod)]
-        new = next((pod for pod in alive if _hash(pod) == current), None)
-        old = next((pod for pod in alive if _hash(pod) != current), None)
-        new_ready = new is not None and pod_state.available_in(new, wait, now) == 0
-        old_ready = old is not None and pod_state.available_in(old, wait, now) == 0
-        if surge and old is not None and new is not None:
-            if new_ready or not old_ready:
-                plan.delete.append(old)
-            else:
-                used += 1
-        elif old is not None and new is None:
-            if old_ready:
-                replaceable.append(old)
-            elif surge:
-                plan.create.append(name)
-            else:
-                used += 1
-                plan.delete.append(old)
-        elif not surge and not new_ready:
-            used += 1
-    rest = replaceable[: max(0, (surge or unavailable) - used)]
+
+    def available(pod: Object | None) -> bool:
+        return pod is not None and pod_state.available_in(pod, wait, now) == 0
+
+    places = []
+    for name in sorted({*homes, *pods}):
+        here = [pod for pod in pods.get(name, ()) if not meta.is_deleting(pod)]
+        old = [pod for pod in here if not _is_updated(daemon_set, pod, current)]
+        new = [pod for pod in here if _is_updated(daemon_set, pod, current)]
+        places.append(_Place(name, name in homes, next(iter(old), None), next(iter(new), None)))
     if surge:
-        plan.create += map(target, rest)
-    else:
-        plan.delete += rest
-    return _limited(plan)
+        return _limited(_surge(places, surge, available))
+    return _limited(_replace(places, unavailable, available))
+
+
+def _replace(places: Sequence[_Place], most: int, available: Available) -> DaemonPlan:
+    """Delete the old pods that are unavailable anyway, and others until `most` are."""
+    old = [place.old for place in places if place.old and not place.new]
+    room = most - sum(not available(place.new or place.old) for place in places)
+    broken = [pod for pod in old if not available(pod)]
+    return DaemonPlan(delete=broken + list(filter(available, old))[: max(0, room)])
+
+
+def _surge(places: Sequence[_Place], room: int, available: Available) -> DaemonPlan:
+    """Start new pods beside unavailable old ones, and beside at most `room` available ones."""
+    plan = DaemonPlan()
+    waiting: list[str] = []
+    leaving: list[Object] = []
+    for node, is_home, old, new in places:
+        if old is None:
+            continue
+        if available(new):
+            plan.delete.append(old)
+        elif new is not None:
+            room -= 1
+        elif is_home:
+            (waiting if available(old) else plan.create).append(node)
+        else:
+            (leaving if available(old) else plan.delete).append(old)
+    # A pod that gets no successor on its node stays until enough others are available.
+    spare = sum(available(place.old or place.new) - place.is_home for place in places)
+    plan.delete += leaving[: max(0, spare)]
+    plan.create += waiting[: max(0, room)]
+    return plan
 
 
 def plan_status(
@@ -199,7 +240,7 @@ def plan_status(
             counts["currentNumberScheduled"] += 1
             counts["numberReady"] += pod_state.is_ready(here[0])
             available += pod_state.available_in(here[0], wait, now) == 0
-            updated += _hash(here[0]) == current
+            updated += _is_updated(daemon_set, here[0], current)
     status: Object = {
         **counts,
         "observedGeneration": meta.generation(daemon_set),
@@ -217,14 +258,10 @@ def new_pod(daemon_set: Object, node: str, current: str, name: str) -> Object:
     pod = pod_from_template(daemon_set, daemon_set["spec"]["template"], name)
     spec = pod["spec"]
     affinity = spec.get("affinity") or {}
-    node_affinity = affinity.get("nodeAffinity") or {}
-    required = node_affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
     here = {"matchFields": [{"key": NODE_NAME, "operator": "In", "values": [node]}]}
-    alternatives: list[Object] = required.get("nodeSelectorTerms") or [{}]
-    terms = [{**term, **here} for term in alternatives]
     node_affinity = {
-        **node_affinity,
-        "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms},
+        **(affinity.get("nodeAffinity") or {}),
+        "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [here]},
     }
     pod["spec"] = {
         **spec,
@@ -232,6 +269,8 @@ def new_pod(daemon_set: Object, node: str, current: str, name: str) -> Object:
         "tolerations": _tolerations(spec),
     }
     labels = {**(pod["metadata"].get("labels") or {}), POD_HASH_LABEL: current}
+    if generation := meta.annotations(daemon_set).get(TEMPLATE_GENERATION):
+        labels[GENERATION_LABEL] = generation
     return {**pod, "metadata": {**pod["metadata"], "labels": labels}}
 
 
@@ -240,12 +279,16 @@ def _tolerations(spec: Object) -> list[Object]:
     added = [*_TOLERATED]
     if spec.get("hostNetwork"):
         added.append((taints.NETWORK_UNAVAILABLE, NO_SCHEDULE))
-    own = [
-        one
-        for one in spec.get("tolerations") or ()
-        if (one.get("key"), one.get("effect")) not in added
-    ]
-    return own + [{"key": key, "operator": "Exists", "effect": effect} for key, effect in added]
+    lasting = [{"key": key, "operator": "Exists", "effect": effect} for key, effect in added]
+    own = []
+    for one in spec.get("tolerations") or ():
+        unlimited = {key: value for key, value in one.items() if key != "tolerationSeconds"}
+        own.append(unlimited if unlimited in lasting else one)
+    return own + [one for one in lasting if one not in own]
+
+
+def _rolls(daemon_set: Object) -> bool:
+    return (daemon_set["spec"].get("updateStrategy") or {}).get("type") != "OnDelete"
 
 
 def _bounds(daemon_set: Object, homes: int) -> tuple[int, int]:
@@ -255,6 +298,12 @@ def _bounds(daemon_set: Object, homes: int) -> tuple[int, int]:
     surge = rollout.scaled(rolling.get("maxSurge", 0), homes, math.ceil)
     unavailable = rollout.scaled(rolling.get("maxUnavailable", 1), homes, math.ceil)
     return surge, unavailable if unavailable or surge else 1
+
+
+def _is_updated(daemon_set: Object, pod: Object, current: str) -> bool:
+    """Either label suffices, even on a pod that was adopted from an earlier DaemonSet."""
+    generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION, "")
+    return _hash(pod) == current or meta.labels(pod).get(GENERATION_LABEL) == generation
 
 
 def _hash(pod: Object) -> str:

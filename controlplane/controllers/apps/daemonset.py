@@ -2,17 +2,21 @@
 
 from podling.controlplane.controllers.apps import daemon_pods
 from podling.controlplane.controllers.apps.daemon_pods import DaemonPlan
-from podling.controlplane.controllers.apps.failed_pods import FailedPods
+from podling.controlplane.controllers.apps.failed_pods import FailedPods, is_failed
 from podling.controlplane.controllers.apps.history import POD_HASH_LABEL, History
 from podling.controlplane.controllers.batches import Failure
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.pod_control import PodControl
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+
+REMOVED_NODE_DELAY = 60.0
+"""Seconds until a deleted Node is noticed, unless the deletion of its pods causes a sync sooner."""
 
 
 class DaemonSetController(Controller):
@@ -28,19 +32,26 @@ class DaemonSetController(Controller):
         self._pods = PodControl(context, kinds.DAEMON_SET)
         self._history = History(context, kinds.DAEMON_SET, POD_HASH_LABEL)
         self._nodes = context.informers.informer(kinds.NODE)
-        self._failures = FailedPods(context, daemon_pods.target)
+        self._failures = FailedPods(context, daemon_pods.target, is_failed)
         self.observe(self._pods.pods, self._pods.writes.observe)
-        self.also(self._nodes, self._concerned)
+        self._pods.pods.add_index(NODE_INDEX, by_node)
+        self.observe(self._nodes, self._node_changed)
 
-    def _concerned(self, node: Object) -> list[str]:
-        """Return the keys of all DaemonSets if the node was added or removed, or its labels or
-        taints changed.
+    def _node_changed(self, name: str) -> None:
+        """Enqueue the DaemonSets that have work to do on a node with new labels or taints.
 
-        The status updates that nodes send every few seconds are ignored.
+        As upstream, the status of the others waits for their next sync.
         """
-        key = meta.key(node)
-        before, after = (_facts(one) for one in (self._nodes.previous(key), self._nodes.view(key)))
-        return [] if before == after else self.owners.keys()
+        node = self._nodes.view(name)
+        if not len(self.owners) or _facts(self._nodes.previous(name)) == _facts(node):
+            return
+        pods = self._pods.pods.views(self._pods.pods.keys_by_index(NODE_INDEX, name))
+        present = {(meta.controller_of(pod) or {}).get("uid") for pod in pods}
+        for daemon_set in self.owners.views(self.owners.keys()):
+            if node is None:
+                self._reconciler.enqueue_after(meta.key(daemon_set), REMOVED_NODE_DELAY)
+            elif daemon_pods.is_concerned(daemon_set, node, meta.uid(daemon_set) in present):
+                self._reconciler.enqueue(meta.key(daemon_set))
 
     async def reconcile(self, key: str) -> Result:
         daemon_set = self.owners.get(key)
@@ -51,21 +62,22 @@ class DaemonSetController(Controller):
         if meta.is_deleting(daemon_set):
             return DONE
         revisions = await self._history.sync(daemon_set)
-        current = meta.labels(revisions.current)[POD_HASH_LABEL]
+        current = _hash_of(revisions.current)
         nodes = self._nodes.views(self._nodes.keys())
         self.pace(key, len(nodes))
         behind, postponed = self._pods.writes.behind(key), 0.0
-        pods = daemon_pods.by_node(await self._pods.claim(daemon_set))
+        mine = await self._pods.claim(daemon_set)
+        pods = daemon_pods.by_node(mine)
         now = self.context.clock()
         failure: Failure | None = None
         if not behind:
-            plan = daemon_pods.plan_pods(daemon_set, nodes, pods)
+            plan = daemon_pods.plan_pods(daemon_set, nodes, pods, current)
             postponed = self._failures.postpone(daemon_set, plan.delete)
-            if not (plan.create or plan.delete or postponed):
+            if not (plan.create or plan.delete):
                 plan = daemon_pods.plan_update(daemon_set, nodes, pods, current, now)
             failure = await self._carry_out(daemon_set, plan, current)
-            used = {meta.labels(pod).get(POD_HASH_LABEL) for some in pods.values() for pod in some}
-            live = [one for one in revisions.all if meta.labels(one).get(POD_HASH_LABEL) in used]
+            used = {meta.labels(pod).get(POD_HASH_LABEL) for pod in mine}
+            live = [meta.name(one) for one in revisions.all if _hash_of(one) in used]
             await self._history.truncate(daemon_set, revisions, live)
         await self.write_status(
             daemon_set, daemon_pods.plan_status(daemon_set, nodes, pods, current, now)
@@ -104,8 +116,12 @@ class DaemonSetController(Controller):
             WARNING if failed else NORMAL,
             daemon_pods.FAILED if failed else daemon_pods.SUCCEEDED,
             f"Found {how} daemon pod {meta.namespace(pod)}/{name} on node {node}, "
-            "will try to kill it",
+            f"will try to {'kill' if failed else 'delete'} it",
         )
+
+
+def _hash_of(revision: Object) -> str:
+    return meta.labels(revision).get(POD_HASH_LABEL) or meta.name(revision)
 
 
 def _facts(node: Object | None) -> object:

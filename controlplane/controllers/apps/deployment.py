@@ -10,6 +10,7 @@ from podling.controlplane.controllers.apps.rollout import RECREATE, Scale
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_controller
+from podling.controlplane.controllers.pod_control import is_namespace_terminating
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
@@ -31,6 +32,8 @@ class DeploymentPlan:
     """ReplicaSets beyond the history limit."""
     revision: int = 0
     """The revision of the current template; 0 if it has no ReplicaSet and gets none now."""
+    rolling_out: bool = True
+    """False while the Deployment is paused, being resized or being deleted."""
 
 
 def plan_deployment(
@@ -44,15 +47,15 @@ def plan_deployment(
     revision = revisions.next_revision(old)
     known = 0 if new is None else max(revision, revisions.revision_of(new))
     if meta.is_deleting(deployment):
-        return DeploymentPlan()
+        return DeploymentPlan(revision=known, rolling_out=False)
     spec = deployment["spec"]
     if spec.get("paused") or rollout.is_resized(deployment, replica_sets):
         scale = tuple(rollout.plan_resize(deployment, new, old))
         expired = revisions.expired(deployment, old) if spec.get("paused") else []
-        return DeploymentPlan(scale=scale, delete=tuple(expired), revision=known)
+        return DeploymentPlan(scale=scale, delete=tuple(expired), revision=known, rolling_out=False)
     if _recreates(deployment):
         emptied = tuple(Scale(one, 0) for one in rollout.active(old))
-        if emptied or old_pods_running:
+        if emptied or old_pods_running or any(map(rollout.pods, old)):
             return DeploymentPlan(scale=emptied, revision=known)
     if new is None:
         replicas = rollout.new_size(deployment, None, old)
@@ -118,7 +121,7 @@ class DeploymentController(Controller):
         )
         replica_sets, progress = await self._carry_out(deployment, replica_sets, plan)
         await self._number(deployment, plan.revision)
-        return await self._write_status(deployment, replica_sets, progress)
+        return await self._write_status(deployment, replica_sets, progress, plan.rolling_out)
 
     def _old_pods_running(self, deployment: Object, replica_sets: Sequence[Object]) -> bool:
         """Whether a Recreate Deployment still has unfinished old pods. Always false for a rolling
@@ -147,7 +150,7 @@ class DeploymentController(Controller):
             scaled = await self._scale(deployment, scale)
             now[meta.uid(scaled)] = scaled
         new = revisions.find_new(deployment, list(now.values()))
-        if new is not None and plan.create is None and not meta.is_deleting(deployment):
+        if new is not None and plan.create is None:
             renewed = await self._renew(deployment, new, plan.revision)
             now[meta.uid(renewed)] = renewed
         for one in plan.delete:
@@ -155,7 +158,7 @@ class DeploymentController(Controller):
             now.pop(meta.uid(one), None)
         return list(now.values()), progress
 
-    async def _create(self, deployment: Object, made: Object) -> tuple[Object, Progress]:
+    async def _create(self, deployment: Object, made: Object) -> tuple[Object, Progress | None]:
         name = meta.name(made)
         try:
             created = await self._client.create(kinds.REPLICA_SET, made)
@@ -167,10 +170,11 @@ class DeploymentController(Controller):
             if not meta.is_controlled_by(created, deployment) or not same:
                 await self._count_collision(deployment)
                 raise
-            return created, Progress(deployment_status.FOUND, f'Found new replica set "{name}"')
+            return created, None
         except ApiError as error:
-            text = f'Failed to create new replica set "{name}": {error}'
-            await self._report_not_created(deployment, text)
+            if not is_namespace_terminating(error):
+                text = f'Failed to create new replica set "{name}": {error}'
+                await self._report_not_created(deployment, text)
             raise
         replicas = rollout.size(created)
         if replicas:
@@ -180,6 +184,8 @@ class DeploymentController(Controller):
     async def _report_not_created(self, deployment: Object, text: str) -> None:
         reason, now = deployment_status.NOT_CREATED, self.context.clock()
         self.context.recorder.event(deployment, WARNING, reason, text)
+        if deployment_status.deadline_of(deployment) is None:
+            return
         status = deployment.get("status") or {}
         listed = deployment_status.set_condition(
             status.get("conditions") or [],
@@ -268,26 +274,30 @@ class DeploymentController(Controller):
             deployment["metadata"] = patched["metadata"]
 
     async def _write_status(
-        self, deployment: Object, replica_sets: Sequence[Object], progress: Progress | None
+        self,
+        deployment: Object,
+        replica_sets: Sequence[Object],
+        progress: Progress | None,
+        rolling_out: bool,
     ) -> Result:
         now = self.context.clock()
         new = revisions.find_new(deployment, replica_sets)
         old = [one for one in replica_sets if new is None or meta.uid(one) != meta.uid(new)]
         progress = progress or _pause_progress(deployment, new)
-        status = deployment_status.plan_status(deployment, new, old, now, progress)
+        status = deployment_status.plan_status(deployment, new, old, now, progress, rolling_out)
         if status != deployment.get("status"):
             await self._client.update(
                 kinds.DEPLOYMENT, {**deployment, "status": status}, subresource="status"
             )
         wait = deployment_status.seconds_to_deadline(deployment, status, now)
-        return DONE if wait is None else RequeueAfter(wait)
+        return DONE if wait is None or not rolling_out else RequeueAfter(wait)
 
 
 def _pause_progress(deployment: Object, new: Object | None) -> Progress | None:
     """Return the Progressing condition caused by pausing, resuming or finding a ReplicaSet, if
     any.
     """
-    if deployment["spec"].get("progressDeadlineSeconds") is None:
+    if deployment_status.deadline_of(deployment) is None or meta.is_deleting(deployment):
         return None
     listed = (deployment.get("status") or {}).get("conditions") or ()
     known = next((one for one in listed if one.get("type") == "Progressing"), None)

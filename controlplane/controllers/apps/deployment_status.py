@@ -27,6 +27,8 @@ UPDATED, COMPLETE = "ReplicaSetUpdated", "NewReplicaSetAvailable"
 NOT_CREATED = "ReplicaSetCreateError"
 TIMED_OUT = "ProgressDeadlineExceeded"
 PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
+NO_DEADLINE = 2**31 - 1
+"""The `progressDeadlineSeconds` that turns the condition Progressing off."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,21 +46,24 @@ def plan_status(
     old: Sequence[Object],
     now: float,
     progress: Progress | None = None,
-    collisions: int | None = None,
+    rolling_out: bool = True,
 ) -> Object:
-    """Return the Deployment's status, given its new and old ReplicaSets."""
+    """Return the Deployment's status, given its new and old ReplicaSets.
+
+    Progress and failures are judged only while `rolling_out`; see `DeploymentPlan`.
+    """
     everything = [*([new] if new else []), *old]
     before = deployment.get("status") or {}
     counts = _counts(deployment, new, everything)
     listed = list(before.get("conditions") or [])
-    listed = _available(deployment, counts, listed, now)
     if progress is not None:
         listed = set_condition(
             listed, PROGRESSING, progress.status, progress.reason, progress.message, now
         )
-    listed = _progressing(deployment, new, counts, listed, now)
-    listed = _failures(new, everything, listed)
-    taken = before.get("collisionCount") if collisions is None else collisions
+    listed = _available(deployment, counts, listed, now)
+    if rolling_out:
+        listed = _failures(everything, _progressing(deployment, new, counts, listed, now))
+    taken = before.get("collisionCount")
     # Omit zeros as Go does, except for fields that are pointers in Go.
     status = {key: value for key, value in counts.items() if value or key == "terminatingReplicas"}
     if taken is not None:
@@ -67,9 +72,14 @@ def plan_status(
     return status
 
 
+def deadline_of(deployment: Object) -> int | None:
+    seconds: int | None = deployment["spec"].get("progressDeadlineSeconds")
+    return None if seconds == NO_DEADLINE else seconds
+
+
 def seconds_to_deadline(deployment: Object, status: Object, now: float) -> float | None:
     """Return the seconds until the rollout's progress deadline, or None if no deadline applies."""
-    deadline = deployment["spec"].get("progressDeadlineSeconds")
+    deadline = deadline_of(deployment)
     condition = conditions.find(status.get("conditions"), PROGRESSING)
     if deadline is None or condition is None or is_complete(deployment, status):
         return None
@@ -96,8 +106,7 @@ def set_condition(
     known = conditions.find(listed, type_)
     if known is not None and (known.get("status"), known.get("reason")) == (status, reason):
         return list(listed)
-    updated = {"lastUpdateTime": timestamps.format_time(now)}
-    return conditions.set_condition(listed, type_, status, reason, message, now, extra=updated)
+    return _renew(listed, type_, status, reason, message, now)
 
 
 def _counts(deployment: Object, new: Object | None, everything: Sequence[Object]) -> Object:
@@ -127,11 +136,9 @@ def _available(
 def _progressing(
     deployment: Object, new: Object | None, counts: Object, listed: list[Object], now: float
 ) -> list[Object]:
-    deadline = deployment["spec"].get("progressDeadlineSeconds")
+    deadline = deadline_of(deployment)
     if deadline is None:
         return [condition for condition in listed if condition.get("type") != PROGRESSING]
-    if deployment["spec"].get("paused"):
-        return listed  # time does not count while nothing may move
     known = conditions.find(listed, PROGRESSING)
     settled = counts["replicas"] == counts["updatedReplicas"]
     if settled and known is not None and known.get("reason") == COMPLETE:
@@ -144,19 +151,20 @@ def _progressing(
         return set_condition(listed, PROGRESSING, "True", COMPLETE, text, now)
     if _moves(deployment, counts):
         text = f"{subject} is progressing."
-        return _renew(listed, UPDATED, text, now)
+        return _renew(listed, PROGRESSING, "True", UPDATED, text, now)  # restarts the deadline
     if _is_late(known, deadline, now):
         text = f"{subject} has timed out progressing."
         return set_condition(listed, PROGRESSING, "False", TIMED_OUT, text, now)
     return listed
 
 
-def _renew(listed: list[Object], reason: str, message: str, now: float) -> list[Object]:
-    """Set Progressing with a new `lastUpdateTime`, because any progress restarts the deadline."""
+def _renew(
+    listed: Sequence[Object], type_: str, status: str, reason: str, message: str, now: float
+) -> list[Object]:
+    """Set a condition with a new `lastUpdateTime`, and move it to the end."""
     updated = {"lastUpdateTime": timestamps.format_time(now)}
-    return conditions.set_condition(
-        listed, PROGRESSING, "True", reason, message, now, extra=updated
-    )
+    changed = conditions.set_condition(listed, type_, status, reason, message, now, extra=updated)
+    return sorted(changed, key=lambda one: one.get("type") == type_)
 
 
 def _moves(deployment: Object, counts: Object) -> bool:
@@ -180,9 +188,7 @@ def _last_update(condition: Mapping[str, Any]) -> float:
     return timestamps.parse_time(text) if text else 0.0
 
 
-def _failures(
-    new: Object | None, everything: Sequence[Object], listed: list[Object]
-) -> list[Object]:
+def _failures(everything: Sequence[Object], listed: list[Object]) -> list[Object]:
     """Copy a ReplicaSet's ReplicaFailure condition to the Deployment, preferring the new
     ReplicaSet's.
     """
@@ -191,6 +197,9 @@ def _failures(
         status = one.get("status") or {}
         failure = conditions.find(status.get("conditions"), REPLICA_FAILURE)
         if failure is not None:
+            known = conditions.find(listed, REPLICA_FAILURE)
+            if known is not None and known.get("reason") == failure.get("reason"):
+                return listed
             since = failure.get("lastTransitionTime")
             return [*kept, {**failure, "lastUpdateTime": since}]
     return kept

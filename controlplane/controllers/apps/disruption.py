@@ -16,13 +16,17 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import disruption, label_selectors, meta, pod_state, timestamps
-from podling.kube.objects.errors import ApiError
+from podling.kube.objects.errors import ApiError, NotFound
 from podling.kube.objects.label_selectors import SelectorError
 from podling.kube.objects.meta import Object
 
 DELETION_SECONDS = 120.0
 """Seconds after which an evicted pod that has not been deleted counts as healthy again."""
 SCALED = (kinds.REPLICA_SET, kinds.REPLICATION_CONTROLLER, kinds.STATEFUL_SET, kinds.DEPLOYMENT)
+
+
+class NoScale(ApiError):
+    """A pod's controller is gone or has no number of replicas, so a retry would not help."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,11 +100,21 @@ class DisruptionController(Controller):
         self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
         self.owners.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
         self._scaled = {kind: context.informers.informer(kind) for kind in SCALED}
-        self.also(self._pods, self._protecting)
+        self._definitions = context.informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
+        self.observe(self._pods, self._pod_changed)
 
-    def _protecting(self, pod: Object) -> list[str]:
-        budgets = indexes.may_select(self.owners, pod)
-        return [meta.key(budget) for budget in budgets if _selects(budget, pod)]
+    def _pod_changed(self, key: str) -> None:
+        """Enqueue the pod's budgets. As upstream, one that it has just left is not told."""
+        if not len(self.owners):
+            return
+        for pod in self._pods.states(key)[-1:]:
+            budgets = [one for one in indexes.may_select(self.owners, pod) if _selects(one, pod)]
+            for budget in budgets:
+                self._reconciler.enqueue(meta.key(budget))
+            if len(budgets) > 1:
+                name = f'"{meta.namespace(pod)}"/"{meta.name(pod)}"'
+                text = f"Pod {name} matches multiple PodDisruptionBudgets."
+                self.context.recorder.event(pod, WARNING, "MultiplePodDisruptionBudgets", text)
 
     async def reconcile(self, key: str) -> Result:
         budget = self.owners.get(key)
@@ -123,13 +137,21 @@ class DisruptionController(Controller):
             reason = "CalculateExpectedPodCountFailed"
             self.context.recorder.event(budget, WARNING, reason, text)
             await self._fail(budget, str(error), now)
+            if isinstance(error, NoScale):
+                return DONE
             raise
         status = plan_status(budget, pods, expected, now)
-        if not pods and status != budget.get("status"):
+        if not pods:
             self.context.recorder.event(budget, NORMAL, "NoPods", "No matching pods found")
         await self.write_status(budget, status)
-        disrupted = status.get("disruptedPods", {}).values()
-        due = [timestamps.parse_time(time) + DELETION_SECONDS - now for time in disrupted]
+        disrupted = status.get("disruptedPods", {})
+        marked = (budget.get("status") or {}).get("disruptedPods") or {}
+        if lapsed := marked.keys() - disrupted.keys():
+            text = f"Pod was expected by PDB {key} to be deleted but it wasn't"
+            for pod in pods:
+                if meta.name(pod) in lapsed and not meta.is_deleting(pod):
+                    self.context.recorder.event(pod, WARNING, "NotDeleted", text)
+        due = [timestamps.parse_time(time) + DELETION_SECONDS - now for time in disrupted.values()]
         return RequeueAfter(min(due)) if due else DONE
 
     async def _expected(self, budget: Object, pods: Sequence[Object]) -> int:
@@ -142,6 +164,8 @@ class DisruptionController(Controller):
                 unmanaged = True
             elif controller["uid"] not in scales:
                 scale = await self._scale(controller, meta.namespace(pod))
+                if scale is None:
+                    raise NoScale(f'found no controllers for pod "{meta.name(pod)}"')
                 scales |= {controller["uid"]: 0, scale.uid: scale.replicas}
         if unmanaged:
             text = (
@@ -152,33 +176,48 @@ class DisruptionController(Controller):
             self.context.recorder.event(budget, WARNING, "UnmanagedPods", text)
         return sum(scales.values())
 
-    async def _scale(self, reference: Object, namespace: str) -> Scale:
-        """Return a pod controller's scale: its Deployment's, its own, or from its `scale`
-        subresource.
-        """
-        kind = self._served.find(reference["apiVersion"], reference["kind"])
+    async def _scale(self, reference: Object, namespace: str) -> Scale | None:
+        """Return the scale of a pod's controller, or of its Deployment; None if it is gone."""
+        version, name = reference["apiVersion"], reference["name"]
+        kind = self._served.find(version, reference["kind"])
         if kind is None:
-            text = f"found no controllers for pods of {reference['kind']} {reference['name']}"
-            raise ApiError(text, code=404, reason="NotFound")
-        cache = self._scaled.get(kind)
-        owner = cache.view(meta.join_key(namespace, reference["name"])) if cache else None
-        owner = owner or await self.context.client.get(kind, reference["name"], namespace)
+            raise NoScale(f'no matches for kind "{reference["kind"]}" in version "{version}"')
+        owner = None
+        if kind in SCALED:
+            owner = self._scaled[kind].view(meta.join_key(namespace, name))
+        if owner is None or meta.uid(owner) != reference["uid"]:
+            owner = await self._read(kind, name, namespace)
+        if owner is None or meta.uid(owner) != reference["uid"]:
+            return None
+        own = Scale(meta.uid(owner), (owner.get("spec") or {}).get("replicas", 0))
         above = meta.controller_of(owner)
         if kind == kinds.REPLICA_SET and above and _is_deployment(above):
-            return await self._scale(above, namespace)
-        if kind in SCALED:
-            return Scale(meta.uid(owner), owner["spec"].get("replicas", 1))
-        scale = await self.context.client.get(
-            kind, reference["name"], namespace, subresource="scale"
+            return await self._scale(above, namespace) or own
+        return own
+
+    async def _read(self, kind: kinds.Kind, name: str, namespace: str) -> Object | None:
+        """Read a built-in workload, or the Scale of another. Return None if it is gone."""
+        part = "" if kind in SCALED else "scale"
+        try:
+            return await self.context.client.get(kind, name, namespace, subresource=part)
+        except NotFound:
+            if kind in SCALED or self._defines_scale(kind):
+                return None
+        raise NoScale(f"{kind.resource} does not implement the scale subresource")
+
+    def _defines_scale(self, kind: kinds.Kind) -> bool:
+        definition = self._definitions.view(kind.resource)
+        return definition is not None and any(
+            one["name"] == kind.version and "scale" in (one.get("subresources") or {})
+            for one in definition["spec"]["versions"]
         )
-        return Scale(meta.uid(owner), (scale.get("spec") or {}).get("replicas", 0))
 
     async def _fail(self, budget: Object, why: str, now: float) -> None:
         """Allow no disruptions, because the expected number of pods cannot be determined."""
         status = {**(budget.get("status") or {}), "disruptionsAllowed": 0}
         status["conditions"] = disruption.with_allowed(
             status,
-            meta.generation(budget),
+            status.get("observedGeneration", 0),
             now,
             allowed=False,
             reason=disruption.SYNC_FAILED,

@@ -1,6 +1,6 @@
 """Delays replacing failed pods, so that a node does not reject them in a hot loop.
 
-Upstream does so for DaemonSets only.
+Upstream does so for DaemonSets only, so the other kinds wait only after a rejection.
 """
 
 from collections.abc import Callable
@@ -17,6 +17,15 @@ failure.
 """
 
 
+def is_failed(pod: Object) -> bool:
+    return pod_state.phase(pod) == "Failed"
+
+
+def is_rejected(pod: Object) -> bool:
+    """Whether the pod's node has refused to start it."""
+    return is_failed(pod) and str(pod["status"].get("message")).startswith("Pod was rejected")
+
+
 @dataclass(slots=True)
 class _Retry:
     generation: int
@@ -28,8 +37,17 @@ class _Retry:
 class FailedPods:
     """Backoff for owners that delete a failed pod before they create its replacement."""
 
-    def __init__(self, context: ControllerContext, place_of: Callable[[Object], str]) -> None:
-        """`place_of` returns what a pod shares with its replacements, such as their node."""
+    def __init__(
+        self,
+        context: ControllerContext,
+        place_of: Callable[[Object], str],
+        counts: Callable[[Object], bool],
+    ) -> None:
+        """`place_of` returns what a pod shares with its replacements, such as their node.
+
+        `counts` says whether a pod has failed in a way that calls for a delay.
+        """
+        self._counts = counts
         self._rng = context.rng
         self._clock = context.time
         self._place_of = place_of
@@ -42,7 +60,7 @@ class FailedPods:
         """
         now, waits = self._clock.steady(), []
         retries = self._retries.setdefault(meta.key(owner), {})
-        for pod in [one for one in delete if pod_state.phase(one) == "Failed"]:
+        for pod in [one for one in delete if self._counts(one)]:
             place, generation = self._place_of(pod), meta.generation(owner)
             retry = retries.get(place)
             if retry is None or retry.generation != generation or retry.due + RETRY_CAP < now:

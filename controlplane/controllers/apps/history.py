@@ -9,12 +9,12 @@ back. Source: pkg/controller/history.
 """
 
 import hashlib
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 
 import orjson
 
-from podling.controlplane.controllers import adoption
+from podling.controlplane.controllers import adoption, indexes, ownership
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_controller
 from podling.kube import kinds, pod_templates
@@ -70,26 +70,25 @@ def template_patch(owner: Object) -> Object:
     return {"spec": {"template": {**owner["spec"]["template"], "$patch": "replace"}}}
 
 
-def expired(
-    owner: Object, revisions: Iterable[Object], live: Iterable[Object | None]
-) -> list[Object]:
-    """Return the oldest revisions beyond the owner's history limit. Those in `live` do not
-    count.
+def expired(owner: Object, revisions: Sequence[Object], live: Collection[str]) -> list[Object]:
+    """Return the oldest revisions beyond the owner's history limit, except those named in `live`.
+
+    A DaemonSet counts all but its newest revision against the limit, a StatefulSet only idle ones.
     """
-    used = {meta.name(one) for one in live if one is not None}
     idle = sorted(
-        (one for one in revisions if meta.name(one) not in used),
+        (one for one in revisions if meta.name(one) not in live),
         key=lambda one: int(one["revision"]),
     )
+    count = len(revisions) - 1 if owner["kind"] == kinds.DAEMON_SET.kind else len(idle)
     limit = owner["spec"].get("revisionHistoryLimit", DEFAULT_LIMIT)
-    return idle[: max(0, len(idle) - limit)]
+    return [] if limit < 0 else idle[: max(0, count - limit)]
 
 
-def _new(owner: Object, data: Object, revision: int, hash_label: str) -> Object:
+def _new(owner: Object, data: Object, revision: int, hash_label: str, salt: bytes = b"") -> Object:
     collisions = (owner.get("status") or {}).get("collisionCount") or 0
     text = orjson.dumps(data, option=orjson.OPT_SORT_KEYS)
-    number = int.from_bytes(hashlib.sha256(b"%b%d" % (text, collisions)).digest()[:4], "big")
-    spelled = generated_names.spelled(number)
+    digest = hashlib.sha256(b"%b%d%b" % (text, collisions, salt)).digest()
+    spelled = generated_names.spelled(int.from_bytes(digest[:4], "big"))
     return {
         "apiVersion": kinds.CONTROLLER_REVISION.api_version,
         "kind": kinds.CONTROLLER_REVISION.kind,
@@ -127,6 +126,11 @@ class History:
         self._revisions = context.informers.informer(kinds.CONTROLLER_REVISION)
         self._revisions.add_index(CONTROLLER_INDEX, by_controller)
 
+    def has_orphans(self, owner: Object) -> bool:
+        """Whether the owner selects a revision that has no controller."""
+        found = indexes.candidates(self._revisions, owner, ownership.selector(owner))
+        return not all(map(meta.controller_of, found))
+
     async def sync(self, owner: Object) -> Revisions:
         """Record the owner's template as its newest revision, and return all of its revisions.
 
@@ -144,12 +148,9 @@ class History:
         others = (one for one in known if meta.uid(one) != meta.uid(current))
         return Revisions(current, (*others, current))
 
-    async def truncate(
-        self, owner: Object, revisions: Revisions, live: Iterable[Object | None]
-    ) -> Revisions:
+    async def truncate(self, owner: Object, revisions: Revisions, live: Iterable[str]) -> None:
         """Delete the oldest revisions beyond the owner's history limit, except those in `live`."""
-        gone = expired(owner, revisions.all, (revisions.current, *live))
-        for one in gone:
+        for one in expired(owner, revisions.all, {meta.name(revisions.current), *live}):
             try:
                 await self._client.delete(
                     kinds.CONTROLLER_REVISION,
@@ -159,18 +160,22 @@ class History:
                 )
             except NotFound:
                 continue
-        return replace(revisions, all=tuple(one for one in revisions.all if one not in gone))
 
     async def _create(self, owner: Object, revision: Object) -> Object:
         try:
             return await self._client.create(kinds.CONTROLLER_REVISION, revision)
         except AlreadyExists:
-            # The existing revision is ours if the cache is only behind, or another's on a hash
-            # collision.
+            # The existing revision has this template if the cache is only behind, or if it
+            # belongs to a deleted namesake. Otherwise the hashes collide.
             name, namespace = meta.name(revision), meta.namespace(revision)
             found = await self._client.get(kinds.CONTROLLER_REVISION, name, namespace)
-            if meta.is_controlled_by(found, owner) and found.get("data") == revision["data"]:
+            if self._hash_label in meta.labels(found) and found.get("data") == revision["data"]:
                 return found
+            # Upstream hashes the two kinds differently, so namesakes of them do not collide.
+            salt = self._kind.kind.encode()
+            other = _new(owner, revision["data"], revision["revision"], self._hash_label, salt)
+            if self._hash_label not in meta.labels(found) and meta.name(other) != name:
+                return await self._create(owner, other)
             status = dict(owner.get("status") or {})
             status["collisionCount"] = (status.get("collisionCount") or 0) + 1
             await self._client.update(self._kind, {**owner, "status": status}, "status")

@@ -4,10 +4,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from podling.controlplane.controllers import indexes, pod_ranking
+from podling.controlplane.controllers.apps.failed_pods import is_rejected
 from podling.controlplane.controllers.batches import Failure
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
 from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_controller
+from podling.controlplane.controllers.ownership import Terms
 from podling.controlplane.controllers.pod_control import PodControl, pod_from_template
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
@@ -22,6 +24,7 @@ BACKOFF_CAP = 300.0
 """Longest delay, in seconds, before replacing pods that keep failing."""
 
 REPLICA_FAILURE = "ReplicaFailure"
+TERMS = Terms(may_move=pod_state.is_active)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,12 +58,12 @@ def plan_replica_set(
 
 
 def _back_off(mine: Sequence[Object], missing: int, now: float) -> float:
-    """Return the seconds to wait if pods fail right after creation, as when a node rejects them.
+    """Return the seconds to wait if nodes keep rejecting the pods.
 
     The delay doubles with each round of failures and counts from the creation of the last failed
-    pod, so a pod that had run for a while is replaced immediately. Upstream does not wait at all.
+    pod. Upstream does not wait at all.
     """
-    failed = [pod for pod in mine if pod_state.phase(pod) == "Failed" and not meta.is_deleting(pod)]
+    failed = [pod for pod in mine if is_rejected(pod) and not meta.is_deleting(pod)]
     rounds = len(failed) // missing
     if rounds < 2:
         return 0.0
@@ -137,7 +140,7 @@ class ReplicaSetController(Controller):
             self._pods.writes.forget(key)
             return DONE
         behind = self._pods.writes.behind(key)
-        mine = await self._pods.claim(owner)
+        mine = await self._pods.claim(owner, TERMS)
         plan = ReplicaSetPlan()
         if not behind:
             plan = plan_replica_set(owner, mine, self._related(owner), self.context.clock())
@@ -152,7 +155,9 @@ class ReplicaSetController(Controller):
         return RequeueAfter(min(waits), repeats=min(waits) == plan.wait) if waits else DONE
 
     def _related(self, owner: Object) -> list[Object]:
-        """Pods of all ReplicaSets that have the same controller."""
+        """Pods of all ReplicaSets that have the same controller; none if there is no controller."""
+        if meta.controller_of(owner) is None:
+            return []
         family = indexes.siblings(self.owners, owner)
         return [pod for one in family for pod in indexes.controlled_by(self._pods.pods, one)]
 

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 import orjson
 
 from podling.kube import pod_templates
-from podling.kube.objects import generated_names, meta
+from podling.kube.objects import generated_names, meta, names
 from podling.kube.objects.meta import Object
 
 HASH_LABEL = "pod-template-hash"
@@ -151,6 +151,7 @@ def new_replica_set(
     """Return the ReplicaSet to create for a template that has none."""
     spec = deployment["spec"]
     digest = template_hash(spec["template"], collisions)
+    prefix = meta.name(deployment)[: names.DNS_SUBDOMAIN_MAX - len(f"-{digest}")]
     template = {**spec["template"], "metadata": dict(meta.metadata(spec["template"]))}
     template["metadata"]["labels"] = {**meta.labels(spec["template"]), HASH_LABEL: digest}
     selector = dict(spec["selector"])
@@ -168,7 +169,7 @@ def new_replica_set(
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
         "metadata": {
-            "name": f"{meta.name(deployment)}-{digest}",
+            "name": f"{prefix}-{digest}",
             "namespace": meta.namespace(deployment),
             "labels": template["metadata"]["labels"],
             "annotations": annotations,

@@ -160,7 +160,8 @@ def plan_resize(deployment: Object, new: Object | None, old: Sequence[Object]) -
     everything = [*([new] if new else []), *old]
     only = _active_or_latest(new, old)
     if only is not None:
-        return [Scale(only, bounds.replicas)]
+        scale = Scale(only, bounds.replicas)
+        return [scale] if scale.changes or is_resized(deployment, [only]) else []
     if new is not None and _is_saturated(new, bounds.replicas):
         return [Scale(one, 0) for one in active(old)]
     if (deployment["spec"].get("strategy") or {}).get("type") == RECREATE:
@@ -200,7 +201,7 @@ def _proportional(deployment: Object, running: list[Object], bounds: Limits) -> 
     ordered = sorted(newest_first, key=size, reverse=True)
     added, wanted = 0, []
     for one in ordered:
-        share = _share(deployment, one, bounds, missing - added) if missing else 0
+        share = _share(deployment, one, bounds, missing - added) if added != missing else 0
         added += share
         wanted.append(size(one) + share)
     if wanted and missing:

@@ -47,7 +47,7 @@ def owner_references(stateful_set: Object, pod: Object, claim: Object) -> list[O
     others = [one for one in known if one not in ours]
     if any(one.get("controller") for one in others):
         return others
-    policy = stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
+    policy = _policy(stateful_set)
     number = stateful_pods.ordinal(stateful_set, pod)
     if number not in stateful_pods.ordinals(stateful_set) and policy.get("whenScaled") == DELETE:
         return [*others, meta.controller_reference(pod)]
@@ -56,14 +56,26 @@ def owner_references(stateful_set: Object, pod: Object, claim: Object) -> list[O
     return others
 
 
-def is_stale(pod_name: str, claim: Object) -> bool:
-    """Return whether the claim is waiting to be garbage collected with an earlier pod of that
-    name.
-    """
-    return meta.is_deleting(claim) or any(
-        one.get("kind") == kinds.POD.kind and one.get("name") == pod_name
-        for one in meta.owner_references(claim)
+def is_stale(stateful_set: Object, pod: Object, claim: Object) -> bool:
+    """Whether the claim is waiting to be garbage collected with a predecessor of the new `pod`."""
+    owners = meta.owner_references(claim)
+    return _policy(stateful_set).get("whenScaled") == DELETE and any(
+        _is_to(one, pod) for one in owners
     )
+
+
+def is_contested(stateful_set: Object, pod: Object, claim: Object) -> bool:
+    """Whether another controller of the claim keeps the retention policy from deleting it."""
+    controller = meta.controller_of(claim)
+    return (
+        DELETE in _policy(stateful_set).values()
+        and controller is not None
+        and controller["uid"] not in (meta.uid(stateful_set), meta.uid(pod))
+    )
+
+
+def _policy(stateful_set: Object) -> Object:
+    return stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
 
 
 def _is_to(reference: Object, obj: Object) -> bool:

@@ -9,7 +9,7 @@ Source: the Kubernetes document "StatefulSets", pkg/controller/statefulset.
 
 import math
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from podling.controlplane.controllers.apps import rollout
@@ -25,10 +25,19 @@ PARALLEL = "Parallel"
 
 @dataclass(slots=True)
 class StatefulPlan:
-    """The pods that a StatefulSet should create and delete in one sync."""
+    """What a StatefulSet should do in one sync."""
 
+    keep: list[Object] = field(default_factory=list)
+    """The replicas whose labels, volumes and claims are checked."""
+    pending: list[Object] = field(default_factory=list)
+    """The replicas whose missing claims are created."""
     create: list[Object] = field(default_factory=list)
+    finished: list[Object] = field(default_factory=list)
+    """The replicas that are deleted because they have ended."""
+    surplus: list[Object] = field(default_factory=list)
+    """The pods beyond the set's size whose claims are handed over, once the replicas are done."""
     delete: list[Object] = field(default_factory=list)
+    """The pods that scaling down or a rolling update deletes, after all of the above."""
 
 
 #: Whether a pod is ready, and has been for long enough.
@@ -64,9 +73,16 @@ def ordinal(stateful_set: Object, pod: Object) -> int | None:
 
 
 def plan_pods(
-    stateful_set: Object, found: Templates, pods: Iterable[Object], now: float
+    stateful_set: Object,
+    found: Templates,
+    pods: Iterable[Object],
+    now: float,
+    budgeted: bool = True,
 ) -> StatefulPlan:
-    """Plan the next step for the set's `pods`. Pods without a valid ordinal are left alone."""
+    """Plan the next step for the set's `pods`. Pods without a valid ordinal are left alone.
+
+    `budgeted` is the state of the feature gate MaxUnavailableStatefulSet.
+    """
     plan = StatefulPlan()
     by_ordinal = {number: pod for pod in pods if (number := ordinal(stateful_set, pod)) is not None}
     parallel = stateful_set["spec"].get("podManagementPolicy") == PARALLEL
@@ -79,8 +95,14 @@ def plan_pods(
         plan, ordinals(stateful_set), by_ordinal, available, parallel
     )
     strategy = stateful_set["spec"].get("updateStrategy") or {}
-    if settled and strategy.get("type", rollout.ROLLING_UPDATE) == rollout.ROLLING_UPDATE:
-        _roll(plan, stateful_set, found, by_ordinal, available)
+    if not settled or strategy.get("type", rollout.ROLLING_UPDATE) != rollout.ROLLING_UPDATE:
+        return plan
+    rolling = strategy.get("rollingUpdate")
+    replicas = [by_ordinal.get(number) for number in ordinals(stateful_set)]
+    # Without `rollingUpdate`, only the highest old pod is sure to come back with the new template.
+    roll = _roll_within_budget if budgeted and rolling is not None else _roll_one_by_one
+    outdated = roll(replicas, rolling or {}, meta.name(found.update), available)
+    plan.delete += filter(pod_state.is_active, outdated)
     return plan
 
 
@@ -97,13 +119,18 @@ def _fill(
         pod = pods.get(number)
         if pod is None:
             plan.create.append(new_pod(stateful_set, found, number))
-        elif pod_state.is_finished(pod) and not meta.is_deleting(pod):
-            plan.delete.append(pod)
-        elif available(pod):
-            continue
+        elif pod_state.is_finished(pod):
+            if not meta.is_deleting(pod):
+                plan.finished.append(pod)
+        else:
+            if pod_state.phase(pod) == "Pending":
+                plan.pending.append(pod)
+            if parallel or available(pod):
+                plan.keep.append(pod)
+                continue
         if not parallel:
             return False
-    return not (plan.create or plan.delete)
+    return True
 
 
 def _scale_down(
@@ -114,9 +141,9 @@ def _scale_down(
     parallel: bool,
 ) -> bool:
     """Plan deleting the pods beyond the set's size, highest first; return whether to go on."""
-    surplus = [pods[number] for number in sorted(pods, reverse=True) if number not in wanted]
-    broken = next((pod for pod in reversed(surplus) if not available(pod)), None)
-    for pod in surplus:
+    plan.surplus = [pods[number] for number in sorted(pods, reverse=True) if number not in wanted]
+    broken = next((pod for pod in reversed(plan.surplus) if not available(pod)), None)
+    for pod in plan.surplus:
         if not meta.is_deleting(pod):
             if not parallel and pod is not broken and not available(pod):
                 return False
@@ -126,28 +153,32 @@ def _scale_down(
     return True
 
 
-def _roll(
-    plan: StatefulPlan,
-    stateful_set: Object,
-    found: Templates,
-    pods: dict[int, Object],
-    available: Available,
-) -> None:
-    """Plan deleting pods of old revisions, from the highest ordinal down to the partition."""
-    wanted = ordinals(stateful_set)
-    rolling = (stateful_set["spec"].get("updateStrategy") or {}).get("rollingUpdate") or {}
-    most = max(1, rollout.scaled(rolling.get("maxUnavailable", 1), len(wanted), math.floor))
-    budget = most - sum(not available(pods[number]) for number in wanted)
-    partition = rolling.get("partition") or 0
-    for number in reversed(wanted[partition:]):
-        pod = pods[number]
-        if revision(pod) == meta.name(found.update) or meta.is_deleting(pod):
+def _roll_one_by_one(
+    replicas: Sequence[Object | None], rolling: Object, update: str, available: Available
+) -> Iterator[Object]:
+    """Yield the highest old pod from the partition on, if all above it are available."""
+    for pod in reversed(replicas[rolling.get("partition") or 0 :]):
+        if pod is not None and revision(pod) != update:
+            yield pod
+            return
+        if pod is None or not available(pod):
+            return
+
+
+def _roll_within_budget(
+    replicas: Sequence[Object | None], rolling: Object, update: str, available: Available
+) -> Iterator[Object]:
+    """Yield the old pods that are unavailable anyway, and others up to `maxUnavailable`."""
+    most = max(1, rollout.scaled(rolling.get("maxUnavailable", 1), len(replicas), math.floor))
+    budget = most - sum(pod is None or not available(pod) for pod in replicas)
+    for pod in reversed(replicas[rolling.get("partition") or 0 :]):
+        if pod is None or revision(pod) == update:
             continue
-        if available(pod):
-            if budget <= 0:
-                continue
+        if not available(pod):
+            yield pod
+        elif budget > 0:
             budget -= 1
-        plan.delete.append(pod)
+            yield pod
 
 
 def new_pod(stateful_set: Object, found: Templates, number: int) -> Object:
@@ -170,16 +201,7 @@ def new_pod(stateful_set: Object, found: Templates, number: int) -> Object:
         POD_HASH_LABEL: meta.name(of),
         **_identity(name, number),
     }
-    claims = {
-        meta.name(template): {
-            "name": meta.name(template),
-            "persistentVolumeClaim": {"claimName": claim_name(template, name)},
-        }
-        for template in spec.get("volumeClaimTemplates") or ()
-    }
-    volumes = [one for one in pod["spec"].get("volumes") or () if one["name"] not in claims] + list(
-        claims.values()
-    )
+    volumes = _volumes(stateful_set, pod)
     return {
         **pod,
         "metadata": {**pod["metadata"], "labels": labels},
@@ -192,12 +214,36 @@ def new_pod(stateful_set: Object, found: Templates, number: int) -> Object:
     }
 
 
-def missing_labels(stateful_set: Object, pod: Object) -> Object:
-    """Return the identity labels that a pod lacks, because it was adopted or they were removed."""
+def repair(stateful_set: Object, pod: Object) -> Object:
+    """Return the merge patch that gives an adopted or edited pod its identity and its claims.
+
+    The API server refuses a change of volumes, so such a pod blocks the set until it is deleted.
+    """
+    patch: Object = {}
     number = ordinal(stateful_set, pod)
     assert number is not None
-    identity = _identity(meta.name(pod), number)
-    return {key: value for key, value in identity.items() if meta.labels(pod).get(key) != value}
+    if meta.labels(pod).get(NAME_LABEL) != meta.name(pod):
+        patch["metadata"] = {"labels": _identity(meta.name(pod), number)}
+    volumes = _volumes(stateful_set, pod)
+    if _claims_of(volumes) != _claims_of(pod["spec"].get("volumes") or ()):
+        patch["spec"] = {"volumes": volumes}
+    return patch
+
+
+def _volumes(stateful_set: Object, pod: Object) -> list[Object]:
+    """Return a volume for each claim template, followed by the pod's others."""
+    claims = {
+        meta.name(template): {"claimName": claim_name(template, meta.name(pod))}
+        for template in stateful_set["spec"].get("volumeClaimTemplates") or ()
+    }
+    own = [{"name": name, "persistentVolumeClaim": source} for name, source in claims.items()]
+    return own + [one for one in pod["spec"].get("volumes") or () if one["name"] not in claims]
+
+
+def _claims_of(volumes: Iterable[Object]) -> dict[str, str | None]:
+    return {
+        one["name"]: (one.get("persistentVolumeClaim") or {}).get("claimName") for one in volumes
+    }
 
 
 def _identity(name: str, number: int) -> dict[str, str]:
@@ -214,22 +260,30 @@ def claim_name(template: Object, pod: str) -> str:
 
 
 def plan_status(
-    stateful_set: Object, found: Templates, pods: Sequence[Object], now: float
+    stateful_set: Object,
+    found: Templates,
+    pods: Sequence[Object],
+    now: float,
+    deleted: Iterable[Object] = (),
 ) -> Object:
-    """Return the StatefulSet's status for these `pods`."""
+    """Return the StatefulSet's status for these `pods`, of which some were just `deleted`.
+
+    Those leave `currentReplicas` now, because `new_pod` may read it as soon as they are gone.
+    """
     old, spec = stateful_set.get("status") or {}, stateful_set["spec"]
     wait, replicas = spec.get("minReadySeconds") or 0, spec.get("replicas", 1)
-    mine = [pod for pod in pods if ordinal(stateful_set, pod) is not None]
-    living = [pod for pod in mine if not meta.is_deleting(pod)]
+    going = set(map(meta.uid, deleted))
+    living = [pod for pod in pods if not meta.is_deleting(pod) and meta.uid(pod) not in going]
+    unfinished = [pod for pod in pods if not pod_state.is_finished(pod)]
     current, update = meta.name(found.current), meta.name(found.update)
-    ready = sum(map(pod_state.is_ready, mine))
+    ready = sum(map(pod_state.is_ready, unfinished))
     updated = sum(revision(pod) == update for pod in living)
-    if updated == ready == len(mine) == replicas:
+    if updated == ready == len(pods) == replicas:
         current = update
     status: Object = {
-        "replicas": len(mine),
+        "replicas": len(pods),
         "readyReplicas": ready,
-        "availableReplicas": sum(pod_state.available_in(pod, wait, now) == 0 for pod in mine),
+        "availableReplicas": sum(pod_state.available_in(pod, wait, now) == 0 for pod in unfinished),
         "currentReplicas": sum(revision(pod) == current for pod in living),
         "updatedReplicas": updated,
         "currentRevision": current,

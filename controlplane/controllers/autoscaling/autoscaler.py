@@ -38,6 +38,8 @@ from podling.kube.objects.meta import Object
 
 HELD_BACK = ("ScaleUpStabilized", "ScaleDownStabilized", "ScaleUpLimit", "ScaleDownLimit")
 """The reasons of conditions that pass with time."""
+NOT_COMPUTED = "FailedComputeMetricsReplicas"
+SCALED_TO_ZERO = "ScaledToZero"
 
 
 def is_held_back(spec: Object, status: Object) -> bool:
@@ -67,10 +69,7 @@ class Report:
         affect.
         """
         self._recorder = context.recorder
-        self.status: Object = {
-            **(autoscaler.get("status") or {}),
-            "observedGeneration": meta.generation(autoscaler),
-        }
+        self.status: Object = dict(autoscaler.get("status") or {})
         self.status.setdefault("desiredReplicas", 0)
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
@@ -83,6 +82,8 @@ class Report:
     def fail(self, type_: str, reason: str, message: str, event: tuple[str, str]) -> CannotScale:
         self.say(type_, "False", reason, message)
         self.warn(*event)
+        if type_ == "ScalingActive" and event[0] != NOT_COMPUTED:
+            self.warn(NOT_COMPUTED, event[1])
         return CannotScale(message)
 
     def warn(self, reason: str, message: str) -> None:
@@ -114,6 +115,8 @@ class HorizontalPodAutoscalerController(KeyController):
         self._autoscalers = context.informers.informer(kinds.HORIZONTAL_POD_AUTOSCALER)
         self._pods = context.informers.informer(kinds.POD)
         self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
+        self._counts_generations = "HPAGeneration" not in context.disabled_gates
+        self._reaches_zero = "HPAScaleToZero" not in context.disabled_gates
         self._histories: dict[str, History] = {}
         self._selectors: dict[str, LabelSelector] = {}
         """The selector of the pods that each HPA scales, by the HPA's key."""
@@ -123,10 +126,13 @@ class HorizontalPodAutoscalerController(KeyController):
 
     def _changed(self, key: str) -> None:
         """Enqueue an HPA that was added, removed or had its spec changed. Status changes are
-        ignored.
+        ignored. Versions of Kubernetes that cannot tell them apart wait for the period.
         """
         before, now = self._autoscalers.previous(key), self._autoscalers.get(key)
-        if before is None or now is None or meta.generation(before) != meta.generation(now):
+        if now is not None and not self._counts_generations:
+            if before is None:
+                self._reconciler.enqueue_after(key, self._config.sync_period)
+        elif before is None or now is None or meta.generation(before) != meta.generation(now):
             self._reconciler.enqueue(key)
 
     async def _reconcile(self, key: str) -> Result:
@@ -150,16 +156,20 @@ class HorizontalPodAutoscalerController(KeyController):
         kind, scale = await self._target(report)
         spec, current = report.spec, int((scale.get("spec") or {}).get("replicas", 0))
         report.status["currentReplicas"] = current
+        report.status["currentMetrics"] = None
+        if self._counts_generations:
+            report.status["observedGeneration"] = meta.generation(report.autoscaler)
         if not history.recommended:
             history.recommend(current, report.monotonic)
         least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
-        if current == 0:
+        # A target that someone else has scaled to zero is left alone.
+        if current == 0 and not conditions.is_true(report.status["conditions"], SCALED_TO_ZERO):
             text = "scaling is disabled since the replica count of the target is zero"
             report.say("ScalingActive", "False", "ScalingDisabled", text)
             desired, reason = 0, ""
         elif current > most:
             desired, reason = most, "Current number of replicas above Spec.MaxReplicas"
-        elif current < least:
+        elif 0 < current < least:
             desired, reason = least, "Current number of replicas below Spec.MinReplicas"
         else:
             desired, reason = await self._recommend(report, history, scale)
@@ -211,9 +221,9 @@ class HorizontalPodAutoscalerController(KeyController):
         report.say("AbleToScale", "True", *limited.stable)
         report.say("ScalingLimited", str(limited.is_limited), *limited.limit)
         above = best.replicas > current
-        return limited.replicas, f"{best.metric} above target" if above else (
-            "All metrics below target"
-        )
+        return max(
+            limited.replicas, report.spec.get("minReplicas", 1)
+        ), f"{best.metric} above target" if above else ("All metrics below target")
 
     async def _ask(self, report: Report, subject: Subject) -> Proposal:
         """Evaluate all metrics and return the proposal with the most replicas. Raises
@@ -237,7 +247,7 @@ class HorizontalPodAutoscalerController(KeyController):
             count = f"{len(failures)} invalid out of {len(statuses)}"
             summary = f"invalid metrics ({count}), first error is: {first.summary}"
             text = f"the HPA was unable to compute the replica count: {first}"
-            event = ("FailedComputeMetricsReplicas", summary)
+            event = (NOT_COMPUTED, summary)
             raise report.fail("ScalingActive", first.reason, text, event)
         text = f"the HPA was able to successfully calculate a replica count from {best.metric}"
         report.say("ScalingActive", "True", "ValidMetricFound", text)
@@ -270,7 +280,7 @@ class HorizontalPodAutoscalerController(KeyController):
             )
             event = ("AmbiguousSelector", message)
             raise report.fail("ScalingActive", "AmbiguousSelector", message, event)
-        replicas = scale["spec"]["replicas"]
+        replicas = scale["spec"].get("replicas", 0)
         return Subject(namespace, text, pods, replicas, self._tolerances(report.spec))
 
     def _selecting(self, namespace: str, pods: list[Object]) -> set[str]:
@@ -306,3 +316,9 @@ class HorizontalPodAutoscalerController(KeyController):
         text = f"the HPA controller was able to update the target scale to {replicas}"
         report.say("AbleToScale", "True", "SucceededRescale", text)
         report.tell("SuccessfulRescale", f"New size: {replicas}; reason: {reason}")
+        if replicas == 0:
+            text = "the HPA controller scaled the workload to zero"
+            report.say(SCALED_TO_ZERO, "True", "ScaledToZero", text)
+        elif self._reaches_zero:
+            text = "the HPA controller did not scale the workload to zero"
+            report.say(SCALED_TO_ZERO, "False", "NotScaledToZero", text)

@@ -259,6 +259,8 @@ def replicas_for_total(
     if field not in target:
         raise MetricError("neither a value target nor an average value target was set")
     amount = quantity.parse(target[field]).milli_value()
+    if current == 0:
+        return -(-total // amount), {field: amount_text(total, "")}
     if per_pod:
         wanted = current if tolerances.allow(total / (amount * current)) else -(-total // amount)
         return wanted, {field: amount_text(-(-total // current), "")}

@@ -62,6 +62,13 @@ def starts(cron_job: Object, now: float) -> Starts:
     return Starts(due, upcoming, missed > MISSED_MANY, late)
 
 
+def is_rescheduled(before: Object, after: Object) -> bool:
+    """Whether an update has changed a CronJob's schedule or time zone."""
+    return any(
+        before["spec"].get(key) != after["spec"].get(key) for key in ("schedule", "timeZone")
+    )
+
+
 def job_name(cron_job: Object, start: datetime) -> str:
     """Return the Job's name, which depends only on the minute, so that it cannot be created
     twice.

@@ -1,6 +1,7 @@
 """The CronJob controller, which creates a Job at each scheduled time."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import datetime
 
 from podling.controlplane.controllers import indexes
@@ -8,6 +9,7 @@ from podling.controlplane.controllers.batch import cron_schedule, job_pods
 from podling.controlplane.controllers.batch.cron_schedule import ScheduleError, Starts
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.pod_control import is_namespace_terminating
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
@@ -27,19 +29,32 @@ class CronJobController(Controller):
         super().__init__(context, kinds.CRON_JOB, owns=(kinds.JOB,), workers=workers)
         self._jobs = context.informers.informer(kinds.JOB)
 
+    def _owner_changed(self, key: str) -> None:
+        """A new schedule takes effect at its next time, unless something else causes a sync."""
+        before, cron_job = self.owners.previous(key), self.owners.view(key)
+        if before and cron_job and cron_schedule.is_rescheduled(before, cron_job):
+            with suppress(ScheduleError):  # The sync reports it.
+                if wait := cron_schedule.starts(cron_job, self.context.clock()).upcoming:
+                    self._reconciler.enqueue_after(key, wait + SLACK)
+                    return
+        self._reconciler.enqueue(key)
+
     async def reconcile(self, key: str) -> Result:
         cron_job = self.owners.get(key)
         if cron_job is None:
             return DONE
         jobs = indexes.controlled_by(self._jobs, cron_job)
-        status = self._followed(cron_job, await self._with_unseen(cron_job, jobs))
+        expired = _expired(cron_job, jobs)
+        status = self._followed(cron_job, await self._with_unseen(cron_job, jobs), expired)
         wait = None
         if not meta.is_deleting(cron_job) and not cron_job["spec"].get("suspend"):
             wait = await self._schedule(cron_job, jobs, status)
         await self.write_status(cron_job, status)
         # Clean up only now: until the status records the time, the Job is the only proof of its
         # start.
-        await self._clean_up(cron_job, jobs)
+        for job in expired:
+            if not meta.is_deleting(job):
+                await self._delete(cron_job, meta.name(job), meta.uid(job))
         return DONE if wait is None else RequeueAfter(wait + SLACK)
 
     async def _schedule(
@@ -64,6 +79,8 @@ class CronJobController(Controller):
         if found.too_late:
             text = f"Missed scheduled time to start a job: {found.due}"
             record(cron_job, WARNING, "MissSchedule", text)
+            return found.upcoming
+        if any(one["name"] == name for one in status.get("active", ())):
             return found.upcoming
         if any(meta.name(job) == name for job in jobs):  # by a controller that died then
             status["lastScheduleTime"] = timestamps.format_time(found.due.timestamp())
@@ -108,7 +125,8 @@ class CronJobController(Controller):
             if not meta.is_controlled_by(job, cron_job):
                 return
         except ApiError as error:
-            record(cron_job, WARNING, "FailedCreate", f"Error creating job: {error}")
+            if not is_namespace_terminating(error):
+                record(cron_job, WARNING, "FailedCreate", f"Error creating job: {error}")
             raise
         if not job_pods.is_finished(job):
             status["active"] = [*status.get("active", ()), _reference(job)]
@@ -133,17 +151,20 @@ class CronJobController(Controller):
                 self.context.recorder.event(cron_job, NORMAL, "MissingJob", text)
         return found
 
-    def _followed(self, cron_job: Object, jobs: Sequence[Object]) -> Object:
+    def _followed(
+        self, cron_job: Object, jobs: Sequence[Object], expired: Sequence[Object]
+    ) -> Object:
         """Return the CronJob's status, updated for the Jobs that are running or have finished."""
         status = dict(cron_job.get("status") or {})
         active = {one["uid"]: one for one in status.pop("active", ())}
+        recorded = status.get("lastScheduleTime") or ""
         running = []
         for job in jobs:
             if job_pods.is_finished(job):
-                if meta.uid(job) in active:
+                if meta.uid(job) in active and job not in expired:
                     self._record_end(cron_job, job)
             # The annotation finds the Jobs of a controller that died before it wrote the status.
-            elif meta.uid(job) in active or SCHEDULED_AT in meta.annotations(job):
+            elif meta.uid(job) in active or (_scheduled_time(cron_job, job) or "") > recorded:
                 running.append(job)
             else:
                 text = f"Saw a job that the controller did not create or forgot: {meta.name(job)}"
@@ -156,8 +177,9 @@ class CronJobController(Controller):
             status["lastSuccessfulTime"] = last
         # If a controller died before it wrote the status and the clock then stepped back, the Job
         # would otherwise be cleaned up before its time is due again, and be created a second time.
-        starts = [_scheduled_time(cron_job, job) for job in jobs]
-        if last := max(filter(None, (*starts, status.get("lastScheduleTime"))), default=None):
+        unlisted = [job for job in (*running, *expired) if meta.uid(job) not in active]
+        starts = [_scheduled_time(cron_job, job) for job in unlisted]
+        if last := max(filter(None, (*starts, recorded)), default=None):
             status["lastScheduleTime"] = last
         return status
 
@@ -165,25 +187,6 @@ class CronJobController(Controller):
         how = "Complete" if conditions.status_of(job, job_pods.COMPLETE) == "True" else "Failed"
         text = f"Saw completed job: {meta.name(job)}, condition: {how}"
         self.context.recorder.event(cron_job, NORMAL, "SawCompletedJob", text)
-
-    async def _clean_up(self, cron_job: Object, jobs: Sequence[Object]) -> None:
-        """Delete the oldest finished Jobs beyond the history limits."""
-        gone = []
-        for kind, field, default in (
-            (job_pods.COMPLETE, "successfulJobsHistoryLimit", 3),
-            (job_pods.FAILED, "failedJobsHistoryLimit", 1),
-        ):
-            ended = [
-                job
-                for job in jobs
-                if conditions.is_true((job.get("status") or {}).get("conditions"), kind)
-            ]
-            ended.sort(key=lambda job: (job["status"].get("startTime") or "", meta.name(job)))
-            limit = cron_job["spec"].get(field, default)
-            gone += ended[: max(0, len(ended) - limit)]
-        for job in gone:
-            if not meta.is_deleting(job):
-                await self._delete(cron_job, meta.name(job), meta.uid(job))
 
     async def _delete(self, cron_job: Object, name: str, uid: str) -> None:
         try:
@@ -198,6 +201,19 @@ class CronJobController(Controller):
             return
         text = f"Deleted job {name}"
         self.context.recorder.event(cron_job, NORMAL, "SuccessfulDelete", text)
+
+
+def _expired(cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
+    """Return the oldest finished Jobs beyond the history limits."""
+    gone = []
+    for kind, field, default in (
+        (job_pods.COMPLETE, "successfulJobsHistoryLimit", 3),
+        (job_pods.FAILED, "failedJobsHistoryLimit", 1),
+    ):
+        ended = [job for job in jobs if conditions.status_of(job, kind) == conditions.TRUE]
+        ended.sort(key=lambda job: (job["status"].get("startTime") or "", meta.name(job)))
+        gone += ended[: max(0, len(ended) - cron_job["spec"].get(field, default))]
+    return gone
 
 
 def _scheduled_time(cron_job: Object, job: Object) -> str | None:

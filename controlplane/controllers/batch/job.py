@@ -1,5 +1,6 @@
 """The Job controller, which runs pods to completion."""
 
+import math
 from collections.abc import Iterable, Sequence
 
 from podling.controlplane.controllers import batches, indexes
@@ -9,11 +10,12 @@ from podling.controlplane.controllers.batch.job_pods import JobPlan
 from podling.controlplane.controllers.batch.job_tally import FINALIZER, INDEX, Tally
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
+from podling.controlplane.controllers.ownership import Terms
 from podling.controlplane.controllers.pod_control import PodControl, pod_from_template
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects import conditions, generated_names, meta, timestamps
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 
@@ -22,6 +24,7 @@ MANAGER = "kubernetes.io/job-controller"
 INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
 AT_A_TIME = 50
 """Most concurrent API requests."""
+TERMS = Terms(finalizer=FINALIZER)
 TRACKED_INDEX = "controllers/tracking-job"
 
 
@@ -37,10 +40,18 @@ def by_tracking_job(pod: Object) -> list[str]:
 class JobController(Controller):
     """Creates, deletes and counts the pods of each Job, and writes its status."""
 
-    def __init__(self, context: ControllerContext, workers: int, backoff: float) -> None:
-        """`backoff` is the seconds to wait before replacing the first failed pod."""
+    def __init__(
+        self, context: ControllerContext, workers: int, backoff: float, batch_period: float
+    ) -> None:
+        """`backoff` is the seconds to wait before replacing the first failed pod.
+
+        Changes other than of a Job's spec are gathered for `batch_period` seconds.
+        """
         super().__init__(context, kinds.JOB, owns=(kinds.POD,), workers=workers)
         self._backoff = backoff
+        self._batch_period = batch_period
+        self._keeps_start = "MutableSchedulingDirectivesForSuspendedJobs" in context.disabled_gates
+        """Whether a suspended Job keeps its `startTime`."""
         self._streaks: dict[str, tuple[str, Streak]] = {}
         """Each Job's UID and consecutive failures, by the Job's key."""
         self._released: dict[str, tuple[str, str]] = {}
@@ -49,6 +60,20 @@ class JobController(Controller):
         self._pods.pods.add_index(TRACKED_INDEX, by_tracking_job)
         self.also(self._pods.pods, by_tracking_job)
         self.observe(self._pods.pods, self._pods.writes.observe)
+
+    def _relative_changed(self, key: str) -> None:
+        job = self.owners.view(key) if self._batch_period else None
+        if job is None or job_pods.is_finished(job):
+            self._reconciler.enqueue(key)
+        else:
+            self._reconciler.enqueue_soon(key, self._batch_period)
+
+    def _owner_changed(self, key: str) -> None:
+        before, job = self.owners.previous(key), self.owners.view(key)
+        if before and job and meta.generation(before) == meta.generation(job):
+            self._relative_changed(key)
+        else:
+            self._reconciler.enqueue(key)
 
     async def reconcile(self, key: str) -> Result:
         if key in self._released:
@@ -70,12 +95,14 @@ class JobController(Controller):
             await self._release(held)
             return await self._expire(job)
         behind = self._pods.writes.behind(key)
-        pods, now = await self._pods.claim(job), self.context.clock()
+        pods, now = await self._pods.claim(job, TERMS), self.context.clock()
         pods = await self._confirm(pods, job_pods.to_count(job, pods, now))
         uid, streak = self._streaks.get(key, ("", Streak()))
         streak = streak if uid == meta.uid(job) else Streak()
         plan = job_pods.plan_job(job, pods, now, self._backoff, bool(behind), streak)
         self._streaks[key] = meta.uid(job), plan.streak
+        if self._keeps_start and (started := (job.get("status") or {}).get("startTime")):
+            plan.status.setdefault("startTime", started)
         if await self.write_status(job, plan.status):
             self._record_changes(job, plan.status)
         await self._release(plan.release)
@@ -117,10 +144,13 @@ class JobController(Controller):
             raise failure
 
     def _new_pod(self, job: Object, tally: Tally, index: int | None) -> Object:
-        base = meta.name(job) if index is None else f"{meta.name(job)}-{index}"
+        base = meta.name(job)
+        if index is not None:  # A long name is shortened, so that the index stays in it.
+            base = f"{base[: generated_names.MAX_BASE - len(f'-{index}-')]}-{index}"
         pod = pod_from_template(job, job["spec"]["template"], self._pods.name(base))
         metadata, spec = pod["metadata"], pod["spec"]
-        metadata["finalizers"] = [*metadata.get("finalizers", ()), FINALIZER]
+        if not job_tally.has_finalizer(pod):
+            metadata["finalizers"] = [*meta.finalizers(pod), FINALIZER]
         if index is None:
             return pod
         place = {INDEX: str(index)}
@@ -129,7 +159,7 @@ class JobController(Controller):
         metadata["annotations"] = {**metadata.get("annotations", {}), **place}
         if job["spec"].get("backoffLimitPerIndex") is not None:
             metadata["annotations"] |= job_tally.next_failures(tally, index)
-        pod["spec"] = {**spec, "hostname": base}
+        pod["spec"] = {**spec, "hostname": f"{meta.name(job)}-{index}"}
         for field in ("initContainers", "containers"):
             if containers := spec.get(field):
                 pod["spec"][field] = [_with_index(one) for one in containers]
@@ -195,6 +225,9 @@ class JobController(Controller):
             if old is not None and old.get("status") == one["status"]:
                 continue
             if one["type"] == job_pods.COMPLETE:
+                if status.get("succeeded", 0) > job["spec"].get("completions", math.inf):
+                    text = "Too many succeeded pods running after completion count reached"
+                    self.context.recorder.event(job, WARNING, "TooManySucceededPods", text)
                 self.context.recorder.event(job, NORMAL, "Completed", "Job completed")
             elif one["type"] == job_pods.FAILED:
                 self.context.recorder.event(job, WARNING, one["reason"], one["message"])

@@ -94,8 +94,9 @@ def plan_job(
     end = _early_end(job, tally, now)
     if end is not None:
         plan.delete = list(tally.active)
-    elif not behind and not meta.is_deleting(job):
-        _manage(plan, job, tally, now, backoff)
+    elif not behind:
+        if not meta.is_deleting(job):
+            _manage(plan, job, tally, now, backoff)
         end = _completion(job, tally)
     _account(plan, tally, end)
     _set_conditions(plan, job, tally, end, now, behind)
@@ -210,7 +211,7 @@ def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float
         wanted = max(0, min(parallelism, tally.completions - tally.successes))
     else:
         wanted = active if tally.successes else parallelism
-    plan.delete = _surplus(tally, active - wanted, now)[:BURST]
+    plan.delete = _surplus(tally, active - wanted)[:BURST]
     if plan.delete:
         return
     missing = wanted - active - (len(tally.terminating) if tally.replaces_failed_only else 0)
@@ -235,12 +236,12 @@ def _manage(plan: JobPlan, job: Object, tally: Tally, now: float, backoff: float
     plan.wait = min(waits, default=0.0)
 
 
-def _surplus(tally: Tally, count: int, now: float) -> list[Object]:
+def _surplus(tally: Tally, count: int) -> list[Object]:
     """Return at least `count` active pods to delete, first those with a duplicate or invalid
     index.
     """
     extra: list[Object] = []
-    kept = pod_ranking.rank_for_deletion(tally.active, (), len(tally.active), now)
+    kept = sorted(tally.active, key=pod_ranking.progress)
     if tally.is_indexed:
         crowd = Counter(map(index_of, kept))
         for pod in tuple(kept):
@@ -303,28 +304,38 @@ def _set_conditions(
 ) -> None:
     status, listed = plan.status, plan.status.get("conditions")
     if end is not None:
-        listed = conditions.set_condition(listed, end.type, "True", end.reason, end.message, now)
+        listed = _with_condition(listed, end.type, "True", end.reason, end.message, now)
         settled = not (status["uncountedTerminatedPods"] or plan.release or behind)
         if settled and not tally.active and not tally.terminating:
-            listed = conditions.set_condition(
-                listed, end.final, "True", end.reason, end.message, now
-            )
+            listed = _with_condition(listed, end.final, "True", end.reason, end.message, now)
             if end.final == COMPLETE:
                 # The clock may have been set back, and the API refuses an end before the start.
                 started = status.get("startTime") or ""
                 status["completionTime"] = max(timestamps.format_time(now), started)
+    elif meta.is_deleting(job):
+        pass
     elif job["spec"].get("suspend"):
         text = "Job suspended"
-        listed = conditions.set_condition(listed, SUSPENDED, "True", "JobSuspended", text, now)
+        listed = _with_condition(listed, SUSPENDED, "True", "JobSuspended", text, now)
         status.pop("startTime", None)
     elif conditions.is_true(listed, SUSPENDED):
         text = "Job resumed"
-        listed = conditions.set_condition(listed, SUSPENDED, "False", "JobResumed", text, now)
+        listed = _with_condition(listed, SUSPENDED, "False", "JobResumed", text, now)
         status["startTime"] = timestamps.format_time(now)
     status["conditions"] = listed
     for key in [key for key, value in status.items() if not value and key not in _KEPT]:
         del status[key]
 
 
-_KEPT = ("uncountedTerminatedPods", "ready", "terminating")
+def _with_condition(
+    listed: list[Object] | None, type_: str, status: str, reason: str, message: str, now: float
+) -> list[Object] | None:
+    """Set a condition unless it has this status already. It is probed only when it changes."""
+    if (conditions.find(listed, type_) or {}).get("status") == status:
+        return listed
+    probed = {"lastProbeTime": timestamps.format_time(now)}
+    return conditions.set_condition(listed, type_, status, reason, message, now, probed)
+
+
+_KEPT = ("uncountedTerminatedPods", "ready", "terminating", "failedIndexes")
 """Status fields that Go writes even when they are empty."""

@@ -109,7 +109,9 @@ class Tally:
         if self.job["spec"].get("backoffLimitPerIndex") is None:
             return {}
         busy = {index_of(pod) for pod in self.active} | self.succeeded_indexes | self.failed_indexes
-        failed = sorted(self.failed, key=pod_state.finished_at)
+        failed = sorted(
+            self.failed, key=lambda pod: (all_failures(pod), pod_state.finished_at(pod))
+        )
         return {
             index: pod
             for pod in failed

@@ -17,7 +17,7 @@ UNSELECTED = {"app": "else"}
     [
         (pod(owner=OWNER), "mine"),
         (pod(owner=OWNER, labels=UNSELECTED), "release"),
-        (pod(owner=OWNER, labels=UNSELECTED, deleting=True), ""),
+        (pod(owner=OWNER, labels=UNSELECTED, deleting=True), "release"),
         (pod(owner=OTHER), ""),
         (pod(), "adopt"),
         (pod(deleting=True), ""),

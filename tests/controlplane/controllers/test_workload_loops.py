@@ -155,18 +155,12 @@ async def test_a_rollout_that_stands_still_says_so() -> None:
         await world.until("the deadline is missed", late)
 
 
-async def test_a_replica_set_that_is_refused_is_reported() -> None:
-    """A Deployment may have a name that leaves no room for the hash in its ReplicaSet's."""
+async def test_a_long_name_is_shortened_to_make_room_for_the_hash() -> None:
     async with running() as world:
         made = deployment(1)
         made["metadata"]["name"] = "web" + 250 * "b"
         await world.make(kinds.DEPLOYMENT, made)
-
-        async def reported() -> bool:
-            events = await world.list(kinds.EVENT)
-            return "ReplicaSetCreateError" in {event["reason"] for event in events}
-
-        await world.until("an Event says so", reported)
+        await world.until_counts(meta.name(made), observedGeneration=1)
 
 
 async def test_a_replica_set_adopts_and_releases() -> None:

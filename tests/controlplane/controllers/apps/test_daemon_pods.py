@@ -64,7 +64,7 @@ def test_each_node_gets_one_pod_and_keeps_the_oldest() -> None:
         "e", "", affinity=daemon_pods.new_pod(daemon_set(), "gone", "new", "e")["spec"]["affinity"]
     )
     pods = daemon_pods.by_node([young, old, failed, going, lost])
-    plan = daemon_pods.plan_pods(daemon_set(), nodes, pods)
+    plan = daemon_pods.plan_pods(daemon_set(), nodes, pods, "new")
     assert plan.create == ["node-1"]
     assert plan.delete == [young, failed, lost]
     assert plan.ended == [failed]
@@ -78,7 +78,7 @@ def test_a_deleted_pod_is_replaced_once_it_has_ended_or_by_a_surge(
     phase: str, surge: int, replaced: bool
 ) -> None:
     pods = daemon_pods.by_node([daemon("a", "node-1", phase=phase, deleting=True)])
-    plan = daemon_pods.plan_pods(daemon_set(maxSurge=surge), [node()], pods)
+    plan = daemon_pods.plan_pods(daemon_set(maxSurge=surge), [node()], pods, "new")
     assert bool(plan.create) is replaced
 
 
@@ -89,7 +89,7 @@ def test_a_daemon_stays_on_a_sick_node_whatever_its_template_says() -> None:
     assert [one for one in made["spec"]["tolerations"] if one["key"] == SICK["key"]] == [forever]
 
 
-def test_a_new_pod_fits_its_own_node_only_and_keeps_the_wishes_of_the_template() -> None:
+def test_a_new_pod_fits_its_own_node_only_whatever_the_template_requires() -> None:
     wish = {"key": "disk", "operator": "In", "values": ["ssd"]}
     required = {"nodeSelectorTerms": [{"matchExpressions": [wish]}]}
     affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
@@ -97,7 +97,7 @@ def test_a_new_pod_fits_its_own_node_only_and_keeps_the_wishes_of_the_template()
     fits = node_selection(made["spec"]).matches
     assert fits("node-1", {"disk": "ssd"})
     assert not fits("node-2", {"disk": "ssd"})
-    assert not fits("node-1", {})
+    assert fits("node-1", {})
     assert daemon_pods.target(made) == "node-1"
     assert meta.labels(made)[POD_HASH_LABEL] == "new"
 

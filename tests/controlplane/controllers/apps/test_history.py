@@ -46,8 +46,20 @@ def test_another_name_is_found_after_a_collision() -> None:
     assert meta.name(names[0] or {}) != meta.name(names[1] or {})
 
 
-@pytest.mark.parametrize(("limit", "gone"), [(10, []), (1, [1]), (0, [1, 3])])
-def test_the_oldest_revisions_go_but_none_that_is_in_use(limit: int, gone: list[int]) -> None:
-    known = [numbered(f"web:{number}", number) for number in (3, 1, 2)]
-    found = history.expired(owner("web:4", revisionHistoryLimit=limit), known, [known[2], None])
+@pytest.mark.parametrize(
+    ("kind", "limit", "gone"),
+    [
+        ("StatefulSet", 2, []),
+        ("StatefulSet", 1, [1]),
+        ("StatefulSet", 0, [1, 3]),
+        ("StatefulSet", -1, []),
+        ("DaemonSet", 2, [1]),
+    ],
+)
+def test_the_oldest_revisions_go_but_none_that_is_in_use(
+    kind: str, limit: int, gone: list[int]
+) -> None:
+    known = [numbered(f"web:{number}", number) for number in (3, 1, 2, 4)]
+    of = owner("web:4", revisionHistoryLimit=limit) | {"kind": kind}
+    found = history.expired(of, known, set(map(meta.name, known[2:])))
     assert [one["revision"] for one in found] == gone

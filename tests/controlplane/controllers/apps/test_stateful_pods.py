@@ -116,7 +116,7 @@ def test_the_next_step(
 ) -> None:
     plan = stateful_pods.plan_pods(owner, templates(owner), pods, NOW)
     assert [meta.name(one) for one in plan.create] == create
-    assert [meta.name(one) for one in plan.delete] == delete
+    assert [meta.name(one) for one in plan.finished + plan.delete] == delete
 
 
 def test_a_pod_has_its_name_its_place_and_its_claims() -> None:

@@ -46,7 +46,7 @@ async def test_scaling_down_takes_the_claim_of_a_pod_that_is_terminating(cluster
     await cluster.until("the pod owns its claim", lambda: is_owned_by(cluster, "db-0"))
 
 
-async def test_a_claim_that_is_going_holds_up_only_its_own_pod(cluster: World) -> None:
+async def test_a_claim_that_is_going_holds_up_its_pod_and_later_ones(cluster: World) -> None:
     held = {"name": "data-db-0", "finalizers": ["example.com/hold"]}
     await cluster.make(CLAIM, {"metadata": held, "spec": specs.claim()})
     await cluster.client.delete(CLAIM, "data-db-0", "default")
@@ -56,10 +56,11 @@ async def test_a_claim_that_is_going_holds_up_only_its_own_pod(cluster: World) -
         STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec | {"volumeClaimTemplates": claims}}
     )
 
-    async def has_other() -> bool:
-        return not await cluster.gone(POD, "db-1")
+    async def is_reported() -> bool:
+        return any("data-db-0 is being deleted" in e["message"] for e in await cluster.list(EVENT))
 
-    await cluster.until("the other pod exists", has_other)
+    await cluster.until("the set has an Event", is_reported)
+    assert not await cluster.list(POD)
 
 
 async def test_the_event_about_a_pod_that_cannot_be_created_has_its_name(cluster: World) -> None:
