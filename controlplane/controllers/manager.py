@@ -10,7 +10,7 @@ state carries over from an earlier term.
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -155,6 +155,10 @@ class ControllerConfig:
     """Whether Nodes get no pod CIDR until a kubelet has registered, whichever controllers run."""
     clock_check_period: float = clock_jumps.INTERVAL
     """Time between checks for a jump of the wall clock."""
+    job_sync_batch_period: float = 0.0
+    """Time for which the changes of a Job's pods are gathered before the Job reacts."""
+    disabled_gates: frozenset[str] = frozenset()
+    """See `ControllerContext`."""
 
 
 class ControllerManager:
@@ -179,7 +183,7 @@ class ControllerManager:
         self._folders = folders
         self._config = config
         self._provider = provider
-        self._context = context
+        self._context = replace(context, disabled_gates=config.disabled_gates)
         self._enabled = selection.enabled(config.controllers)
         # Fail at startup if the range cannot be divided, instead of when the first leader is
         # elected.
@@ -295,10 +299,8 @@ class ControllerManager:
             "statefulset",
             partial(StatefulSetController, named("statefulset-controller"), workers),
         )
-        yield (
-            "job",
-            partial(JobController, named("job-controller"), workers, config.pod_failure_backoff),
-        )
+        delays = config.pod_failure_backoff, config.job_sync_batch_period
+        yield "job", partial(JobController, named("job-controller"), workers, *delays)
         yield "cronjob", partial(CronJobController, named("cronjob-controller"), workers)
         yield (
             "disruption",

@@ -49,6 +49,8 @@ class Timings:
     """
     report_unsettled: bool
     """Whether a pod is reported as Running before `settle_time` is over; upstream it is not."""
+    job_sync_batch_period: float = 0.0
+    """How long the Job controller gathers the changes of pods before it reacts."""
 
 
 PROFILES = {
@@ -87,6 +89,7 @@ PROFILES = {
         restart_backoff=10.0,
         settle_time=1.0,
         report_unsettled=False,
+        job_sync_batch_period=1.0,
     ),
 }
 PROFILES["machines"] = replace(

@@ -39,6 +39,8 @@ def _controller_config(layout: Layout, cluster: Cluster) -> ControllerConfig:
         remove_lost_pods=cluster.remove_lost_pods,
         node_autoscaler=autoscaler if cluster.max_nodes else None,
         pod_failure_backoff=timings.restart_backoff,
+        job_sync_batch_period=timings.job_sync_batch_period,
+        disabled_gates=frozenset(row.name for row in cluster.kubernetes.lacking()),
         autoscaler=AutoscalerConfig(sync_period=timings.autoscaler_sync_period),
         root_ca=layout.certificate("ca").read_text(),
         signing_key=layout.key("ca").read_bytes(),
