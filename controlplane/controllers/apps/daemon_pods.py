@@ -179,6 +179,8 @@ def plan_update(
     places = []
     for name in sorted({*homes, *pods}):
         here = [pod for pod in pods.get(name, ()) if not meta.is_deleting(pod)]
+        if name not in homes and any(map(_is_from_earlier_release, here)):
+            continue  # That release left such pods alone, and an upgrade must not delete them.
         old = [pod for pod in here if not _is_updated(daemon_set, pod, current)]
         new = [pod for pod in here if _is_updated(daemon_set, pod, current)]
         places.append(_Place(name, name in homes, next(iter(old), None), next(iter(new), None)))
@@ -304,6 +306,10 @@ def _is_updated(daemon_set: Object, pod: Object, current: str) -> bool:
     """Either label suffices, even on a pod that was adopted from an earlier DaemonSet."""
     generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION, "")
     return _hash(pod) == current or meta.labels(pod).get(GENERATION_LABEL) == generation
+
+
+def _is_from_earlier_release(pod: Object) -> bool:
+    return bool(_hash(pod)) and GENERATION_LABEL not in meta.labels(pod)
 
 
 def _hash(pod: Object) -> str:

@@ -67,7 +67,8 @@ class AdapterMetrics:
         failure = f"unable to fetch metrics from {api} metrics API"
         try:
             given = {name: value for name, value in query.items() if value}
-            response = await self._client.raw("GET", f"{await self._root(api)}/{path}", query=given)
+            root = await self._root(api, parts[-1])
+            response = await self._client.raw("GET", f"{root}/{path}", query=given)
             found = [
                 (
                     (item.get("describedObject") or {}).get("name", ""),
@@ -83,7 +84,7 @@ class AdapterMetrics:
             raise MetricError(f"no metrics returned from {api} metrics API")
         return found
 
-    async def _root(self, api: str) -> str:
+    async def _root(self, api: str, metric: str) -> str:
         """Return the path of the best version that is registered."""
         group, served = f"{api}.metrics.k8s.io", []
         try:
@@ -94,6 +95,10 @@ class AdapterMetrics:
         for version in VERSIONS[api]:
             if version in served:
                 return f"/apis/{group}/{version}"
+        if api == "external":
+            raise MetricError(
+                f"the server could not find the requested resource (get {metric}.{group})"
+            )
         raise MetricError(f"no {api} metrics API ({group}) registered")
 
 

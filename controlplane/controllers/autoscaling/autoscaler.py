@@ -146,6 +146,9 @@ class HorizontalPodAutoscalerController(KeyController):
             await self._scale(report, self._histories.setdefault(key, History()))
         if report.status != autoscaler.get("status"):
             updated = {**autoscaler, "status": report.status}
+            if conditions.of(updated, SCALED_TO_ZERO) != conditions.of(autoscaler, SCALED_TO_ZERO):
+                # If a conflict lost this record, the target would stay at zero for good.
+                updated["metadata"] = {**autoscaler["metadata"], "resourceVersion": ""}
             with suppress(Conflict, NotFound):  # the next look will see what has changed
                 await self._context.client.update(self._autoscalers.kind, updated, "status")
         repeats = not is_held_back(report.spec, report.status)

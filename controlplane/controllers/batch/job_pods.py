@@ -97,7 +97,7 @@ def plan_job(
     elif not behind:
         if not meta.is_deleting(job):
             _manage(plan, job, tally, now, backoff)
-        end = _completion(job, tally)
+        end = _completion(tally, len(tally.active) - len(plan.delete))
     _account(plan, tally, end)
     _set_conditions(plan, job, tally, end, now, behind)
     if end is None and (left := _until_deadline(job, status, now)) is not None:
@@ -193,9 +193,9 @@ def _success_by_policy(job: Object, tally: Tally) -> End | None:
     return End(SUCCEEDING, "SuccessPolicy", why) if why else None
 
 
-def _completion(job: Object, tally: Tally) -> End | None:
+def _completion(tally: Tally, active: int) -> End | None:
     wanted = 1 if tally.completions is None else tally.completions
-    if tally.active or tally.successes < wanted:
+    if active or tally.successes < wanted:
         return None
     return End(SUCCEEDING, "CompletionsReached", "Reached expected number of succeeded pods")
 

@@ -93,6 +93,19 @@ async def test_an_autoscaler_follows_the_metrics_of_an_adapter(
         assert "verb=get" in extension.last(f"/apis/{path}/load").query.values()
 
 
+@pytest.mark.slow
+async def test_an_autoscaler_scales_to_zero_and_back(tmp_path: Path) -> None:
+    extension, path = Extension(tmp_path), f"/apis/{EXTERNAL}/v1beta1/namespaces/default/load"
+    async with beside(extension) as world:
+        await extension.register(world.client, EXTERNAL, "v1beta1")
+        await world.make(kinds.DEPLOYMENT, deployment())
+        await scaled_by(world, "External", {"type": "AverageValue", "averageValue": "1"})
+        await world.patch(kinds.HORIZONTAL_POD_AUTOSCALER, "web", {"spec": {"minReplicas": 0}})
+        for load in (1, 0, 2):
+            extension.answers[path] = {"items": [{"value": str(load)}]}
+            await world.until_counts("web", replicas=load)
+
+
 async def test_an_autoscaler_says_that_an_adapter_answers_garbage(tmp_path: Path) -> None:
     async def message() -> str:
         found = await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web")

@@ -1,16 +1,22 @@
 """Scenarios of Deployments and ReplicaSets."""
 
 from tests.twin.objects import (
+    HOLD,
+    WEB,
     autoscaler,
+    config_map,
     daemon_set,
     deployment,
     job,
     meta,
+    owner,
     pod,
     quota,
     replica_set,
+    replication_controller,
     rolling,
     stateful_set,
+    thing,
 )
 from tests.twin.steps import (
     annotate,
@@ -157,3 +163,161 @@ def autoscaler_enforces_its_bounds():
 def deployment_keeps_its_conditions_in_order():
     yield create(deployment(0))
     yield scale("Deployment/web", 1)
+
+
+@scenario()
+def replication_controller_keeps_its_pods():
+    yield create(pod("stray", "unready:1"))
+    yield create(replication_controller(3, minReadySeconds=300))
+    yield scale("ReplicationController/web", 2)
+    yield become("exit:1", count=1)
+    yield delete("ReplicationController/web", None)
+
+
+@scenario()
+def replication_controller_refused_by_quota():
+    yield create(quota({"pods": "1"}))
+    yield create(replication_controller(2))
+    yield scale("ReplicationController/web", 1)
+
+
+@scenario()
+def replica_set_leaves_finished_pods_alone():
+    yield create(pod("done", "exit:0"), pod("one"))
+    yield create(replica_set(1))
+    yield become("exit:1")
+    yield relabel("Pod/one", app="other")
+
+
+@scenario()
+def replica_set_adopts_a_pod_with_another_owner():
+    yield create(config_map("top"), meta(pod("one"), ownerReferences=[owner("ConfigMap/top")]))
+    yield create(replica_set(1))
+    yield delete("ReplicaSet/web", "Foreground")
+
+
+@scenario()
+def replica_set_replaces_failed_pods_at_once():
+    yield create(replica_set(4))
+    yield become("exit:1")
+    yield become("exit:1")
+    yield become("exit:1", count=1)
+
+
+@scenario()
+def deployment_lacks_what_its_pods_need():
+    yield create(deployment(1, pods={"serviceAccountName": "absent"}))
+    yield create(meta(replica_set(1, pods={"priorityClassName": "absent"}), name="urgent"))
+    yield create(meta(replica_set(1, pods={"runtimeClassName": "absent"}), name="boxed"))
+
+
+@scenario()
+def deployment_without_a_deadline():
+    yield create(deployment(1, progressDeadlineSeconds=2**31 - 1))
+    yield change("Deployment/web", paused=True)
+    yield change("Deployment/web", paused=False, progressDeadlineSeconds=600)
+
+
+@scenario(ordered=True)
+def deployment_created_paused():
+    yield create(deployment(1, paused=True))
+    yield change("Deployment/web", paused=False)
+    yield change("Deployment/web", paused=True, strategy=rolling(maxSurge=3))
+    yield become("unready")
+    yield change("Deployment/web", paused=False)
+
+
+@scenario()
+def deployment_paused_hides_a_failure():
+    yield create(quota({"pods": "1"}))
+    yield create(deployment(1))
+    yield change("Deployment/web", paused=True, replicas=2)
+    yield change("Deployment/web", paused=False)
+
+
+@scenario()
+def deployment_trims_its_history():
+    yield create(deployment(1, revisionHistoryLimit=1))
+    for image in ("ready:2", "ready:3", "missing:4", "missing:5"):
+        yield set_image("Deployment/web", image)
+    yield change("Deployment/web", paused=True, revisionHistoryLimit=0)
+
+
+@scenario()
+def deployment_scales_three_replica_sets():
+    yield create(deployment(6, strategy=rolling(maxSurge=2, maxUnavailable=1)))
+    yield set_image("Deployment/web", "unready:2")
+    yield become("ready")
+    yield set_image("Deployment/web", "missing:3")
+    for replicas in (7, 8, 3, 0, 2):
+        yield scale("Deployment/web", replicas)
+
+
+@scenario()
+def deployment_adopts_a_bare_replica_set():
+    yield create(meta(replica_set(2), labels=WEB))
+    yield create(deployment(2))
+    yield set_image("Deployment/web", "ready:2")
+
+
+@scenario()
+def deployment_loses_its_replica_set_by_its_label():
+    yield create(deployment(1))
+    yield relabel("ReplicaSet/*", app="other")
+
+
+@scenario()
+def deployment_changes_while_it_is_deleted():
+    yield create(meta(deployment(2, "unready:1"), finalizers=HOLD))
+    yield delete("Deployment/web")
+    yield become("ready"), annotate("Deployment/web", {"note": "x"})
+    yield change("Deployment/web", paused=True, replicas=3)
+    yield set_image("Deployment/web", "ready:2")
+
+
+@scenario()
+def deployment_deleted_in_the_foreground():
+    yield create(deployment(2))
+    yield linger(), delete("Deployment/web", "Foreground")
+    yield linger(False)
+
+
+@scenario()
+def autoscaler_without_a_target():
+    yield create(autoscaler(1, 2))
+    yield wait(17)
+
+
+@scenario()
+def autoscaler_leaves_zero_alone():
+    yield create(deployment(0), autoscaler(1, 2)), wait(17)
+    yield scale("Deployment/web", 4), wait(32)
+
+
+@scenario()
+def autoscalers_of_odd_targets():
+    def aimed(name, version, kind):
+        target = {"apiVersion": version, "kind": kind, "name": "web"}
+        spec = {"scaleTargetRef": target, "minReplicas": 2, "maxReplicas": 3}
+        return thing("HorizontalPodAutoscaler", name, spec=spec)
+
+    yield create(thing("Widget", spec={"replicas": 1}), daemon_set()), wait(30)
+    yield (
+        create(
+            aimed("custom", "example.com/v1", "Widget"),
+            aimed("unscalable", "apps/v1", "DaemonSet"),
+            aimed("unknown", "nowhere.example.com/v1", "Nothing"),
+        ),
+        wait(33),
+    )
+
+
+@scenario()
+def autoscalers_without_an_adapter():
+    target = {"type": "AverageValue", "averageValue": "1"}
+    source = {"metric": {"name": "load"}, "target": target}
+    yield create(deployment(1))
+    yield create(autoscaler(1, 2))
+    for kind in ("Pods", "External"):
+        metrics = [{"type": kind, kind.lower(): source}]
+        yield change("HorizontalPodAutoscaler/web", metrics=metrics), wait(17)

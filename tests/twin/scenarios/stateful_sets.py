@@ -7,11 +7,28 @@ from tests.twin.objects import (
     deployment,
     meta,
     pod,
+    quota,
     reserved_volumes,
     rolling,
     stateful_set,
 )
-from tests.twin.steps import become, change, create, delete, linger, scale, scenario, set_image
+from tests.twin.steps import (
+    annotate,
+    become,
+    change,
+    create,
+    delete,
+    linger,
+    relabel,
+    scale,
+    scenario,
+    set_image,
+    wait,
+)
+
+
+def retention(**policy):
+    return {"persistentVolumeClaimRetentionPolicy": policy}
 
 
 @scenario(ordered=True)
@@ -106,3 +123,112 @@ def workloads_report_while_they_are_deleted():
     yield create(*(meta(each, finalizers=HOLD) for each in workloads))
     yield delete("StatefulSet/web"), delete("DaemonSet/web"), delete("Deployment/other")
     yield become("unready")
+
+
+@scenario()
+def stateful_set_that_fits_nowhere_comes_to_rest():
+    spec = {"podManagementPolicy": "Parallel", "updateStrategy": {"type": "RollingUpdate"}}
+    yield create(stateful_set(3, pods={"nodeSelector": {"disk": "none"}}, **spec))
+    yield set_image("StatefulSet/web", "ready:2")
+
+
+@scenario()
+def stateful_set_parallel_rolls_one_by_one():
+    yield create(stateful_set(3, podManagementPolicy="Parallel"))
+    yield become("unready", "web-0")
+    yield set_image("StatefulSet/web", "unready:2")
+    yield become("ready", "web-2")
+    yield linger(), scale("StatefulSet/web", 1)
+    yield linger(False)
+
+
+@scenario(ordered=True)
+def stateful_set_replaces_finished_pods():
+    yield create(stateful_set(2))
+    for code in (1, 1, 1, 1, 0):
+        yield become(f"exit:{code}", "web-1")
+
+
+@scenario(ordered=True)
+def stateful_set_scales_down_past_unready_pods():
+    yield create(stateful_set(4))
+    yield become("unready", "web-[23]")
+    yield scale("StatefulSet/web", 1)
+    yield become("ready", "web-2")
+
+
+@scenario(ordered=True)
+def stateful_set_adopts_only_its_names():
+    yield create(pod("stray"), pod("web-0"))
+    yield create(stateful_set(1, updateStrategy=rolling(partition=1)))
+    yield relabel("Pod/web-0", **{"apps.kubernetes.io/pod-index": None})
+    yield relabel("Pod/web-0", app="other")
+
+
+@scenario()
+def stateful_set_changes_its_retention_policy():
+    yield create(*reserved_volumes(2))
+    yield create(stateful_set(2, volumeClaimTemplates=[claim()])), wait(5)
+    yield become("unready", "web-1")
+    yield change("StatefulSet/web", **retention(whenDeleted="Delete"))
+    yield become("ready")
+    yield delete("StatefulSet/web")
+
+
+@scenario()
+def stateful_set_gains_a_claim_template():
+    yield create(stateful_set(2))
+    yield delete("StatefulSet/web", "Orphan")
+    yield create(stateful_set(3, volumeClaimTemplates=[claim()]))
+
+
+@scenario()
+def stateful_set_meets_a_terminating_claim():
+    yield create(meta(claim("data-web-0"), finalizers=HOLD))
+    yield delete("PersistentVolumeClaim/data-web-0")
+    yield create(stateful_set(2, podManagementPolicy="Parallel", volumeClaimTemplates=[claim()]))
+
+
+@scenario()
+def stateful_set_loses_the_claim_of_a_pending_pod():
+    labelled = meta(claim(), labels={"tier": "db"}, annotations={"note": "x"})
+    yield create(
+        stateful_set(1, volumeClaimTemplates=[labelled], **retention(whenDeleted="Delete"))
+    )
+    yield delete("PersistentVolumeClaim/data-web-0")
+    yield annotate("StatefulSet/web", {"look-again": "1"})
+
+
+@scenario()
+def stateful_set_refused_a_claim():
+    yield create(quota({"persistentvolumeclaims": "1"}))
+    yield create(stateful_set(2, podManagementPolicy="Parallel", volumeClaimTemplates=[claim()]))
+
+
+@scenario(ordered=True)
+def stateful_set_trims_its_history():
+    yield create(stateful_set(1, revisionHistoryLimit=1))
+    for image in ("ready:2", "ready:3", "ready:2", "missing:4"):
+        yield set_image("StatefulSet/web", image)
+    yield change("StatefulSet/web", revisionHistoryLimit=0)
+    yield delete("ControllerRevision/*")
+
+
+@scenario(ordered=True)
+def stateful_set_waits_min_ready_seconds():
+    yield create(stateful_set(2, minReadySeconds=300))
+    yield set_image("StatefulSet/web", "ready:2")
+    yield change("StatefulSet/web", minReadySeconds=0)
+
+
+@scenario()
+def stateful_set_deleted_in_the_foreground():
+    yield create(stateful_set(2))
+    yield linger(), delete("StatefulSet/web", "Foreground")
+    yield linger(False)
+
+
+@scenario()
+def stateful_set_beside_a_daemon_set_of_its_name():
+    yield create(daemon_set())
+    yield create(stateful_set(1))

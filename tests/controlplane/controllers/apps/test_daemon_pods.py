@@ -33,7 +33,7 @@ def daemon_set(pod_spec: Object | None = None, **rolling: Any) -> Object:
 
 
 def daemon(name: str, on: str, revision: str = "new", **fields: Any) -> Object:
-    labels = {"app": "web", POD_HASH_LABEL: revision}
+    labels = {"app": "web", POD_HASH_LABEL: revision, daemon_pods.GENERATION_LABEL: "1"}
     return pod(name, node=on, labels=labels, **fields)
 
 
@@ -143,3 +143,46 @@ def test_the_status_counts_nodes() -> None:
         "updatedNumberScheduled": 1,
         "observedGeneration": 2,
     }
+
+
+def test_a_pod_of_the_same_template_generation_counts_as_updated() -> None:
+    owner = daemon_set()
+    owner["metadata"]["annotations"] = {daemon_pods.TEMPLATE_GENERATION: "7"}
+    made = daemon_pods.new_pod(owner, "node-1", "old", "a")
+    assert meta.labels(made)["pod-template-generation"] == "7"
+    assert not daemon_pods.plan_update(owner, [node()], {"node-1": [made]}, "new", NOW).delete
+
+
+def test_a_toleration_of_the_template_keeps_its_place() -> None:
+    own = [SICK | {"operator": "Exists"}, DRAIN, SICK]
+    made = daemon_pods.new_pod(daemon_set({"tolerations": own}), "node-1", "new", "a")
+    assert made["spec"]["tolerations"][:3] == own
+
+
+@pytest.mark.parametrize("rolling", [{}, {"maxSurge": 1, "maxUnavailable": 0}])
+def test_an_update_removes_a_misscheduled_pod(rolling: Object) -> None:
+    nodes, old = [node("node-1", taints=[DEDICATED]), node("node-2")], daemon("a", "node-1", "old")
+    pods = daemon_pods.by_node([old, daemon("b", "node-2")])
+    assert daemon_pods.plan_update(daemon_set(**rolling), nodes, pods, "new", NOW).delete == [old]
+
+
+def test_a_surge_that_is_overtaken_gives_up_its_pod() -> None:
+    first, second = daemon("a", "node-1", "old"), daemon("b", "node-1", "newer", created=1)
+    pods = {"node-1": [first, second]}
+    assert daemon_pods.plan_pods(daemon_set(maxSurge=1), [node()], pods, "new").delete == [second]
+
+
+@pytest.mark.parametrize(
+    ("taints", "has_pod", "misscheduled", "concerned"),
+    [
+        ([], False, 0, True),
+        ([DEDICATED], True, 0, False),
+        ([DRAIN], True, 0, True),
+        ([], True, 1, True),
+    ],
+)
+def test_which_changes_of_a_node_cause_a_sync(
+    taints: list[Object], has_pod: bool, misscheduled: int, concerned: bool
+) -> None:
+    owner = daemon_set() | {"status": {"numberMisscheduled": misscheduled}}
+    assert daemon_pods.is_concerned(owner, node(taints=taints), has_pod) is concerned

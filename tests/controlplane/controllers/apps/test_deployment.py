@@ -109,8 +109,8 @@ def test_losing_a_pod_later_is_no_new_rollout() -> None:
 def test_time_does_not_count_while_it_is_paused() -> None:
     web = deployment(2, paused=True, progressDeadlineSeconds=1)
     paused = Progress(deployment_status.PAUSED, "Deployment is paused", "Unknown")
-    web["status"] = plan_status(web, replica_set("n", 1), [], NOW, paused)
-    later = plan_status(web, replica_set("n", 1), [], NOW + 100, paused)
+    web["status"] = plan_status(web, replica_set("n", 1), [], NOW, paused, rolling_out=False)
+    later = plan_status(web, replica_set("n", 1), [], NOW + 100, paused, rolling_out=False)
     assert reason(later, "Progressing") == "DeploymentPaused"
     assert deployment_status.seconds_to_deadline(web, later, NOW + 100) is None
 
@@ -123,3 +123,20 @@ def test_the_trouble_of_a_replica_set_is_repeated() -> None:
     status = plan_status(deployment(2), broken, [], NOW)
     assert reason(status, "ReplicaFailure") == "FailedCreate"
     assert reason(plan_status(deployment(2), replica_set("n"), [], NOW), "ReplicaFailure") == ""
+
+
+def test_a_changed_condition_moves_to_the_end() -> None:
+    web = deployment(1)
+    for available, last in ((1, "Progressing"), (0, "Available")):
+        web["status"] = plan_status(web, replica_set("n", 1, available), [], NOW)
+        assert web["status"]["conditions"][-1]["type"] == last
+
+
+def test_the_longest_deadline_means_none() -> None:
+    status = plan_status(deployment(progressDeadlineSeconds=2**31 - 1), replica_set(), [], NOW)
+    assert reason(status, "Progressing") == ""
+
+
+def test_a_paused_one_neither_judges_progress_nor_touches_a_replica_set_of_its_size() -> None:
+    plan = plan_deployment(deployment(paused=True), [replica_set()], old_pods_running=False)
+    assert (plan.rolling_out, plan.scale) == (False, ())

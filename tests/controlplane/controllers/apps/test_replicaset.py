@@ -1,7 +1,8 @@
 import pytest
 
-from podling.controlplane.controllers import pod_ranking
+from podling.controlplane.controllers import ownership, pod_ranking
 from podling.controlplane.controllers.apps.replicaset import (
+    TERMS,
     next_availability,
     plan_replica_set,
     plan_status,
@@ -48,6 +49,7 @@ def test_a_replica_set_that_goes_does_nothing() -> None:
         (pod(phase="Pending"), pod(ready=False)),
         (pod(ready=False), pod()),
         (pod(ready_at=NOW - 5), pod(ready_at=NOW - 500)),
+        (pod(ready_at=NOW - 20), pod(ready_at=NOW - 90, restarts=1)),
         (pod(restarts=3), pod()),
         (pod(created=NOW - 5), pod(created=NOW - 500)),
     ],
@@ -115,3 +117,16 @@ def test_a_pod_is_the_template_with_an_owner() -> None:
     assert made["spec"] == owner["spec"]["template"]["spec"]
     assert meta.labels(made) == {"app": "web"}
     assert meta.is_controlled_by(made, owner)
+
+
+@pytest.mark.parametrize(("message", "create"), [("", 1), ("Pod was rejected: no room", 0)])
+def test_only_rejected_pods_delay_their_replacement(message: str, create: int) -> None:
+    failed = pod(phase="Failed", created=NOW)
+    failed["status"]["message"] = message
+    assert plan_replica_set(replica_set(size=1), [failed] * 3, [], NOW).create == create
+
+
+def test_finished_pods_are_neither_adopted_nor_released() -> None:
+    owner = replica_set()
+    pods = [pod(phase="Failed"), pod(phase="Failed", owner=owner, labels={})]
+    assert ownership.claim(owner, ownership.selector(owner), pods, TERMS) == ownership.Claims()

@@ -2,7 +2,7 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.controllers.apps import rollout
+from podling.controlplane.controllers.apps import revisions, rollout
 from podling.controlplane.controllers.apps.rollout import Limits, Scale
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -124,3 +124,12 @@ def test_a_change_of_size_is_shared_in_proportion(
 def test_a_saturated_new_one_needs_no_old_ones() -> None:
     new = annotated("new", 4, 4, 5)
     assert sizes(rollout.plan_resize(bounded(4, 1, 1), new, [replica_set("o", 1)])) == {"o": 0}
+
+
+def test_proportional_scaling_stops_when_all_is_shared_out() -> None:
+    larger = replica_set("larger", 5, annotations=revisions.sizes(6, 8))
+    smaller = replica_set("smaller", 4, annotations=revisions.sizes(6, 8))
+    assert sizes(rollout.plan_resize(bounded(8, 2, 1), smaller, [larger])) == {
+        "larger": 6,
+        "smaller": 4,
+    }

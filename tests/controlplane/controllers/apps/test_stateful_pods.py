@@ -165,3 +165,38 @@ def test_a_rollout_is_complete_when_all_pods_are_new_and_ready() -> None:
     pods[0] = member(0, "db-old")
     status = stateful_pods.plan_status(owner, templates(owner), pods, NOW)
     assert (status["currentRevision"], status["currentReplicas"]) == ("db-old", 1)
+
+
+BARE = {"podManagementPolicy": "Parallel", "updateStrategy": {"type": "RollingUpdate"}}
+
+
+@pytest.mark.parametrize(
+    ("owner", "budgeted"),
+    [(stateful_set(**BARE), True), (stateful_set(podManagementPolicy="Parallel"), False)],
+)
+def test_without_a_budget_one_unavailable_pod_is_replaced_and_then_all_rests(
+    owner: Object, budgeted: bool
+) -> None:
+    found, pods = templates(owner), [member(number, "db-old", **UNREADY) for number in range(3)]
+    deleted = stateful_pods.plan_pods(owner, found, pods, NOW, budgeted).delete
+    assert deleted == pods[2:]
+    owner = owner | {"status": stateful_pods.plan_status(owner, found, pods, NOW, deleted)}
+    [made] = stateful_pods.plan_pods(owner, found, pods[:2], NOW, budgeted).create
+    plan = stateful_pods.plan_pods(owner, found, [*pods[:2], made], NOW, budgeted)
+    assert (plan.create, plan.delete) == ([], [])
+
+
+def test_the_volumes_of_claims_come_first_but_their_order_needs_no_repair() -> None:
+    owner = stateful_set()
+    owner["spec"]["template"]["spec"]["volumes"] = [{"name": "scratch", "emptyDir": {}}]
+    made = stateful_pods.new_pod(owner, templates(owner), 0)
+    assert [one["name"] for one in made["spec"]["volumes"]] == ["data", "scratch"]
+    made["spec"]["volumes"].reverse()
+    assert stateful_pods.repair(owner, made) == {}
+    assert stateful_pods.repair(owner, member(0)).keys() == {"metadata", "spec"}
+
+
+def test_claims_are_not_touched_beyond_an_unready_pod() -> None:
+    owner, pods = stateful_set(), [member(0), member(1, **UNREADY), member(2), member(3)]
+    plan = stateful_pods.plan_pods(owner, templates(owner), pods, NOW)
+    assert (plan.keep, plan.surplus) == (pods[:1], [])

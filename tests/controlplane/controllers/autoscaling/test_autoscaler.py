@@ -268,9 +268,7 @@ async def test_what_cannot_be_had_is_said() -> None:
         async def says() -> bool:
             found = await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web")
             active = conditions.of(found, "ScalingActive") or {}
-            return "no external metrics API (external.metrics.k8s.io) registered" in active.get(
-                "message", ""
-            )
+            return "could not find the requested resource (get " in active.get("message", "")
 
         await world.until("the condition says why", says)
 

@@ -217,3 +217,35 @@ def test_the_first_rule_that_matches_judges_a_failure() -> None:
 @pytest.mark.parametrize("text", ["", "0", "0,1", "0-2", "1,3-5,7,8"])
 def test_indexes_are_written_as_upstream_does(text: str) -> None:
     assert job_indexes.text(job_indexes.indexes(text, 9)) == text
+
+
+def test_a_condition_is_probed_only_when_it_changes() -> None:
+    status = plan(job(suspend=True)).status
+    assert status["conditions"][0]["lastProbeTime"] == timestamps.format_time(NOW)
+    assert (
+        job_pods.plan_job(job(status, suspend=True), [], NOW + 9, 10, False, Streak()).status
+        == status
+    )
+
+
+def test_the_failed_indexes_are_empty_and_not_absent() -> None:
+    assert plan(job(**INDEXED, backoffLimitPerIndex=1)).status["failedIndexes"] == ""
+
+
+def test_suspending_a_work_queue_after_a_success_completes_it() -> None:
+    found = plan(job({"succeeded": 1}, completions=None, suspend=True), worker("a"))
+    assert end(found) == {("SuccessCriteriaMet", "CompletionsReached")}
+
+
+def test_a_job_that_is_being_deleted_can_complete_but_not_be_suspended() -> None:
+    going = job(suspend=True)
+    going["metadata"]["deletionTimestamp"] = timestamps.format_time(NOW)
+    assert end(plan(going, worker("a"))) == set()
+    assert end(plan(going, worker("a", "Succeeded"))) == {
+        ("SuccessCriteriaMet", "CompletionsReached")
+    }
+
+
+def test_of_equal_pods_the_one_that_became_ready_last_is_deleted() -> None:
+    first, last = worker("a", ready_at=LONG_AGO), worker("b", ready_at=LONG_AGO + 1)
+    assert plan(job(), first, last).delete == [last]
