@@ -61,7 +61,7 @@ class Comparison:
             for _ in range(most_runs or self._most_runs):
                 runs.append(await self._run(scenario))
                 verdict = verdicts.decide(scenario.steps(), runs)
-                if verdict.outcome != verdicts.DIFFERS:
+                if verdict.outcome == verdicts.AGREES:
                     break
         return verdict
 

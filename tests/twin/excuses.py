@@ -43,7 +43,7 @@ REWORDED = {
 RACING_EVENTS = re.compile(
     "the object has been modified|Precondition failed|informer cache is out of date"
     "|waiting for pod .* to be scheduled|waiting for ephemeral volume|endpoints .* already exists"
-    "|ResourceClaim not created yet"
+    "|ResourceClaim not created yet|delete Pod .* not found"
 )
 """The messages of Events that say only that a controller has lost a race."""
 
