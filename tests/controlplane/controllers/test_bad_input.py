@@ -99,7 +99,7 @@ async def test_what_a_quota_refuses_is_reported_and_created_when_it_is_lifted(us
     await user.create(STATEFUL_SET, "db", specs.workload("db", volumeClaimTemplates=claims))
     await asyncio.sleep(1 * MINUTES)
     assert reasons(user.state.get(DEPLOYMENT, "web")) == ["ReplicaSetCreateError"]
-    [event] = events(user, "db", "FailedCreate")
+    event, _about_the_pod = events(user, "db", "FailedCreate")
     assert event["message"].startswith("create Claim data-db-0 for Pod db-0 in StatefulSet db fail")
     await user.delete(kinds.RESOURCE_QUOTA, "none")
     await user.until("both run", lambda: len(user.ready("")) == 2)
