@@ -117,7 +117,12 @@ class OwnerGraph:
 
     def _concerned(self, node: Node, before: Node | None) -> set[str]:
         concerned = set()
-        if node.owners or (node.deleting and {ORPHAN, FOREGROUND} & node.finalizers):
+        # As upstream, a new dependent of an owner in foreground deletion waits for the owner's next
+        # check. A StatefulSet would otherwise create its ControllerRevision again at every sync.
+        waits = before is None and all(
+            uid in self._nodes and self._nodes[uid].is_deleting_dependents for uid in node.owners
+        )
+        if (node.owners and not waits) or (node.deleting and {ORPHAN, FOREGROUND} & node.finalizers):
             concerned.add(node.uid)
         if before is not None and (before.owners, before.blocks) != (node.owners, node.blocks):
             concerned |= set(before.owners)

@@ -42,6 +42,7 @@ def test_an_owner_in_foreground_deletion_hears_of_each_dependent_that_goes() -> 
     going = owned("1", deletionTimestamp="2026-01-01T00:00:00Z", finalizers=[FOREGROUND])
     graph.observe(kinds.POD, "p", owned("2", "1", blocks=True))
     assert graph.observe(kinds.REPLICA_SET, "r", going) == {"1", "2"}
+    assert graph.observe(kinds.POD, "late", owned("3", "1", blocks=True)) == set()
     assert graph.observe(kinds.POD, "p", None) == {"1"}
 
 
