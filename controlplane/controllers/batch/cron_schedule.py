@@ -34,8 +34,6 @@ class Starts:
     upcoming: float | None
     """Seconds until the next scheduled start; None if there is none."""
     missed_many: bool = False
-    too_late: bool = False
-    """Whether `due` is further in the past than `startingDeadlineSeconds` allows."""
 
 
 def starts(cron_job: Object, now: float) -> Starts:
@@ -47,19 +45,33 @@ def starts(cron_job: Object, now: float) -> Starts:
     deadline = spec.get("startingDeadlineSeconds")
     if deadline is not None:
         earliest = max(earliest, now - deadline)
-    due, missed = None, 0
     start = schedule.next(datetime.fromtimestamp(earliest, zone))
     if start is None:
         text = f"invalid schedule: {spec['schedule']} : it names no time that will ever come"
         raise ScheduleError("InvalidSchedule", text)
+    start, missed = _skip_missed(schedule, start, now)
+    due, seen = None, 0
     while start is not None and start.timestamp() <= now:
-        due, missed = start, missed + 1
-        if missed > MISSED_MANY:  # however many there are, the last one counts
-            due = _last(schedule, start, now)
+        seen += 1
+        due = _last(schedule, start, now) if seen > MISSED_MANY else start
         start = schedule.next(due)
-    late = due is not None and deadline is not None and due.timestamp() + deadline < now
     upcoming = None if start is None else max(0.0, start.timestamp() - now)
-    return Starts(due, upcoming, missed > MISSED_MANY, late)
+    return Starts(due, upcoming, missed > MISSED_MANY)
+
+
+def _skip_missed(schedule: Schedule, first: datetime, now: float) -> tuple[datetime | None, int]:
+    """Return the first start that may still be due, and an estimate of how many were missed.
+
+    As upstream, all intervals are taken to be like the first, and only the last two are searched.
+    That keeps `@every` in step, and an uneven schedule may find nothing to catch up on.
+    """
+    second = schedule.next(first) if first.timestamp() <= now else None
+    if second is None or second.timestamp() > now:
+        return first, 0
+    interval = second.timestamp() - first.timestamp()
+    passed = int((now - first.timestamp()) // interval)
+    since = first.timestamp() + (passed - 1) * interval
+    return schedule.next(datetime.fromtimestamp(since, first.tzinfo)), passed + 1
 
 
 def is_rescheduled(before: Object, after: Object) -> bool:

@@ -76,10 +76,6 @@ class CronJobController(Controller):
             )
             record(cron_job, WARNING, "TooManyMissedTimes", text)
         name = cron_schedule.job_name(cron_job, found.due)
-        if found.too_late:
-            text = f"Missed scheduled time to start a job: {found.due}"
-            record(cron_job, WARNING, "MissSchedule", text)
-            return found.upcoming
         if any(one["name"] == name for one in status.get("active", ())):
             return found.upcoming
         if any(meta.name(job) == name for job in jobs):  # by a controller that died then

@@ -122,7 +122,9 @@ class OwnerGraph:
         waits = before is None and all(
             uid in self._nodes and self._nodes[uid].is_deleting_dependents for uid in node.owners
         )
-        if (node.owners and not waits) or (node.deleting and {ORPHAN, FOREGROUND} & node.finalizers):
+        if (node.owners and not waits) or (
+            node.deleting and {ORPHAN, FOREGROUND} & node.finalizers
+        ):
             concerned.add(node.uid)
         if before is not None and (before.owners, before.blocks) != (node.owners, node.blocks):
             concerned |= set(before.owners)

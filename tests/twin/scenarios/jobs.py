@@ -320,3 +320,15 @@ def cron_job_orphans_its_job():
     yield become("exit:0")
     yield release("CronJob/web"), create(cron_job())
     yield overdue()
+
+
+@scenario()
+def cron_job_keeps_its_interval_in_step():
+    yield create(cron_job(schedule="@every 72h"))
+    yield overdue()
+
+
+@scenario()
+def cron_job_of_an_uneven_schedule_does_not_catch_up():
+    yield create(cron_job(schedule="0,1 0 1 1 *"))
+    yield overdue()

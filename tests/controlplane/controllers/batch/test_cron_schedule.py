@@ -48,9 +48,7 @@ def test_of_many_missed_starts_the_last_one_counts() -> None:
 
 
 def test_a_start_is_too_late_after_its_deadline() -> None:
-    assert not cron_schedule.starts(
-        cron_job("0 12 * * *", startingDeadlineSeconds=31), NOW
-    ).too_late
+    assert cron_schedule.starts(cron_job("0 12 * * *", startingDeadlineSeconds=31), NOW).due
     assert cron_schedule.starts(cron_job("0 12 * * *", startingDeadlineSeconds=29), NOW).due is None
 
 
@@ -84,3 +82,15 @@ def test_the_next_start_of_the_calendar(schedule: str, expected: str | None) -> 
     else:
         start = cron.parse(schedule).next(after)
         assert f"{start:%Y-%m-%d %H:%M}" == expected
+
+
+@pytest.mark.parametrize(
+    ("schedule", "due"), [("@every 24h", "2026-12-29T00:00:00+00:00"), ("0 0,1 1 * *", None)]
+)
+def test_only_the_last_two_intervals_are_caught_up_on(schedule: str, due: str | None) -> None:
+    overdue = {
+        "spec": {"schedule": schedule},
+        "status": {"lastScheduleTime": "2025-01-02T00:00:00Z"},
+    }
+    found = cron_schedule.starts(overdue, timestamps.parse_time("2026-12-29T19:00:00Z"))
+    assert (found.due and found.due.isoformat()) == due
