@@ -8,7 +8,7 @@ import sys
 
 from tests import referee
 from tests.twin import generator, sides
-from tests.twin.comparison import comparing
+from tests.twin.comparison import PARALLEL, RUNS, comparing
 from tests.twin.report import report
 from tests.twin.scenarios import written
 
@@ -29,8 +29,8 @@ def main():
     parser.add_argument("--only", default="", metavar="REGEX", help="the written scenarios to run")
     parser.add_argument("--seeds", type=seeds, help="run generated scenarios, such as 7,20-29")
     parser.add_argument("--real-twice", action="store_true", help="compare Kubernetes with itself")
-    parser.add_argument("--parallel", type=int, default=16, help="scenarios at a time")
-    parser.add_argument("--runs", type=int, default=6, help="most runs of a scenario that differs")
+    parser.add_argument("--parallel", type=int, default=PARALLEL, help="scenarios at a time")
+    parser.add_argument("--runs", type=int, default=RUNS, help="most runs of a scenario")
     parser.add_argument("--shrink", type=int, default=3, help="most scenarios to shrink")
     options = parser.parse_args()
     if not referee.PROGRAMS:

@@ -12,6 +12,9 @@ from tests.twin.sides import both_sides, podling_cluster
 from tests.twin.stage import Cluster, Stage
 from tests.twin.views import view
 
+PARALLEL = 24
+RUNS = 10
+"""Upstream updates a DaemonSet's nodes in random order, so half of some scenarios' runs differ."""
 TICK_SECONDS = 0.5
 QUIET_TICKS = 4
 """Sides that are equal have settled after so many ticks without a change."""
@@ -100,7 +103,7 @@ class Comparison:
 
 
 @contextlib.asynccontextmanager
-async def comparing(candidate=podling_cluster, parallel=16, runs=6):
+async def comparing(candidate=podling_cluster, parallel=PARALLEL, runs=RUNS):
     """Start both sides, and yield their `Comparison`."""
     async with contextlib.AsyncExitStack() as stack:
         sides = await stack.enter_async_context(both_sides(True, candidate))

@@ -31,6 +31,12 @@ BUILDERS = {
 }
 KINDS = [*BUILDERS, *["Deployment", "StatefulSet"] * 3, *["DaemonSet", "Job"] * 2]
 SCALABLE = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
+MADE = {
+    "Deployment": "ReplicaSet",
+    "StatefulSet": "ControllerRevision",
+    "DaemonSet": "ControllerRevision",
+    "CronJob": "Job",
+}
 
 CHANGEABLE = {
     "Deployment": {
@@ -153,7 +159,8 @@ class _Author:
             self._remove_pod: 3,
             self._linger: 2,
             self._change_node: 2,
-            self._replace: 1.5,
+            self._disturb: 4,
+            self._replace: 2,
             self._remove_node: 0.3,
         }
         for action in rng.choices(list(weights), list(weights.values()), k=STEPS):
@@ -206,6 +213,25 @@ class _Author:
     def _remove_pod(self):
         ways = [call(steps.delete, "Pod/*"), call(steps.evict, "*")] * 2
         yield self._rng.choice([*ways, call(steps.relabel, "Pod/*", app="other")])
+
+    def _disturb(self):
+        """Touch something around the workload, or something that its controller has made."""
+        rng = self._rng
+        policy = rng.choice(POLICIES)
+        unlimited = {"minAvailable": None, "maxUnavailable": None}
+        ways = [
+            call(steps.create, call(objects.service, "late", **self._some(SERVICE))),
+            call(steps.change, "Service/*", publishNotReadyAddresses=rng.random() < 0.5),
+            call(steps.delete, "Service/*", policy),
+            call(steps.create, call(objects.budget, **rng.choice(BUDGETS))),
+            call(steps.change, "PodDisruptionBudget/web", **unlimited | rng.choice(BUDGETS)),
+            call(steps.annotate, self._target, {"note": rng.choice("ab")}),
+        ]
+        if "volumeClaimTemplates" in self._fixed:
+            ways += [call(steps.delete, "PersistentVolumeClaim/data-web-0")] * 4
+        if self._kind in MADE:
+            ways += [call(steps.delete, f"{MADE[self._kind]}/*", policy)] * 3
+        yield rng.choice(ways)
 
     def _linger(self):
         self._is_lingering = not self._is_lingering
