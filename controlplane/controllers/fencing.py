@@ -46,6 +46,12 @@ def must_run_once(pod: Object) -> bool:
     return STATEFUL_POD in meta.labels(pod) or any(volumes.claims_of(pod))
 
 
+def has_kubelet(node: Object) -> bool:
+    """Whether a kubelet has registered the node, unlike one that a test has made up."""
+    info = (node.get("status") or {}).get("nodeInfo") or {}
+    return bool(info.get("containerRuntimeVersion"))
+
+
 def is_out_of_service(node: Object) -> bool:
     """Whether a node that is not Ready is declared to be off. Any effect of the taint counts."""
     keys = (taint.get("key") for taint in (node.get("spec") or {}).get("taints") or ())

@@ -138,6 +138,10 @@ class ControllerConfig:
     """The API server's URL for `kube-public/cluster-info`. If empty, that is not published."""
     missing_node_quarantine: float = 40.0
     """Time for which the pods of a deleted node are kept."""
+    pod_gc_period: float = field(default=0.0, kw_only=True)
+    """Time for which a deleted pod without a node may stay Pending."""
+    namespace_deletion_delay: float = field(default=0.0, kw_only=True)
+    """Time between the deletion of a namespace and that of its contents."""
     terminated_pod_gc_threshold: int = 12_500
     """Number of finished pods to keep; 0 keeps all."""
     pod_failure_backoff: float = 10.0
@@ -357,11 +361,16 @@ class ControllerManager:
     def _housekeeping(self, context: ControllerContext, workers: int) -> Named:
         config, pod_gc = self._config, "pod-garbage-collector"
         quarantine = config.missing_node_quarantine
-        yield pod_gc, partial(PodGcController, context, workers, quarantine, config.liveness)
+        period = config.pod_gc_period
+        yield (
+            pod_gc,
+            partial(PodGcController, context, workers, quarantine, config.liveness, period),
+        )
         yield pod_gc, partial(FinishedPodsController, context, config.terminated_pod_gc_threshold)
         yield "storage-version-migrator", partial(StorageMigrationController, context)
         # These controllers start informers for every served kind and wait until they have synced.
         yield "resourcequota", partial(ResourceQuotaController, context, workers, self._served)
-        yield "namespace", partial(NamespaceController, context, workers, self._served)
+        delay = config.namespace_deletion_delay
+        yield "namespace", partial(NamespaceController, context, workers, self._served, delay)
         collector = context.named("garbage-collector-controller")
         yield "garbage-collector", partial(GarbageCollector, collector, workers, self._served)

@@ -65,23 +65,25 @@ async def disrupt(
     Use `force` if no kubelet will confirm that the pod has stopped.
     """
     client = context.client
-    if pod_state.is_active(pod) and conditions.status_of(pod, disruption.TARGET) != "True":
-        now = context.clock()
-        target = conditions.set_condition((), disruption.TARGET, "True", reason, message, now)
-        await _patch_status(client, pod, {"conditions": target})
+    if not (force and meta.is_deleting(pod)):
+        target = disruption.target(pod, reason, message, context.clock())
+        await _patch_status(client, pod, {"conditions": [target]})
     # A grace period of zero would remove the pod without its kubelet's word.
     is_abrupt = pod["spec"].get("terminationGracePeriodSeconds") == 0
     grace = 1 if is_abrupt and fencing.must_run_once(pod) else None
-    with suppress(NotFound, Conflict):
-        await client.delete(
-            kinds.POD,
-            meta.name(pod),
-            meta.namespace(pod),
-            grace_period_seconds=0 if force else grace,
-            uid=meta.uid(pod),
-        )
+    await _delete(client, pod, 0 if force else grace)
     if force:
         await mark_failed(client, pod)
+
+
+async def fail_and_remove(
+    context: ControllerContext, pod: Object, reason: str, message: str
+) -> None:
+    """Remove a pod that no kubelet runs any more, so that watchers see it fail first."""
+    if not pod_state.is_finished(pod):
+        target = disruption.target(pod, reason, message, context.clock())
+        await _patch_status(context.client, pod, _failed(pod) | {"conditions": [target]})
+    await _delete(context.client, pod, 0)
 
 
 async def mark_failed(client: Client, pod: Object) -> None:
@@ -89,7 +91,17 @@ async def mark_failed(client: Client, pod: Object) -> None:
     that.
     """
     if meta.finalizers(pod) and not pod_state.is_finished(pod):
-        await _patch_status(client, pod, {"phase": "Failed"})
+        await _patch_status(client, pod, _failed(pod))
+
+
+def _failed(pod: Object) -> Object:
+    return {"phase": "Failed", "observedGeneration": meta.generation(pod)}
+
+
+async def _delete(client: Client, pod: Object, grace: int | None) -> None:
+    name, namespace, uid = meta.name(pod), meta.namespace(pod), meta.uid(pod)
+    with suppress(NotFound, Conflict):
+        await client.delete(kinds.POD, name, namespace, grace_period_seconds=grace, uid=uid)
 
 
 async def _patch_status(client: Client, pod: Object, status: Object) -> None:

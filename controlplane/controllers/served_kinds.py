@@ -75,9 +75,13 @@ class ServedKinds:
 
     def find(self, api_version: str, kind: str) -> Kind | None:
         """Return the served kind with this apiVersion, which need not be the preferred one, or
-        None.
+        None. As in upstream's REST mapper, `kind` may be all in lower case.
         """
-        return self._versions.get((api_version, kind))
+        found = self._versions.get((api_version, kind))
+        if found is None and kind.islower():
+            same = (each for each in self._versions.values() if each.kind.lower() == kind)
+            return next((each for each in same if each.api_version == api_version), None)
+        return found
 
     def informer(self, kind: Kind) -> Informer | None:
         """Return the informer for one of `kinds`; None if it is no longer served or is not

@@ -1,12 +1,19 @@
 """The status conditions of PodDisruptionBudgets and of disrupted pods."""
 
-from podling.kube.objects import conditions
+from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 
 TARGET = "DisruptionTarget"
 """The condition of a pod that the cluster is about to terminate, for example by eviction."""
 ALLOWED = "DisruptionAllowed"
 SYNC_FAILED = "SyncFailed"
+
+
+def target(pod: Object, reason: str, message: str, now: float) -> Object:
+    """Return the DisruptionTarget condition with which the control plane marks a pod."""
+    known = [dict(found)] if (found := conditions.of(pod, TARGET)) else []
+    observed = {"observedGeneration": meta.generation(pod)} if meta.generation(pod) else {}
+    return conditions.set_condition(known, TARGET, "True", reason, message, now, observed)[0]
 
 
 def allowed_condition(status: Object, generation: int, now: float) -> list[Object]:

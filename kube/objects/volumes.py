@@ -110,7 +110,7 @@ def bound_to(volume: Object, claim: Object) -> Object:
         "uid": meta.uid(claim),
     }
     known = volume["spec"].get("claimRef") or {}
-    if all(known.get(field) == value for field, value in reference.items()):
+    if all(known.get(field) == reference[field] for field in ("name", "namespace", "uid")):
         return volume
     metadata = dict(meta.metadata(volume))
     if not belongs_to(volume, claim):

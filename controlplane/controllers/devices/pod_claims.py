@@ -4,7 +4,7 @@ The scheduler reserves claims for the pods that it binds, but a pod that names i
 """
 
 import contextlib
-import zlib
+from random import Random
 from typing import Final
 
 from podling.controlplane.controllers.context import ControllerContext
@@ -37,9 +37,9 @@ def new_claim(pod: Object, entry_name: str, template: Object) -> Object:
     cannot create a second one.
     """
     base = f"{meta.name(pod)}-{entry_name}-"[: generated_names.MAX_BASE]
-    suffix = generated_names.spelled(zlib.crc32(f"{meta.uid(pod)}/{entry_name}".encode()))
     metadata = {
-        "name": base + suffix,
+        "name": generated_names.generate(base, Random(f"{meta.uid(pod)}/{entry_name}")),
+        "generateName": base,
         "namespace": meta.namespace(pod),
         "labels": meta.labels(template["spec"]),
         "annotations": {**meta.annotations(template["spec"]), POD_CLAIM_NAME: entry_name},
@@ -69,7 +69,8 @@ class PodClaimsController(Controller):
         if pod is None or not pod_state.is_active(pod):
             return DONE
         for entry, name in resource_claims.claims_of(pod):
-            if not name:
+            is_missing = not self._claims.resource_version(meta.join_key(meta.namespace(pod), name))
+            if is_missing and entry.get("resourceClaimTemplateName"):
                 await self._create(pod, entry)
             elif pod_state.node_name(pod):
                 await self._reserve(pod, name)

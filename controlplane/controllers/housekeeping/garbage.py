@@ -112,11 +112,26 @@ class GarbageCollector(KeyController):
         if plan.keep is not None:
             kept = {"ownerReferences": list(plan.keep)}
             await self._patch(node, kept, meta.resource_version(obj))
-        if plan.delete:
+        if plan.delete and self._may_close_cycle(node, owners):
+            loose = [
+                one | {"blockOwnerDeletion": False} if one.get("blockOwnerDeletion") else one
+                for one, _ in owners
+            ]
+            obj = await self._patch(node, {"ownerReferences": loose}, meta.resource_version(obj))
+        if plan.delete and obj is not None:
             await self._delete(node, plan.delete, obj)
         # An owner may come and go before its kind is discovered, and then no event will show it.
         unresolved = any(state is Owner.UNRESOLVED for _, state in owners)
         return RequeueAfter(PERIOD, repeats=True) if unresolved else DONE
+
+    def _may_close_cycle(self, node: Node, owners: Sequence[tuple[Object, Owner]]) -> bool:
+        """Whether both an owner and a dependent of the object are deleted in the foreground.
+
+        Upstream takes that for a cycle, and lets the owners go without waiting for the object.
+        """
+        return any(state is Owner.WAITING for _, state in owners) and any(
+            each.is_deleting_dependents for each in self._graph.dependents(node.uid)
+        )
 
     async def _finish_foreground(self, node: Node) -> None:
         """Enqueue the owner's remaining dependents, and remove its finalizer once none blocks
@@ -153,13 +168,13 @@ class GarbageCollector(KeyController):
         obj = None if informer is None else informer.get(node.key)
         return obj if obj is not None and meta.uid(obj) == node.uid else None
 
-    async def _patch(self, node: Node, metadata: Object, resource_version: str) -> None:
+    async def _patch(self, node: Node, metadata: Object, resource_version: str) -> Object | None:
         namespace, name = meta.split_key(node.key)
         conditional = {**metadata, "uid": node.uid, "resourceVersion": resource_version}
         try:
-            await self._client.patch(node.kind, name, {"metadata": conditional}, namespace)
+            return await self._client.patch(node.kind, name, {"metadata": conditional}, namespace)
         except NotFound:
-            return
+            return None
 
     async def _delete(self, node: Node, policy: str, obj: Object) -> None:
         namespace, name = meta.split_key(node.key)

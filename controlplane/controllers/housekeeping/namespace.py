@@ -23,7 +23,7 @@ from podling.kube import kinds
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta
+from podling.kube.objects import meta, timestamps
 from podling.kube.objects.errors import Conflict, NotFound
 from podling.kube.objects.meta import Object
 
@@ -52,11 +52,15 @@ class NamespaceController(KeyController):
 
     name = "namespace"
 
-    def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
+    def __init__(
+        self, context: ControllerContext, workers: int, served: ServedKinds, delay: float
+    ) -> None:
+        """`delay` is the seconds for which a deleted namespace keeps its contents."""
         super().__init__(context, workers)
         self._context = context
         self._client = context.client
         self._served = served
+        self._delay = delay
         self._namespaces = context.informers.informer(kinds.NAMESPACE)
 
     async def _subscribe(self) -> None:
@@ -82,14 +86,16 @@ class NamespaceController(KeyController):
             return DONE
         if FINALIZER not in (namespace["spec"].get("finalizers") or ()):
             return DONE
+        deleted = timestamps.parse_time(namespace["metadata"]["deletionTimestamp"])
+        if 0 < (left := deleted + self._delay - self._context.clock()) <= self._delay:
+            return RequeueAfter(left)
         await self._served.refresh()
         # An unavailable aggregated server may hold objects, which a new namespace would inherit.
         stale = self._served.stale
         remaining, failures = await self._delete_contents(key, stale)
         try:
-            if remaining or failures or stale:
-                await self._report(namespace, remaining, failures, stale)
-            else:
+            namespace = await self._report(namespace, remaining, failures, stale)
+            if not (remaining or failures or stale):
                 await self._finalize(namespace)
         except NotFound:
             return DONE
@@ -173,14 +179,16 @@ class NamespaceController(KeyController):
         remaining: Remaining,
         failures: Sequence[Failure],
         stale: Sequence[str],
-    ) -> None:
+    ) -> Object:
         status = namespace.get("status") or {}
         now = self._context.clock()
         listed = plan_conditions(namespace, remaining, map(str, failures), now, stale)
         if listed == status.get("conditions"):
-            return
+            return namespace
         updated = {**status, "phase": "Terminating", "conditions": listed}
-        await self._client.update(kinds.NAMESPACE, {**namespace, "status": updated}, "status")
+        return await self._client.update(
+            kinds.NAMESPACE, {**namespace, "status": updated}, "status"
+        )
 
     async def _finalize(self, namespace: Object) -> None:
         left = [one for one in namespace["spec"]["finalizers"] if one != FINALIZER]

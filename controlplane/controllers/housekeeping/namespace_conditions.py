@@ -71,12 +71,14 @@ def plan_conditions(
 
     `stale` are the group versions whose aggregated servers are unavailable.
     """
+    # Upstream counts the contents only once the pods are gone.
+    counted = {} if remaining.get(kinds.POD) else remaining
     troubles = {
         DISCOVERY: _describe_stale(stale),
         PARSING: "",
         DELETION: _describe_failures([*failures, *_overdue(namespace, remaining, now)]),
-        CONTENT: _describe_content(remaining),
-        FINALIZERS: _describe_finalizers(remaining),
+        CONTENT: _describe_content(counted),
+        FINALIZERS: _describe_finalizers(counted),
     }
     listed = (namespace.get("status") or {}).get("conditions") or []
     for verdict, trouble in troubles.items():

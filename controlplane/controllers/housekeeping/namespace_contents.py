@@ -93,7 +93,11 @@ class NamespaceContentsController(KeyController):
         found = self._config_maps.get(meta.join_key(namespace, ROOT_CA))
         if found is None:
             await self._create(kinds.CONFIG_MAP, wanted)
-        elif found.get("data") != wanted["data"]:
+        elif found.get("data") != wanted["data"] or not meta.annotations(found).get(DESCRIPTION):
+            found["metadata"]["annotations"] = {
+                **meta.annotations(found),
+                DESCRIPTION: _DESCRIPTION,
+            }
             await self._client.update(kinds.CONFIG_MAP, {**found, "data": wanted["data"]})
 
     async def _create(self, kind: Kind, obj: Object) -> None:

@@ -43,7 +43,9 @@ def plan(secret: Object, account: Object | None, ca: str) -> Object | Delete | N
     if account is None or (given and given != meta.uid(account)):
         return Delete()
     data = dict(secret.get("data") or {})
-    wanted = {"namespace": meta.namespace(secret)} | ({"ca.crt": ca} if ca else {})
+    wanted = {"ca.crt": ca} if ca else {}
+    if not data.get("namespace"):
+        wanted["namespace"] = meta.namespace(secret)
     data |= {key: base64.b64encode(value.encode()).decode() for key, value in wanted.items()}
     if given and data == secret.get("data") and data.get("token"):
         return None
@@ -84,10 +86,17 @@ class TokenSecretsController(KeyController):
         self._secrets = context.informers.informer(
             kinds.SECRET, field_selector=f"type={SECRET_TYPE}"
         )
+        self._deleted: dict[str, Object] = {}
+        """The deleted Secrets that their ServiceAccounts may still list."""
 
     async def _subscribe(self) -> None:
-        await self._subscriptions.add(self._secrets, self._reconciler.enqueue)
+        await self._subscriptions.add(self._secrets, self._secret_changed)
         await self._subscriptions.add(self._accounts, self._account_changed)
+
+    def _secret_changed(self, key: str) -> None:
+        if not self._secrets.resource_version(key) and (last := self._secrets.previous(key)):
+            self._deleted[key] = last
+        self._reconciler.enqueue(key)
 
     def _account_changed(self, key: str) -> None:
         for secret in self._secrets.objects():
@@ -96,6 +105,9 @@ class TokenSecretsController(KeyController):
 
     async def _reconcile(self, key: str) -> Result:
         secret = self._secrets.get(key)
+        if secret is None and key in self._deleted:
+            await self._unlist(self._deleted[key])
+        self._deleted.pop(key, None)
         if secret is None or meta.is_deleting(secret):
             return DONE
         account = await self._account(secret)
@@ -109,6 +121,13 @@ class TokenSecretsController(KeyController):
                 wanted["data"]["token"] = base64.b64encode(token.encode()).decode()
             await self._client.update(kinds.SECRET, wanted)
         return DONE
+
+    async def _unlist(self, secret: Object) -> None:
+        account = self._accounts.get(_account_key(secret)) or {}
+        listed = account.get("secrets") or []
+        kept = [each for each in listed if each.get("name") != meta.name(secret)]
+        if kept != listed and meta.annotations(secret).get(ACCOUNT_UID) == meta.uid(account):
+            await self._client.update(kinds.SERVICE_ACCOUNT, {**account, "secrets": kept})
 
     async def _account(self, secret: Object) -> Object | None:
         """Return the Secret's ServiceAccount, or None. One missing from the cache is read live."""

@@ -22,7 +22,7 @@ from podling.controlplane.controllers.indexes import NODE_INDEX, by_node
 from podling.controlplane.controllers.nodes import taints
 from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
-from podling.kube.control.event_recorder import NORMAL
+from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import conditions, meta, pod_state
 from podling.kube.objects.errors import Conflict, NotFound
@@ -35,6 +35,9 @@ LEASE_DURATION_MAX = 3600
 """Longest lease duration that is honored, in seconds."""
 UNHEALTHY_THRESHOLD = 0.55
 """Share of unhealthy nodes at which eviction stops, like --unhealthy-zone-threshold."""
+TTL = "node.alpha.kubernetes.io/ttl"
+_TTLS = ((100, "0"), (500, "15"), (1000, "30"), (2000, "60"))
+"""Up to a number of nodes, the seconds for which a kubelet may cache Secrets and ConfigMaps."""
 _REPORTED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 _SILENT = "Kubelet stopped posting node status."
 _NEVER = "Kubelet never posted node status."
@@ -66,6 +69,16 @@ def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePla
         conditions=shown if shown != listed else None,
         taints=due if due != list(spec.get("taints") or ()) else None,
     )
+
+
+def plan_metadata(node: Object, nodes: int) -> Object:
+    """Return a node's metadata with its TTL, and with the former names of two labels."""
+    ttl = next((seconds for most, seconds in _TTLS if nodes <= most), "300")
+    metadata = {**node["metadata"], "annotations": {TTL: ttl, **meta.annotations(node)}}
+    for label in ("kubernetes.io/os", "kubernetes.io/arch"):
+        if label in meta.labels(node):
+            metadata["labels"] = {**metadata["labels"], f"beta.{label}": metadata["labels"][label]}
+    return metadata
 
 
 def may_evict(unhealthy: int, nodes: int, *, partitions: bool) -> bool:
@@ -132,14 +145,18 @@ class NodeLifecycleController(KeyController):
             self._reconciler.enqueue(name)
 
     def _node_changed(self, name: str) -> None:
-        """Enqueue a node. A status posted by a silent node's kubelet counts as a heartbeat."""
+        """Enqueue a node. A status that its kubelet has posted counts as a heartbeat."""
         node = self._nodes.view(name)
+        ready = (conditions.of(each, "Ready") or {} for each in self._nodes.states(name))
+        is_heard = len({each.get("lastHeartbeatTime") for each in ready}) > 1
         if node is not None and name in self._silent:
             if taints.ready_status(node) == "Unknown":
                 self._declared.add(name)
             elif name in self._declared:
-                renewed, _ = self._renewals.get(name, ("", 0.0))
-                self._renewals[name] = renewed, asyncio.get_running_loop().time()
+                is_heard = True
+        if is_heard:
+            renewed, _ = self._renewals.get(name, ("", 0.0))
+            self._renewals[name] = renewed, asyncio.get_running_loop().time()
         self._reconciler.enqueue(name)
 
     def _heard(self, name: str, lease: Object) -> bool:
@@ -224,9 +241,11 @@ class NodeLifecycleController(KeyController):
             self._context.recorder.event(
                 node, NORMAL, "NodeNotReady", f"Node {name} status is now: NodeNotReady"
             )
+        changed = {**node, "metadata": plan_metadata(node, len(self._nodes))}
         if plan.taints is not None:
-            spec = {**(node.get("spec") or {}), "taints": plan.taints}
-            await self._client.update(kinds.NODE, {**node, "spec": spec})
+            changed["spec"] = {**(node.get("spec") or {}), "taints": plan.taints}
+        if changed != node:
+            await self._client.update(kinds.NODE, changed)
         if silent:
             await self._unready_pods(name, now)
 
@@ -256,3 +275,4 @@ class NodeLifecycleController(KeyController):
                 )
             except (NotFound, Conflict):
                 continue
+            self._context.recorder.event(pod, WARNING, "NodeNotReady", "Node is not ready")

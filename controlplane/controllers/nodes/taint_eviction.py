@@ -1,8 +1,9 @@
 """Evicts pods from nodes whose NoExecute taints they do not tolerate, or no longer tolerate.
 
 A pod is terminated gracefully, and stays until its kubelet confirms that or its node is declared
-out of service. With `remove_lost`, an unreachable node's pods need not wait for either: most are
-removed at once, and those that must run once (see `fencing`) when the node is proved dead.
+out of service. With `remove_lost`, the pods of an unreachable kubelet need not wait for
+either: most are removed at once, and those that must run once (see `fencing`) when the node is
+proved dead.
 
 That proof is sought only after the pod was marked for deletion, so that a kubelet which comes back
 a moment later does not start it again.
@@ -22,7 +23,7 @@ from podling.controlplane.controllers.nodes import taints
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import conditions, meta, pod_state, timestamps
+from podling.kube.objects import conditions, disruption, meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of, tolerations
 
@@ -46,17 +47,17 @@ def plan_eviction(
 ) -> Eviction | None:
     """Decide whether and when to evict a pod. `noticed` is when the taints were first seen."""
     evicting = taints_of(node, NO_EXECUTE)
+    remove_lost = remove_lost and fencing.has_kubelet(node)
     is_lost = remove_lost and any(taint.get("key") == taints.UNREACHABLE for taint in evicting)
     is_off, runs_once = fencing.is_out_of_service(node), fencing.must_run_once(pod)
     if meta.is_deleting(pod):
         if is_off or (is_lost and runs_once):
             return Eviction(0.0, force=True, needs_proof=not is_off)
-        if not is_lost:
+        if is_lost:
+            due = timestamps.parse_time(meta.metadata(pod)["deletionTimestamp"])
+            return Eviction(max(0.0, due - now), force=True)
+        if (conditions.of(pod, disruption.TARGET) or {}).get("reason") == EVICTED[0]:
             return None
-        due = timestamps.parse_time(meta.metadata(pod)["deletionTimestamp"])
-        return Eviction(max(0.0, due - now), force=True)
-    if not evicting or pod_state.is_finished(pod):
-        return None
     accepted = tolerations(pod.get("spec") or {})
     time = taints.eviction_time(accepted, evicting, noticed, _arrival(pod))
     force = is_off or (is_lost and not runs_once)
@@ -95,6 +96,8 @@ class TaintEvictionController(KeyController):
         self._evicting: set[str] = set()
         #: The monotonic time at which each pod to be evicted was first seen on a tainted node.
         self._noticed: dict[str, float] = {}
+        #: Pods whose toleration is running out.
+        self._scheduled: dict[str, Object] = {}
         #: Pods that have been told what they wait for.
         self._waiting: set[str] = set()
         #: The loop time until which each node that may still run is not checked again.
@@ -114,6 +117,7 @@ class TaintEvictionController(KeyController):
             self._evicting.discard(name)
             for key in self._pods.keys_by_index(NODE_INDEX, name):
                 self._noticed.pop(key, None)
+                self._cancel(key, quietly=node is None)
             return
         self._evicting.add(name)
         for key in self._pods.keys_by_index(NODE_INDEX, name):
@@ -123,8 +127,18 @@ class TaintEvictionController(KeyController):
         if not self._evicting:
             return
         pod = self._pods.view(key)
-        if pod is not None and pod_state.node_name(pod) in self._evicting:
-            self._reconciler.enqueue(key)
+        if pod is None:
+            self._noticed.pop(key, None)
+            self._cancel(key)
+        elif pod_state.node_name(pod) in self._evicting:
+            due = meta.metadata(self._pods.previous(key) or {}).get("deletionTimestamp")
+            if not due or due != pod["metadata"].get("deletionTimestamp"):
+                self._reconciler.enqueue(key)
+
+    def _cancel(self, key: str, *, quietly: bool = False) -> None:
+        if (pod := self._scheduled.pop(key, None)) and not quietly:
+            text = f"Cancelling deletion of Pod {key}"
+            self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
 
     async def _reconcile(self, key: str) -> Result:
         pod = self._pods.get(key)
@@ -138,13 +152,16 @@ class TaintEvictionController(KeyController):
         if pod is None or eviction is None:
             self._noticed.pop(key, None)
             self._waiting.discard(key)
+            self._cancel(key)
             return DONE
         if eviction.after > 0:
+            self._scheduled[key] = pod
             return RequeueAfter(eviction.after)
+        self._cancel(key, quietly=True)
         if eviction.needs_proof and not await self._is_dead(pod_state.node_name(pod)):
             self._explain_wait(pod)
             return RequeueAfter(fencing.RECHECK, repeats=True)
-        if not meta.is_deleting(pod):
+        if not (eviction.force and meta.is_deleting(pod)):
             text = f"Marking for deletion Pod {key}"
             self._context.recorder.event(pod, NORMAL, "TaintManagerEviction", text)
         await pod_disruption.disrupt(self._context, pod, *EVICTED, force=eviction.force)

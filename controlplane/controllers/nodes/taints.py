@@ -29,7 +29,10 @@ _PRESSURES = {
     "PIDPressure": PID_PRESSURE,
     "NetworkUnavailable": NETWORK_UNAVAILABLE,
 }
-_OURS = frozenset({NOT_READY, UNREACHABLE, UNSCHEDULABLE, *_PRESSURES.values()})
+_OURS = frozenset(
+    {(key, NO_SCHEDULE) for key in (NOT_READY, UNREACHABLE, UNSCHEDULABLE, *_PRESSURES.values())}
+    | {(NOT_READY, NO_EXECUTE), (UNREACHABLE, NO_EXECUTE)}
+)
 
 
 def ready_status(node: Object) -> str:
@@ -49,12 +52,10 @@ def wanted(node: Object, *, evict: bool, now: float) -> list[Object]:
     `evict` says whether a node that is not ready gets NoExecute taints.
     """
     old = list((node.get("spec") or {}).get("taints") or ())
-    kept = [taint for taint in old if taint.get("key") not in _OURS]
+    kept = [taint for taint in old if (taint.get("key"), taint.get("effect")) not in _OURS]
     known = {(taint.get("key"), taint.get("effect")): taint for taint in old}
     for key, effect in _due(node, evict=evict):
-        fresh: Object = {"key": key, "effect": effect}
-        if effect == NO_EXECUTE:
-            fresh["timeAdded"] = timestamps.format_time(now)
+        fresh = {"key": key, "effect": effect, "timeAdded": timestamps.format_time(now)}
         kept.append(known.get((key, effect), fresh))
     return kept
 
@@ -86,13 +87,13 @@ def eviction_time(
 
     A toleration without seconds holds forever, and one with 0 or less not at all. Taints set by
     people have no timestamp, so they count from when they were `noticed`. For a pod that `arrived`
-    after a taint, the time counts from its arrival.
+    after a taint, the time counts from its arrival. Only a taint's first toleration counts.
     """
     times = []
     # A timestamp after `noticed` was written before the clock was set back.
     arrived = min(arrived, noticed)
     for taint in evicting:
-        matching = [one for one in tolerations if one.tolerates(taint)]
+        matching = [one for one in tolerations if one.tolerates(taint)][:1]
         seconds = [one.seconds for one in matching if one.seconds is not None] if matching else [0]
         if not seconds:
             continue

@@ -87,6 +87,22 @@ def endpoint(service: Object, pod: Object, address: str, zones: Mapping[str, str
     return found
 
 
+def regroup(groups: Iterable[tuple[Ports, list[Object]]]) -> dict[Ports, list[Object]]:
+    """Group endpoints as the subsets of Endpoints do: each port once, with all that serve it."""
+    listed = list(groups)
+    serving: dict[Ports, list[int]] = {}
+    for number, (ports, _) in enumerate(listed):
+        for single in [(port,) for port in ports] if ports else [ports]:
+            serving.setdefault(single, []).append(number)
+    shared: dict[tuple[int, ...], Ports] = {}
+    for single, found in serving.items():
+        shared[tuple(found)] = shared.get(tuple(found), ()) + single
+    return {
+        ports: [each for number in numbers for each in listed[number][1]]
+        for numbers, ports in shared.items()
+    }
+
+
 def port_objects(ports: Ports) -> list[Object]:
     """Return the ports in the format of an EndpointSlice's `ports`."""
     return [

@@ -13,6 +13,9 @@ from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import Ports
+from podling.controlplane.controllers.services.selected_pods import (
+    TRIGGER_TIME,
+)
 from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
@@ -26,12 +29,7 @@ SKIP = "endpointslice.kubernetes.io/skip-mirror"
 MIRROR_INDEX = "controllers/mirrored-service"
 CAPACITY = 1000
 """Most addresses mirrored from each subset."""
-_NOT_COPIED = frozenset(
-    {
-        "endpoints.kubernetes.io/last-change-trigger-time",
-        "kubectl.kubernetes.io/last-applied-configuration",
-    }
-)
+_NOT_COPIED = frozenset({TRIGGER_TIME, "kubectl.kubernetes.io/last-applied-configuration"})
 
 
 def by_mirrored_service(slice_: Object) -> list[str]:
@@ -49,10 +47,11 @@ def plan_mirror(found: Object) -> tuple[list[Object], list[tuple[str, str]]]:
     """
     groups: dict[tuple[str, Ports], dict[str, Object]] = {}
     invalid = skipped = 0
-    for subset in found.get("subsets") or ():
-        ports, count = endpoints.ports_of(subset), 0
+    subsets = [(endpoints.ports_of(each), [each]) for each in found.get("subsets") or ()]
+    for ports, merged in endpoints.regroup(subsets).items():
+        count = 0
         for field, ready in (("addresses", True), ("notReadyAddresses", False)):
-            for address in subset.get(field) or ():
+            for address in (each for subset in merged for each in subset.get(field) or ()):
                 try:
                     ip = ipaddress.ip_address(address["ip"])
                 except ValueError:
@@ -63,7 +62,7 @@ def plan_mirror(found: Object) -> tuple[list[Object], list[tuple[str, str]]]:
                     continue
                 count += 1
                 group = groups.setdefault((f"IPv{ip.version}", ports), {})
-                group.setdefault(str(ip), _endpoint(str(ip), address, ready=ready))
+                group[str(ip)] = _endpoint(str(ip), address, ready=ready)
     events = []
     if invalid:
         text = f"Skipped {invalid} invalid IP addresses when mirroring to EndpointSlices"
@@ -96,6 +95,7 @@ def _slice(found: Object, family: str, ports: Ports, listed: list[Object]) -> Ob
         "kind": "EndpointSlice",
         "metadata": {
             "name": name,
+            "generateName": base,
             "namespace": meta.namespace(found),
             "labels": {
                 **meta.labels(found),
@@ -140,7 +140,8 @@ class EndpointsMirroringController(KeyController):
                 self._recorder.event(found, WARNING, reason, text)
         existing = {meta.name(one): one for one in self._slices.by_index(MIRROR_INDEX, key)}
         for one in wanted:
-            await self._write(one, existing.pop(meta.name(one), None))
+            if meta.name(one) in existing or not meta.is_deleting(found or {}):
+                await self._write(one, existing.pop(meta.name(one), None))
         await self._delete(existing.values())
         return DONE
 
@@ -166,8 +167,8 @@ class EndpointsMirroringController(KeyController):
 
 def _is_mirrored(found: Object, service: Object) -> bool:
     """Whether an Endpoints object should be mirrored. Those of a Service with a selector are not,
-    because they are derived from its slices.
+    because its slices come from its pods.
     """
     leads = "control-plane.alpha.kubernetes.io/leader" in meta.annotations(found)
     skipped = meta.labels(found).get(SKIP) == "true"
-    return not (leads or skipped or service["spec"].get("selector") or meta.is_deleting(found))
+    return not (leads or skipped or service["spec"].get("selector"))

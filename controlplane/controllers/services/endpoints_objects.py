@@ -1,4 +1,4 @@
-"""Derives Endpoints objects, the older API that many programs still read, from EndpointSlices.
+"""Publishes the pods of Services as Endpoints, the older API that many programs still read.
 
 Each Service with a selector gets one, with at most a thousand addresses.
 
@@ -8,10 +8,14 @@ Source: the page "Service", section "Endpoints (deprecated)"; pkg/controller/end
 from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import HEADLESS, Ports
-from podling.controlplane.controllers.services.endpointslice import SERVICE_INDEX, by_service
+from podling.controlplane.controllers.services.selected_pods import (
+    TRIGGER_TIME,
+    SelectedPodsController,
+    annotated,
+    is_namespace_terminating,
+)
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
@@ -23,33 +27,27 @@ OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
 CAPACITY = 1000
 
 
-def plan_endpoints(service: Object, slices: Iterable[Object], found: Object | None) -> Object:
+def plan_endpoints(service: Object, pods: Iterable[Object], found: Object | None) -> Object:
     """Return the desired Endpoints object for a Service. `found` is the existing one, if any."""
-    subsets, truncated = _subsets(service, slices)
+    subsets, truncated = _subsets(service, pods)
     labels = {**meta.labels(service), MANAGED_BY: MANAGER}
     labels.pop(HEADLESS, None)
     if service["spec"].get("clusterIP") == "None":
         labels[HEADLESS] = ""
     metadata: Object = {"name": meta.name(service), "namespace": meta.namespace(service)}
     base: Object = found or {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
-    annotations = {**meta.annotations(base), OVER_CAPACITY: "truncated"}
-    if not truncated:
-        del annotations[OVER_CAPACITY]
-    metadata = {**base["metadata"], "labels": labels, "annotations": annotations}
-    planned = {**base, "metadata": metadata, "subsets": subsets}
-    for holder, field in ((metadata, "annotations"), (planned, "subsets")):
-        if not holder[field]:
-            del holder[field]
-    return planned
+    planned = {**base, "metadata": {**base["metadata"], "labels": labels}, "subsets": subsets}
+    if not subsets:
+        del planned["subsets"]
+    return annotated(planned, OVER_CAPACITY, "truncated" if truncated else "")
 
 
-def _subsets(service: Object, slices: Iterable[Object]) -> tuple[list[Object], bool]:
+def _subsets(service: Object, pods: Iterable[Object]) -> tuple[list[Object], bool]:
     """Return the subsets, with addresses grouped by ports, and whether they had to be truncated."""
     (family, *_) = endpoints.address_types(service)
-    groups: dict[Ports, list[Object]] = {}
-    for one in slices:
-        if one["addressType"] == family:
-            groups.setdefault(endpoints.ports_of(one), []).extend(one.get("endpoints") or ())
+    by_ports = endpoints.group_by_ports(service, pods, {}, family).items()
+    shown = ((ports, list(filter(_is_shown, group))) for ports, group in by_ports)
+    groups = endpoints.regroup(sorted(each for each in shown if each[1]))
     subsets, left, truncated = [], CAPACITY, False
     for ports, group in sorted(groups.items()):
         if not ports and service["spec"].get("ports"):
@@ -57,7 +55,7 @@ def _subsets(service: Object, slices: Iterable[Object]) -> tuple[list[Object], b
         subset: Object = {}
         for field, ready in (("addresses", True), ("notReadyAddresses", False)):
             listed = sorted(
-                (_address(one) for one in group if _is_shown(one) and _is_ready(one) is ready),
+                (_address(one) for one in group if _is_ready(one) is ready),
                 key=lambda address: str(address["ip"]),
             )
             truncated = truncated or len(listed) > left
@@ -90,26 +88,32 @@ def _ports(ports: Ports) -> Object:
     return {"ports": shown} if shown else {}
 
 
-class EndpointsController(KeyController):
-    """Keeps the Endpoints object of each Service in sync with its EndpointSlices."""
+class EndpointsController(SelectedPodsController):
+    """Keeps the Endpoints object of each Service in sync with the pods that it selects."""
 
     name = "endpoints"
 
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, workers)
-        self._client = context.client
-        self._services = context.informers.informer(kinds.SERVICE)
-        self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
         self._endpoints = context.informers.informer(kinds.ENDPOINTS)
-        self._slices.add_index(SERVICE_INDEX, by_service)
+        self._written: set[str] = set()
+        """The keys whose last write the cache may not show yet."""
         self._abandoned: dict[str, str] = {}
         """The UID of the Endpoints that a Service had when it was deleted, by the Service's key."""
 
     async def _subscribe(self) -> None:
-        enqueue = self._reconciler.enqueue
-        await self._subscriptions.relate(self._slices, by_service, enqueue)
-        await self._subscriptions.add(self._services, self._service_changed)
-        await self._subscriptions.add(self._endpoints, enqueue)
+        await super()._subscribe()
+        await self._subscriptions.add(self._endpoints, self._endpoints_changed)
+
+    def _endpoints_changed(self, key: str) -> None:
+        """As upstream, a user's edit lasts until the Service or its pods change.
+
+        An earlier state of this controller's, which a snapshot has restored, does not.
+        """
+        states = self._endpoints.states(key)
+        if key in self._written or len(states) < 2 or _is_restored(*states):
+            self._written.discard(key)
+            self._reconciler.enqueue(key)
 
     def _service_changed(self, key: str) -> None:
         """Enqueue a Service. If it was deleted, note its Endpoints for deletion.
@@ -118,7 +122,7 @@ class EndpointsController(KeyController):
         """
         if self._services.view(key) is None and (found := self._endpoints.view(key)):
             self._abandoned[key] = meta.uid(found)
-        self._reconciler.enqueue(key)
+        super()._service_changed(key)
 
     async def _reconcile(self, key: str) -> Result:
         service, found = self._services.get(key), self._endpoints.get(key)
@@ -127,22 +131,29 @@ class EndpointsController(KeyController):
             if ours or self._abandoned.get(key) == meta.uid(found):
                 await self._delete(found)
         self._abandoned.pop(key, None)
-        if service is None:
+        trigger_time = self._trigger_times.pop(key, "")
+        if service is None or not endpoints.is_managed(service):
+            self._written.discard(key)
             return DONE
-        slices = self._slices.by_index(SERVICE_INDEX, key)
-        if not endpoints.is_managed(service) or not slices:
-            return DONE
+        pods = self._selected(service)
         # All addresses are written each time, which costs several times as much as to read them.
-        self._reconciler.pace(key, 3 * sum(len(one.get("endpoints") or ()) for one in slices))
-        planned = plan_endpoints(service, slices, found)
-        if found is None:
-            try:
-                await self._client.create(kinds.ENDPOINTS, planned)
-            except (AlreadyExists, Forbidden, NotFound):
-                return DONE  # heard of soon, or the namespace is on its way out
-        elif planned != found:
-            await self._client.update(kinds.ENDPOINTS, planned)
+        self._reconciler.pace(key, 3 * len(pods))
+        if (planned := plan_endpoints(service, pods, found)) != found:
+            self._written.add(key)
+            await self._write(annotated(planned, TRIGGER_TIME, trigger_time))
         return DONE
+
+    async def _write(self, planned: Object) -> None:
+        try:
+            if meta.uid(planned):
+                await self._client.update(kinds.ENDPOINTS, planned)
+            else:
+                await self._client.create(kinds.ENDPOINTS, planned)
+        except (AlreadyExists, NotFound):
+            return  # The informer is about to say so.
+        except Forbidden as error:
+            if not is_namespace_terminating(error):
+                raise
 
     async def _delete(self, found: Object) -> None:
         try:
@@ -151,3 +162,13 @@ class EndpointsController(KeyController):
             )
         except NotFound:
             return
+
+
+def _is_restored(before: Object, after: Object) -> bool:
+    if meta.annotations(before).get(TRIGGER_TIME) != meta.annotations(after).get(TRIGGER_TIME):
+        return True
+    return before.get("subsets") != after.get("subsets") and any(
+        "targetRef" in address
+        for subset in after.get("subsets") or ()
+        for address in subset.get("addresses") or subset.get("notReadyAddresses") or ()
+    )

@@ -2,22 +2,28 @@
 readiness.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from random import Random
 
-from podling.controlplane.controllers import indexes
 from podling.controlplane.controllers.context import ControllerContext
-from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.expected_writes import ExpectedWrites
-from podling.controlplane.controllers.services import endpoints
+from podling.controlplane.controllers.housekeeping.pod_gc import runs_on_replica
+from podling.controlplane.controllers.services import endpoints, topology_hints
 from podling.controlplane.controllers.services.endpoints import Ports
+from podling.controlplane.controllers.services.selected_pods import (
+    TRIGGER_TIME,
+    SelectedPodsController,
+    annotated,
+    is_namespace_terminating,
+)
 from podling.kube import kinds
-from podling.kube.control.event_recorder import WARNING
+from podling.kube.control.event_recorder import NORMAL, WARNING
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.objects import generated_names, label_selectors, meta
+from podling.kube.objects import generated_names, meta, pod_state
 from podling.kube.objects.endpoint_slices import SERVICE_NAME_LABEL
-from podling.kube.objects.errors import Invalid
+from podling.kube.objects.errors import Forbidden, Invalid
 from podling.kube.objects.meta import Object
 
 SERVICE_INDEX = "controllers/service"
@@ -38,6 +44,8 @@ class SlicePlan:
     create: list[Object] = field(default_factory=list)
     update: list[Object] = field(default_factory=list)
     delete: list[Object] = field(default_factory=list)
+    unhinted: str = ""
+    """Why there are no topology aware hints, although the Service asks for them."""
 
 
 def plan_slices(
@@ -47,25 +55,40 @@ def plan_slices(
     zones: Mapping[str, str],
     capacity: int,
     rng: Random,
+    shares: Mapping[str, float] | None = None,
 ) -> SlicePlan:
     """Plan a Service's slices, with at most `capacity` endpoints each. Endpoints stay in their
     slice.
 
     `slices` are all that this controller manages for a Service of this name. Those of an earlier
     Service, or without an owner, are replaced, because nothing else would ever correct them.
+    `shares` are those of the zones, if the Service wants topology aware hints.
     """
     plan, pods = SlicePlan(), list(pods)
-    wanted = endpoints.is_managed(service) and not meta.is_deleting(service)
-    by_family: dict[str, list[Object]] = {
-        family: [] for family in endpoints.address_types(service) if wanted
-    }
+    by_family: dict[str, list[Object]] = {family: [] for family in endpoints.address_types(service)}
     for one in slices:
         mine = meta.is_controlled_by(one, service)
         by_family.get(one.get("addressType", "") if mine else "", plan.delete).append(one)
     for family, existing in by_family.items():
         groups = endpoints.group_by_ports(service, pods, zones, family)
+        if shares is not None:
+            plan.unhinted = topology_hints.assign(chain(*groups.values()), shares)
         _plan_family(service, family, groups, existing, capacity, rng, plan)
+    _reuse(service, plan)
+    if meta.is_deleting(service):
+        plan.create.clear()
     return plan
+
+
+def _reuse(service: Object, plan: SlicePlan) -> None:
+    """Rewrite obsolete slices instead of replacing them, which halves the writes."""
+    for old in [one for one in plan.delete if meta.is_controlled_by(one, service)]:
+        new = next((one for one in plan.create if one["addressType"] == old["addressType"]), None)
+        if new is not None:
+            plan.delete.remove(old)
+            plan.create.remove(new)
+            same = {name: old["metadata"][name] for name in ("name", "uid", "resourceVersion")}
+            plan.update.append({**new, "metadata": new["metadata"] | same})
 
 
 def _plan_family(
@@ -81,7 +104,7 @@ def _plan_family(
     for one in existing:
         by_ports.setdefault(endpoints.ports_of(one), []).append(one)
     # A Service without endpoints keeps one empty slice, which shows that it was reconciled.
-    wanted = groups or {next(iter(by_ports), ()): []}
+    wanted = groups or {(): []}
     for ports, found in wanted.items():
         filled = _fill(found, by_ports.pop(ports, []), capacity)
         keep_empty = not groups
@@ -163,86 +186,121 @@ def _new_slice(
     }
 
 
-class EndpointSliceController(KeyController):
+class EndpointSliceController(SelectedPodsController):
     """Keeps the EndpointSlices of each Service in sync with the pods that it selects."""
 
     name = "endpointslice"
 
     def __init__(self, context: ControllerContext, workers: int, capacity: int) -> None:
         super().__init__(context, workers)
-        self._context = context
-        self._client = context.client
         self._capacity = capacity
-        self._services = context.informers.informer(kinds.SERVICE)
-        self._pods = context.informers.informer(kinds.POD)
         self._slices = context.informers.informer(kinds.ENDPOINT_SLICE)
         self._nodes = context.informers.informer(kinds.NODE)
-        self._services.add_index(indexes.SELECTOR_INDEX, indexes.by_selector)
-        self._pods.add_index(indexes.LABEL_INDEX, indexes.by_label)
-        self._pods.add_index(indexes.NODE_INDEX, indexes.by_node)
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._writes = ExpectedWrites(context, kinds.ENDPOINT_SLICE)
-        self._zones: dict[str, str] = {}
-        """The zone of each node that has one."""
+        self._incomplete: set[str] = set()
+        """The Services that have pods on missing nodes."""
+        self._hinted: set[str] = set()
+        """The Services that have topology aware hints."""
 
     async def _subscribe(self) -> None:
-        enqueue = self._reconciler.enqueue
-        await self._subscriptions.add(self._nodes, self._note_zone)
-        await self._subscriptions.add(self._slices, self._writes.observe)
-        await self._subscriptions.relate(self._slices, by_service, enqueue)
-        await self._subscriptions.relate(self._pods, self._selecting, enqueue)
-        await self._subscriptions.add(self._services, enqueue)
+        await self._subscriptions.add(self._nodes, self._node_changed)
+        await self._subscriptions.add(self._slices, self._slice_changed)
+        await super()._subscribe()
 
-    def _selecting(self, pod: Object) -> list[str]:
-        """The Services that select a pod."""
-        labels = meta.labels(pod).items()
-        return [
-            meta.key(service)
-            for service in indexes.may_select(self._services, pod)
-            if endpoints.is_managed(service) and service["spec"]["selector"].items() <= labels
-        ]
+    def _node_changed(self, name: str) -> None:
+        if self._incomplete and self._nodes.previous(name) is None:
+            for key in sorted(self._incomplete):
+                self._reconciler.enqueue(key)
+        if self._hinted:
+            states = self._nodes.previous(name), self._nodes.view(name)
+            if len({topology_hints.node_weight(node or {}) for node in states}) > 1:
+                for key in sorted(self._hinted):
+                    self._reconciler.enqueue(key)
 
-    def _selected(self, service: Object) -> list[Object]:
-        selector = label_selectors.from_map(service["spec"]["selector"])
-        return indexes.selected(self._pods, meta.namespace(service), selector)
+    def _slice_changed(self, key: str) -> None:
+        """Enqueue the slice's Service, but not for the loss of an owner, as by orphaning."""
+        self._writes.observe(key)
+        states = self._slices.states(key)
+        if len(states) < 2 or _contents(states[0]) != _contents(states[1]):
+            for state in states:
+                for service in by_service(state):
+                    self._reconciler.enqueue(service)
 
     async def _reconcile(self, key: str) -> Result:
         service = self._services.get(key)
-        if service is None:
-            # The garbage collector deletes the Service's slices through their owner references.
+        self._incomplete.discard(key)
+        if service is None or not endpoints.is_managed(service):
+            # The garbage collector deletes the slices with their Service. As upstream, they
+            # outlast its selector.
             self._writes.forget(key)
+            self._hinted.discard(key)
+            self._trigger_times.pop(key, None)
             return DONE
         if wait := self._writes.behind(key):
             return RequeueAfter(wait)
-        pods = self._selected(service) if endpoints.is_managed(service) else []
+        pods = self._selected(service)
         self._reconciler.pace(key, len(pods))
+        zones = {
+            node: labels.get(endpoints.TOPOLOGY_ZONE, "")
+            for node in set(map(pod_state.node_name, pods))
+            if (labels := self._nodes.labels(node)) is not None
+        }
+        if not service["spec"].get("publishNotReadyAddresses"):
+            pods = [pod for pod in pods if not self._is_stranded(service, pod, zones)]
         slices = [
             one for one in self._slices.by_index(SERVICE_INDEX, key) if not meta.is_deleting(one)
         ]
-        plan = plan_slices(service, pods, slices, self._zones, self._capacity, self._context.rng)
+        shares = None
+        if topology_hints.is_wanted(service):
+            shares = topology_hints.zone_shares(self._nodes.read(topology_hints.node_weight))
+        plan = plan_slices(service, pods, slices, zones, self._capacity, self._context.rng, shares)
+        self._report_hints(service, plan.unhinted)
         try:
             await self._carry_out(key, plan)
-        except Invalid as error:
-            text = f"Error updating Endpoint Slices for Service {key}: {error}"
-            self._context.recorder.event(service, WARNING, "FailedToUpdateEndpointSlices", text)
-            raise
+        except (Invalid, Forbidden) as error:
+            if not is_namespace_terminating(error):
+                self._warn(service, str(error))
+                raise
         return DONE
 
-    def _note_zone(self, node: str) -> None:
-        """Record a node's zone. If it has changed, so have the endpoints of the node's pods."""
-        zone = (self._nodes.labels(node) or {}).get(endpoints.TOPOLOGY_ZONE, "")
-        before = self._zones.pop(node, "")
-        if zone:
-            self._zones[node] = zone
-        if zone != before:
-            for key in self._pods.keys_by_index(indexes.NODE_INDEX, node):
-                for service in self._selecting(self._pods.view(key) or {}):
-                    self._reconciler.enqueue(service)
+    def _is_stranded(self, service: Object, pod: Object, nodes: Container[str]) -> bool:
+        """Whether a pod would be an endpoint but for its missing node, which is then reported."""
+        node, key = pod_state.node_name(pod), meta.key(service)
+        if node in nodes or not node or runs_on_replica(pod):
+            return False
+        if pod["status"].get("podIP") and not pod_state.is_finished(pod):
+            self._incomplete.add(key)
+            text = f"skipping Pod {meta.name(pod)} for Service {key}: Node {node} Not Found"
+            self._warn(service, text)
+        return True
+
+    def _report_hints(self, service: Object, refusal: str) -> None:
+        key, event = meta.key(service), self._context.recorder.event
+        family = f"addressType: {endpoints.address_types(service)[0]}"
+        is_hinted = topology_hints.is_wanted(service) and not refusal
+        if is_hinted and key not in self._hinted:
+            self._hinted.add(key)
+            text = f"Topology Aware Hints has been enabled, {family}"
+            event(service, NORMAL, "TopologyAwareHintsEnabled", text)
+        elif refusal or (not is_hinted and key in self._hinted):
+            self._hinted.discard(key)
+            text = f"{refusal or 'Topology Aware Hints has been disabled'}, {family}"
+            event(service, WARNING, "TopologyAwareHintsDisabled", text)
+
+    def _warn(self, service: Object, why: str) -> None:
+        text = f"Error updating Endpoint Slices for Service {meta.key(service)}: {why}"
+        self._context.recorder.event(service, WARNING, "FailedToUpdateEndpointSlices", text)
 
     async def _carry_out(self, key: str, plan: SlicePlan) -> None:
+        time = self._trigger_times.pop(key, "")
         for made in plan.create:
-            await self._writes.create(key, made)
+            await self._writes.create(key, annotated(made, TRIGGER_TIME, time))
         for changed in plan.update:
-            await self._client.update(kinds.ENDPOINT_SLICE, changed)
+            await self._client.update(kinds.ENDPOINT_SLICE, annotated(changed, TRIGGER_TIME, time))
         for obsolete in plan.delete:
             await self._writes.delete(key, obsolete)
+
+
+def _contents(one: Object) -> object:
+    return meta.is_deleting(one), meta.labels(one), one.get("ports"), one.get("endpoints")

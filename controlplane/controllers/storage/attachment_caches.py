@@ -134,7 +134,7 @@ class AttachmentCaches:
         if claim["spec"]["volumeName"] != meta.name(volume):
             return []
         pods = self._pods.views(sorted(self._pods.keys_by_index(CLAIM_INDEX, meta.key(claim))))
-        return [pod for pod in pods if _may_use(pod, claim)]
+        return [pod for pod in pods if _may_use(pod, claim) and not pod_state.is_finished(pod)]
 
     def _of_pod(self, pod: Object) -> list[str]:
         claims = filter(None, map(self._claims.view, claims_of_pod(pod)))

@@ -9,8 +9,10 @@ from podling.kube import kinds
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
-from podling.kube.objects.errors import ApiError
+from podling.kube.objects.errors import AlreadyExists, ApiError
 from podling.kube.objects.meta import Object
+
+CLAIM_INDEX = "controllers/ephemeral-claims"
 
 
 class EphemeralVolumeController(Controller):
@@ -19,7 +21,10 @@ class EphemeralVolumeController(Controller):
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.POD, workers=workers, name="ephemeral-volume")
         self._claims = context.informers.informer(kinds.PERSISTENT_VOLUME_CLAIM)
-        self.also(self._claims, _pod_of)
+        self.owners.add_index(CLAIM_INDEX, _ephemeral_claims)
+        self.also(
+            self._claims, lambda claim: self.owners.keys_by_index(CLAIM_INDEX, meta.key(claim))
+        )
 
     def concerns(self, owner: Object) -> bool:
         return any("ephemeral" in volume for volume in owner["spec"].get("volumes") or ())
@@ -41,6 +46,8 @@ class EphemeralVolumeController(Controller):
             try:
                 claim = new_claim(pod, name, volume["ephemeral"]["volumeClaimTemplate"])
                 await self.context.client.create(kinds.PERSISTENT_VOLUME_CLAIM, claim)
+            except AlreadyExists:
+                return  # The informer is about to show it.
             except ApiError as error:
                 self._failed(pod, volume, f"create PVC {name}: {error}")
                 raise
@@ -69,9 +76,7 @@ def new_claim(pod: Object, name: str, template: Object) -> Object:
     }
 
 
-def _pod_of(claim: Object) -> list[str]:
-    """Return the key of the pod that owns a claim, so that a deleted claim is recreated."""
-    owner = meta.controller_of(claim) or {}
-    if owner.get("kind") != kinds.POD.kind:
-        return []
-    return [meta.join_key(meta.namespace(claim), owner["name"])]
+def _ephemeral_claims(pod: Object) -> list[str]:
+    """Index a pod by the keys of its claims, so that one that is deleted is created again."""
+    listed = pod["spec"].get("volumes") or ()
+    return [f"{meta.key(pod)}-{volume['name']}" for volume in listed if "ephemeral" in volume]

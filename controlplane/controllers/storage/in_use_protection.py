@@ -1,7 +1,7 @@
 """Protects claims, volumes and VolumeAttributesClasses from removal while they are in use.
 
-Admission gives each of them a finalizer, and this controller removes it. Source: the section
-"Storage Object in Use Protection" of the Kubernetes document "Persistent Volumes".
+Admission gives each of them a finalizer, and this controller restores and removes it.
+Source: "Storage Object in Use Protection" of the Kubernetes document "Persistent Volumes".
 """
 
 import contextlib
@@ -24,15 +24,19 @@ it.
 
 
 def claims_of_pod(pod: Object) -> list[str]:
-    """Return the keys of the claims that a scheduled, unfinished pod uses."""
+    """Return the keys of the claims that a scheduled pod holds, even after it has ended.
+
+    It lets go of its ephemeral ones once its kubelet is done, because it may be waiting for them.
+    """
     spec = pod.get("spec") or {}
-    if not pod_state.node_name(pod) or pod_state.is_finished(pod):
+    if not pod_state.node_name(pod):
         return []
+    is_shut_down = pod["metadata"].get("deletionGracePeriodSeconds") == 0
     names = []
     for volume in spec.get("volumes") or ():
         if (claim := volume.get("persistentVolumeClaim")) is not None:
             names.append(claim.get("claimName", ""))
-        elif volume.get("ephemeral") is not None:
+        elif volume.get("ephemeral") is not None and not is_shut_down:
             names.append(f"{meta.name(pod)}-{volume['name']}")
     return [meta.join_key(meta.namespace(pod), name) for name in names]
 
@@ -97,21 +101,26 @@ class InUseProtectionController(KeyController):
             await self._subscriptions.relate(informer, relate, self._changed)
 
     def _changed(self, key: str) -> None:
-        if self._waits(self._objects.get(key)):
+        obj = self._objects.view(key)
+        if obj is not None and self._is_due(obj):
             self._reconciler.enqueue(key)
 
-    def _waits(self, obj: Object | None) -> bool:
-        return obj is not None and meta.is_deleting(obj) and self._finalizer in meta.finalizers(obj)
+    def _is_due(self, obj: Object) -> bool:
+        """Whether the object waits for its finalizer to go, or stays and lacks it."""
+        return meta.is_deleting(obj) == (self._finalizer in meta.finalizers(obj))
 
     async def _reconcile(self, key: str) -> Result:
         obj = self._objects.get(key)
-        used = any(informer.keys_by_index(self._index, key) for informer, _ in self._users)
-        if obj is None or not self._waits(obj) or used:
+        if obj is None or not self._is_due(obj):
             return DONE
-        if await self._has_uncached_user(obj):
+        finalizers = [each for each in meta.finalizers(obj) if each != self._finalizer]
+        if not meta.is_deleting(obj):
+            finalizers.append(self._finalizer)
+        elif any(informer.keys_by_index(self._index, key) for informer, _ in self._users):
+            return DONE
+        elif await self._has_uncached_user(obj):
             return RequeueAfter(RECHECK, repeats=True)
-        rest = [each for each in meta.finalizers(obj) if each != self._finalizer]
-        metadata = {**meta.metadata(obj), "finalizers": rest}
+        metadata = {**meta.metadata(obj), "finalizers": finalizers}
         with contextlib.suppress(NotFound, Conflict):  # another state is on its way here
             await self._client.update(self._kind, {**obj, "metadata": metadata})
         return DONE

@@ -24,6 +24,7 @@ from podling.kube.objects import meta, pod_state, quantity, volumes
 from podling.kube.objects.meta import Object
 
 UNBOUND_INDEX = "controllers/unbound-claims"
+VOLUME_INDEX = "controllers/claimed-volume"
 CONSUMER_INDEX = "controllers/unscheduled-consumers"
 PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity"
 WAITING = (
@@ -36,6 +37,11 @@ WAITING = (
 def by_class(claim: Object) -> list[str]:
     """Index unbound claims by their StorageClass (UNBOUND_INDEX)."""
     return [] if volumes.is_bound(claim) else [volumes.class_of(claim)]
+
+
+def by_volume(claim: Object) -> list[str]:
+    """Index claims by the volume that they name (VOLUME_INDEX)."""
+    return [claim["spec"].get("volumeName") or ""]
 
 
 def awaited_claims(pod: Object) -> list[str]:
@@ -51,6 +57,7 @@ class ClaimBindingController(Controller):
     def __init__(self, context: ControllerContext, workers: int) -> None:
         super().__init__(context, kinds.PERSISTENT_VOLUME_CLAIM, workers=workers)
         self.owners.add_index(UNBOUND_INDEX, by_class)
+        self.owners.add_index(VOLUME_INDEX, by_volume)
         self._volumes = context.informers.informer(kinds.PERSISTENT_VOLUME)
         self._volumes.add_index(volumes.INDEX, volumes.by_claim_or_class)
         self._classes = context.informers.informer(kinds.STORAGE_CLASS)
@@ -61,12 +68,11 @@ class ClaimBindingController(Controller):
         self.also(self._classes, self._members)
 
     def _claimants(self, volume: Object) -> list[str]:
-        """Return the key of the volume's claim, or, for a free volume, of the unbound claims of its
-        class.
-        """
+        """Return the keys of the claims that name the volume, that it names, or that may get it."""
+        naming = self.owners.keys_by_index(VOLUME_INDEX, meta.name(volume))
         if reference := volume["spec"].get("claimRef"):
-            return [volumes.claim_key(reference)]
-        return self.owners.keys_by_index(UNBOUND_INDEX, volumes.class_of(volume))
+            return [volumes.claim_key(reference), *naming]
+        return [*naming, *self.owners.keys_by_index(UNBOUND_INDEX, volumes.class_of(volume))]
 
     def _members(self, storage_class: Object) -> list[str]:
         """Return the keys of the unbound claims of this class, and of those that have no class

@@ -7,6 +7,7 @@ Source: kube-controller-manager's `syncVolume`; reasons and texts are upstream's
 """
 
 import contextlib
+import re
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import Controller
@@ -16,6 +17,8 @@ from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
+
+_DELETABLE = "/tmp/.+"
 
 
 class VolumeReclaimController(Controller):
@@ -76,11 +79,22 @@ class VolumeReclaimController(Controller):
             text = "No recycler plugin found for the volume!"
             await self._fail(volume, "VolumeFailedRecycle", text)
         elif policy == "Delete" and not _has_provisioner(volume):
-            text = (
-                f'error getting deleter volume plugin for volume "{meta.name(volume)}": no '
-                "deletable volume plugin matched"
-            )
+            await self._delete(volume)
+
+    async def _delete(self, volume: Object) -> None:
+        """Delete a volume that nothing has provisioned, if upstream would. Its files stay."""
+        name, path = meta.name(volume), (volume["spec"].get("hostPath") or {}).get("path")
+        if path is None:
+            why = "no deletable volume plugin matched"
+            text = f'error getting deleter volume plugin for volume "{name}": {why}'
             await self._fail(volume, "VolumeFailedDelete", text)
+        elif not re.search(_DELETABLE, path):
+            text = f"host_path deleter only supports {_DELETABLE} but received provided {path}"
+            await self._fail(volume, "VolumeFailedDelete", text)
+        elif not meta.is_deleting(volume):
+            with contextlib.suppress(NotFound):
+                version = meta.resource_version(volume)
+                await self.context.client.delete(self.kind, name, resource_version=version)
 
     def _report_mode(self, volume: Object, claim: Object) -> None:
         """Record an Event if the volume's `volumeMode` keeps it from being bound to its claim."""
@@ -91,6 +105,11 @@ class VolumeReclaimController(Controller):
             "due to incompatible volumeMode."
         )
         self.context.recorder.event(volume, WARNING, "VolumeMismatch", text)
+        text = (
+            f'Cannot bind PersistentVolume "{meta.name(volume)}" to requested '
+            "PersistentVolumeClaim due to incompatible volumeMode."
+        )
+        self.context.recorder.event(claim, WARNING, "VolumeMismatch", text)
 
     async def _unbind(self, volume: Object) -> None:
         """Free a volume whose claim took another one. If a user reserved it, it stays reserved by

@@ -154,5 +154,8 @@ def node(name: str = "node-1", ready: str = "True", **spec: Any) -> Object:
         "kind": "Node",
         "metadata": metadata(name),
         "spec": spec,
-        "status": {"conditions": [{"type": "Ready", "status": ready}]},
+        "status": {
+            "conditions": [{"type": "Ready", "status": ready}],
+            "nodeInfo": {"containerRuntimeVersion": "podling://0.1.0"},
+        },
     }

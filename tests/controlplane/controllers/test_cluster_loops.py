@@ -356,6 +356,7 @@ async def test_slices_that_lost_their_owner_are_replaced() -> None:
         [name] = await names()
         orphaned = {"metadata": {"ownerReferences": None}}
         await world.patch(kinds.ENDPOINT_SLICE, name, orphaned)
+        await world.patch(kinds.ENDPOINT_SLICE, name, {"metadata": {"labels": {"look": "again"}}})
 
         async def replaced() -> bool:
             return len(await names()) == 1 and name not in await names()

@@ -177,6 +177,8 @@ def _disrupted(options: DeleteOptions, now: float) -> Change:
         listed = conditions.set_condition(
             status.get("conditions"), disruption.TARGET, "True", reason, text, now
         )
+        # Unlike the controllers, upstream's API server names no generation.
+        next(one for one in listed if one["type"] == disruption.TARGET).pop("observedGeneration", 0)
         return {**old, "status": {**status, "conditions": listed}}
 
     return change

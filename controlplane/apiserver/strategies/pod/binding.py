@@ -46,6 +46,8 @@ def bind(pod: Object, binding: Object, now: float) -> Object:
     scheduled = conditions.set_condition(
         status.get("conditions") or [], "PodScheduled", "True", "", "", now
     )
+    # The condition is a new one, although `set_condition` keeps the fields that it does not know.
+    next(one for one in scheduled if one["type"] == "PodScheduled").pop("observedGeneration", None)
     status = {field: value for field, value in status.items() if field != "nominatedNodeName"}
     return {
         **pod,

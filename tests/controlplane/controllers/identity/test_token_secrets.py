@@ -42,3 +42,19 @@ async def test_a_secret_gets_the_token_of_its_account_and_goes_with_it(cluster: 
 async def test_a_secret_of_no_account_goes(cluster: World) -> None:
     await cluster.make(kinds.SECRET, secret("nobody"))
     await cluster.until("the secret to go", lambda: cluster.gone(kinds.SECRET, "robot-token"))
+
+
+async def test_an_account_stops_listing_its_deleted_secret(cluster: World) -> None:
+    body = {"metadata": {"name": "robot"}, "secrets": [{"name": "robot-token"}]}
+    await cluster.make(kinds.SERVICE_ACCOUNT, body)
+    await cluster.make(kinds.SECRET, secret("robot"))
+
+    async def filled() -> bool:
+        return "data" in await cluster.get(kinds.SECRET, "robot-token")
+
+    async def unlisted() -> bool:
+        return not (await cluster.get(kinds.SERVICE_ACCOUNT, "robot")).get("secrets")
+
+    await cluster.until("the token", filled)
+    await cluster.client.delete(kinds.SECRET, "robot-token", "default")
+    await cluster.until("the reference to go", unlisted)

@@ -50,6 +50,7 @@ def test_other_taints_stay_and_ours_keep_their_time() -> None:
 def test_a_node_that_is_cordoned_or_full_takes_no_pods() -> None:
     full = node(unschedulable=True)
     full["status"]["conditions"].append({"type": "MemoryPressure", "status": "True"})
+    assert all("timeAdded" in each for each in taints.wanted(full, evict=True, now=NOW))
     found = marks(taints.wanted(full, evict=True, now=NOW))
     assert found == {("unschedulable", "NoSchedule"), ("memory-pressure", "NoSchedule")}
 
@@ -86,7 +87,8 @@ def tolerating(seconds: int | None = None, **fields: Any) -> Object:
         (tolerating(0), 0.0),
         (tolerating(5, effect="NoSchedule"), 0.0),
         (tolerating(5, key="other"), 0.0),
-        (pod(phase="Succeeded"), None),
+        (pod(phase="Succeeded"), 0.0),
+        (pod(tolerations=[{"operator": "Exists"}, *tolerating(0)["spec"]["tolerations"]]), None),
     ],
 )
 def test_a_pod_stays_as_long_as_it_tolerates(victim: Object, seconds: float | None) -> None:
@@ -139,7 +141,19 @@ def test_a_stateful_pod_behind_a_partition_keeps_its_name_until_it_is_fenced(fen
 def test_unless_lost_pods_are_removed_every_pod_stays_terminating() -> None:
     lost = node(ready="Unknown", taints=[UNREACHABLE])
     assert not plan_eviction(pod(), lost, NOW, NOW, remove_lost=False).force
-    assert plan_eviction(pod(deleting=True), lost, NOW, NOW, remove_lost=False) is None
+    assert not plan_eviction(pod(deleting=True), lost, NOW, NOW, remove_lost=False).force
+
+
+def test_the_pods_of_a_node_without_a_kubelet_stay_terminating() -> None:
+    lost = node(ready="Unknown", taints=[UNREACHABLE])
+    del lost["status"]["nodeInfo"]
+    assert not plan_eviction(pod(), lost, NOW, NOW).force
+
+
+def test_a_node_gets_a_ttl_and_the_former_names_of_labels() -> None:
+    found = node_lifecycle.plan_metadata({"metadata": {"labels": {"kubernetes.io/os": "a"}}}, 101)
+    assert found["annotations"] == {node_lifecycle.TTL: "15"}
+    assert found["labels"]["beta.kubernetes.io/os"] == "a"
 
 
 def test_a_ready_node_is_not_out_of_service_whatever_its_taints_say() -> None:

@@ -1,11 +1,8 @@
-"""Endpoints from EndpointSlices, and EndpointSlices from the Endpoints that people write."""
-
-from random import Random
+"""Endpoints from pods, and EndpointSlices from the Endpoints that people write."""
 
 from podling.controlplane.controllers.services import endpoints_mirroring, endpoints_objects
 from podling.controlplane.controllers.services.endpoints_mirroring import plan_mirror
 from podling.controlplane.controllers.services.endpoints_objects import plan_endpoints
-from podling.controlplane.controllers.services.endpointslice import plan_slices
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -15,10 +12,10 @@ from tests.controlplane.controllers.world import World, running
 
 def made(obj: Object, *pods: Object) -> Object:
     """The Endpoints of a Service with these pods."""
-    return plan_endpoints(obj, plan_slices(obj, pods, [], {}, 5000, Random(1)).create, None)
+    return plan_endpoints(obj, pods, None)
 
 
-def test_endpoints_say_what_the_slices_say() -> None:
+def test_endpoints_list_ready_and_unready_pods() -> None:
     found = made(service(), pod("a"), pod("b", ready=False), pod("c", deleting=True))
     (subset,) = found["subsets"]
     assert [one["targetRef"]["name"] for one in subset["addresses"]] == ["a"]
@@ -28,16 +25,23 @@ def test_endpoints_say_what_the_slices_say() -> None:
 
 
 def test_endpoints_that_are_right_stay_and_others_are_put_right() -> None:
-    web, slices = service(), plan_slices(service(), [pod("a")], [], {}, 9, Random(1)).create
-    right = plan_endpoints(web, slices, None)
-    assert plan_endpoints(web, slices, right) == right
-    assert plan_endpoints(web, slices, {**right, "subsets": []}) == right
+    web, pods = service(), [pod("a")]
+    right = plan_endpoints(web, pods, None)
+    assert plan_endpoints(web, pods, right) == right
+    assert plan_endpoints(web, pods, {**right, "subsets": []}) == right
 
 
 def test_endpoints_have_a_thousand_addresses_at_most() -> None:
     found = made(service(), *(pod(f"p{number}") for number in range(1001)))
     assert len(found["subsets"][0]["addresses"]) == endpoints_objects.CAPACITY
     assert meta.annotations(found)["endpoints.kubernetes.io/over-capacity"] == "truncated"
+
+
+def test_each_port_is_in_one_subset() -> None:
+    web = service(ports=[{"port": 1, "targetPort": "named"}, {"port": 2}])
+    both = pod("a", containers=[{"ports": [{"name": "named", "containerPort": 1}]}])
+    subsets = made(web, both, pod("b"))["subsets"]
+    assert [(len(each["ports"]), len(each["addresses"])) for each in subsets] == [(1, 1), (1, 2)]
 
 
 def written(*subsets: Object) -> Object:
@@ -59,6 +63,7 @@ def test_each_family_and_set_of_ports_has_a_slice() -> None:
         ("IPv6", [("fd00::1", {"ready": True})]),
     ]
     assert not events
+    assert slices[0]["metadata"]["generateName"] == "web-"
     assert plan_mirror(found) == (slices, events)
 
 

@@ -22,7 +22,15 @@ def plan(obj: Object, pods: list[Object], slices: list[Object], capacity: int = 
 
 def stored(made: Object) -> Object:
     """As the API server gives a created slice back."""
-    return {**made, "metadata": {**metadata(meta.name(made)), **made["metadata"], "uid": uid()}}
+    return {
+        **made,
+        "metadata": {
+            **metadata(meta.name(made)),
+            **made["metadata"],
+            "uid": uid(),
+            "resourceVersion": "1",
+        },
+    }
 
 
 def addresses(obj: Object) -> list[str]:
@@ -83,6 +91,7 @@ async def test_hints_follow_the_zone_of_a_node_and_the_service(user: User) -> No
     [node] = user.state.of(kinds.NODE, "")
     labels = {"metadata": {"labels": {endpoints.TOPOLOGY_ZONE: "zone-a"}}}
     await user.client.patch(kinds.NODE, meta.name(node), labels)
+    await user.change(kinds.SERVICE, "web", trafficDistribution="PreferClose")
     await user.until("the zone is hinted", lambda: hints() == [FOR_ZONE])
     await user.change(kinds.SERVICE, "web", trafficDistribution=None)
     await user.until("the hint is removed", lambda: hints() == [None])
@@ -135,6 +144,7 @@ def test_the_last_slice_stays_when_it_is_empty_and_others_go() -> None:
     existing = [stored(made) for made in plan(web, pods, [], capacity=2).create]
     emptied = plan(web, [], existing, capacity=2)
     assert [addresses(one) for one in emptied.update] == [[]]
+    assert emptied.update[0]["ports"] == []
     assert len(emptied.delete) == 1
     assert emptied.create == []
 
@@ -177,11 +187,21 @@ def test_a_headless_service_is_marked_and_knows_host_names() -> None:
     assert made["ports"] == []
 
 
-@pytest.mark.parametrize("spec", [{"selector": {}}, {"type": "ExternalName"}])
-def test_without_a_selector_nothing_is_managed(spec: Object) -> None:
-    existing = [stored(made) for made in plan(service(), [pod()], []).create]
-    found = plan(service(**spec), [pod()], existing)
-    assert (found.create, found.update, found.delete) == ([], [], existing)
+def test_a_service_that_is_being_deleted_keeps_its_slices_but_gets_none() -> None:
+    web = service()
+    existing = [stored(made) for made in plan(web, [pod()], []).create]
+    web["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    assert plan(web, [pod(ready=False)], existing).update
+    assert plan(web, [pod()], []) == SlicePlan()
+
+
+@pytest.mark.parametrize(("count", "hinted"), [(1, ""), (3, ""), (4, "aabb"), (5, "")])
+def test_topology_aware_hints_share_endpoints_among_zones(count: int, hinted: str) -> None:
+    pods = [pod(f"p{n}", address=f"10.0.0.{n}") for n in range(count)]
+    found = plan_slices(service(), pods, [], {"node-1": "a"}, 9, Random(1), {"a": 0.5, "b": 0.5})
+    hints = [each["hints"] for each in found.create[0]["endpoints"] if "hints" in each]
+    assert sorted(each["forZones"][0]["name"] for each in hints) == list(hinted)
+    assert bool(found.unhinted) != bool(hinted)
 
 
 def carried_out(found: SlicePlan, slices: list[Object]) -> list[Object]:
