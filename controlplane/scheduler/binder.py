@@ -53,7 +53,7 @@ class Binder:
         await self.devices.wait_synced()
 
     def reserve(
-        self, pod: PodInfo, node: NodeFacts, profile: Profile, is_wanted: Callable[[], bool]
+        self, pod: PodInfo, node: NodeFacts, profile: Profile, obstacle: Callable[[], str]
     ) -> list[PreBind]:
         """Reserve the pod's devices and volumes on the node, and return the steps for
         `pre_bind`.
@@ -65,7 +65,7 @@ class Binder:
             bindings = self.volumes.assume(self.volumes.prefilter(pod), node)
             if bindings is not None:
                 seconds = profile.volume_bind_timeout
-                steps.append(partial(self.volumes.bind, bindings, node, is_wanted, seconds))
+                steps.append(partial(self.volumes.bind, bindings, node, obstacle, seconds))
         return steps
 
     async def pre_bind(self, steps: list[PreBind]) -> None:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from random import Random
 
 NO_NODES: Final = "no nodes available to schedule pods"
+NOT_NAMED: Final = "node(s) didn't satisfy plugin(s) [NodeAffinity]"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +45,8 @@ class Unschedulable:
     """
     rejected_by: frozenset[str] = frozenset()
     """Names of the plugins that rejected a node; empty if there are no nodes."""
+    filtered: bool = field(default=False, compare=False)
+    """Whether nodes were tried, because no plugin rejected the pod as a whole."""
 
 
 def decide(
@@ -51,19 +54,23 @@ def decide(
 ) -> Placement | Unschedulable:
     if not snapshot.nodes:
         return Unschedulable(NO_NODES)
+    named = _named_nodes(pod) if pod.nodes.terms and profile.filters_by(NodeAffinity.name) else None
+    if named == set():
+        return _rejected(snapshot, "pod affinity terms conflict", NodeAffinity.name)
     cycle = Cycle(pod, snapshot, profile)
     if cycle.rejection is not None:
-        [why] = cycle.rejection.reasons
-        message = f"0/{len(snapshot.nodes)} nodes are available: {why}."
-        return Unschedulable(message, frozenset((cycle.rejection.plugin.name,)))
-    likely = snapshot.by_name.get(pod.nominated_node or _required_node(pod, profile))
+        return _rejected(snapshot, cycle.rejection.reasons[0], cycle.rejection.plugin.name)
+    nodes = snapshot.nodes
+    if named:
+        nodes = tuple(snapshot.by_name[name] for name in sorted(named) if name in snapshot.by_name)
+    likely = snapshot.by_name.get(pod.nominated_node)
     if likely is not None and cycle.filter_promised(likely) is None:
         return Placement(likely.facts.name, 1)
     enough = profile.feasible_nodes_to_find(len(snapshot.nodes))
     rejections: list[Rejection] = []
     feasible: list[NodeInfo] = []
     check = cycle.filter_promised if snapshot.nominated else cycle.filter
-    for node in _from_anywhere(snapshot.nodes, enough, rng):
+    for node in _from_anywhere(nodes, enough, rng):
         rejection = check(node)
         if rejection is not None:
             rejections.append(rejection)
@@ -73,22 +80,31 @@ def decide(
             break
     if not feasible:
         reasons = Counter(reason for each in rejections for reason in each.reasons)
-        rejected_by = (each.plugin.name for each in rejections)
-        return Unschedulable(_message(len(snapshot.nodes), reasons), frozenset(rejected_by))
-    best = _best(cycle, feasible)
+        rejected_by = frozenset(each.plugin.name for each in rejections)
+        if named:
+            reasons += Counter({NOT_NAMED: len(snapshot.nodes) - len(nodes)})
+            rejected_by |= {NodeAffinity.name}
+        return Unschedulable(_message(len(snapshot.nodes), reasons), rejected_by, filtered=True)
+    best = _best(cycle, feasible) if len(feasible) > 1 else list(feasible)
     chosen = best.pop(rng.randrange(len(best)))
     return Placement(chosen.facts.name, len(feasible), best)
 
 
-def _required_node(pod: PodInfo, profile: Profile) -> str:
-    """Return the single node that the pod's affinity requires, as for a DaemonSet pod, or else
-    "".
-    """
-    if pod.nodes.terms and len(pod.nodes.terms) == 1 and profile.filters_by(NodeAffinity.name):
-        for requirement in pod.nodes.terms[0].fields.requirements:
-            if requirement.operator == label_selectors.IN and len(requirement.values) == 1:
-                return next(iter(requirement.values))
-    return ""
+def _rejected(snapshot: Snapshot, why: str, plugin: str) -> Unschedulable:
+    message = f"0/{len(snapshot.nodes)} nodes are available: {why}."
+    return Unschedulable(message, frozenset((plugin,)))
+
+
+def _named_nodes(pod: PodInfo) -> set[str] | None:
+    """Return the nodes to which the pod's affinity limits it by name, as a DaemonSet's does."""
+    names: set[str] = set()
+    for term in pod.nodes.terms or ():
+        fields = term.fields.requirements
+        listed = [set(each.values) for each in fields if each.operator == label_selectors.IN]
+        if not listed:
+            return None
+        names |= set.intersection(*listed)
+    return names
 
 
 def _from_anywhere(nodes: Sequence[NodeInfo], enough: int, rng: "Random") -> Iterator[NodeInfo]:

@@ -80,7 +80,7 @@ class NodeInfo:
         self.assumed_cpu += pod.assumed_cpu
         self.assumed_memory += pod.assumed_memory
         self.host_ports += pod.host_ports
-        if pod.group is not None:
+        if pod.group is not None and not pod.deleting:
             self.groups[pod.group] += 1
 
     def without(self, keys: Iterable[str]) -> "NodeInfo":
@@ -100,7 +100,7 @@ class NodeInfo:
         self.assumed_memory -= pod.assumed_memory
         for port in pod.host_ports:
             self.host_ports.remove(port)
-        if pod.group is not None:
+        if pod.group is not None and not pod.deleting:
             self.groups[pod.group] -= 1
             if not self.groups[pod.group]:
                 del self.groups[pod.group]

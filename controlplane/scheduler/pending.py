@@ -22,6 +22,8 @@ from enum import Enum, auto
 from typing import Final
 
 FOREVER: Final = float("inf")
+RETRIES_PER_SECOND: Final = 100
+"""The rate at which unschedulable pods are tried again although their backoff has not ended."""
 
 
 class Place(Enum):
@@ -125,6 +127,9 @@ class PendingPods:
             return
         pod.place = Place.UNSCHEDULABLE
         pod.since = now
+        # Upstream ends this backoff as soon as it has nothing else to do.
+        turn = max(self._config.backoff_first, len(self._pods) / RETRIES_PER_SECOND)
+        pod.not_before = min(pod.not_before, now + turn)
         self._unschedulable[key] = pod
         if pod.wakes != self._wakes:
             self._wake(key, pod, now)

@@ -23,7 +23,6 @@ from podling.kube.objects import (
 from podling.kube.objects.label_selectors import LabelSelector, SelectorError
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import (
-    TOPOLOGY_LABELS,
     NodeSelection,
     NodeTerm,
     Toleration,
@@ -42,6 +41,16 @@ PREEMPTION_BY_SCHEDULER: Final = "PreemptionByScheduler"
 ASSUMED_CPU: Final = quantity.parse("100m").nanos
 ASSUMED_MEMORY: Final = quantity.parse("200Mi").nanos
 """The usage assumed, when scoring nodes, for a container without a request; upstream's values."""
+_SPREAD: Final = frozenset(
+    {("v1", "ReplicationController"), ("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet")}
+)
+_DISKS: Final = {
+    "awsElasticBlockStore": "volumeID",
+    "gcePersistentDisk": "pdName",
+    "iscsi": "iqn",
+    "rbd": "image",
+}
+"""The types of inline volumes that are disks, each with the field that names one."""
 
 
 class HostPort(NamedTuple):
@@ -58,6 +67,14 @@ class HostPort(NamedTuple):
             and self.protocol == other.protocol
             and (self.address == other.address or "0.0.0.0" in (self.address, other.address))
         )
+
+
+class Disk(NamedTuple):
+    """A disk that a pod names in an inline volume."""
+
+    identity: tuple[object, ...]
+    shared: bool
+    """Whether the pod can share it with others that only read."""
 
 
 class SpreadConstraint(NamedTuple):
@@ -159,6 +176,7 @@ class PodInfo:
     claims: tuple[PodClaim, ...]
     """The pod's PersistentVolumeClaims."""
     resource_claims: tuple[PodClaim, ...]
+    disks: tuple[Disk, ...]
     images: tuple[str, ...]
     """The pod's image names, with their tags."""
     unreadable: str
@@ -166,9 +184,7 @@ class PodInfo:
     empty.
     """
     group: object
-    """A key shared by the pods of one owner, or by ownerless pods with equal labels, which are
-    spread over nodes. None for a pod that stands alone.
-    """
+    """The UID of the workload whose replicas are spread by default; None for any other pod."""
     finished: bool
     """Whether the pod has ended, or is about to vanish, and no longer needs its node."""
     waits: bool
@@ -185,6 +201,8 @@ class PodInfo:
     """The pod's start time as an API timestamp; empty if it has not started."""
     nominated_node: str = field(default="", compare=False)
     """The node on which preemption is making room for the pod."""
+    service_labels: Mapping[str, str] | None = field(default=None, compare=False)
+    """The labels by which Services select a pod without a group, as of its scheduling attempt."""
 
     def placed(self, node_name: str, labels: Mapping[str, str]) -> "PodInfo":
         """Return the pod as it will be when it is bound. `dataclasses.replace` is much slower."""
@@ -252,6 +270,7 @@ def pod_info(pod: Object, namespace_labels: Mapping[str, str] | None = None) -> 
             PodClaim(name, not entry.get("resourceClaimName"))
             for entry, name in resource_claims.claims_of(pod)
         ),
+        disks=tuple(_disks(spec)),
         images=tuple(_images(spec)),
         unreadable=_unreadable(spec),
         group=_group(pod),
@@ -276,6 +295,15 @@ def _claims(pod: Object) -> Iterator[PodClaim]:
     ephemeral = {item["name"] for item in pod["spec"].get("volumes") or () if "ephemeral" in item}
     for volume, claim in volumes.claims_of(pod):
         yield PodClaim(claim, volume in ephemeral)
+
+
+def _disks(spec: Mapping[str, Any]) -> Iterator[Disk]:
+    for volume in spec.get("volumes") or ():
+        for kind in volume.keys() & _DISKS.keys():
+            source = volume[kind]
+            shared = bool(source.get("readOnly")) and kind != "awsElasticBlockStore"
+            for monitor in source.get("monitors") or [""]:
+                yield Disk((kind, monitor, source.get("pool"), source.get(_DISKS[kind])), shared)
 
 
 def _images(spec: Mapping[str, Any]) -> Iterator[str]:
@@ -366,8 +394,5 @@ def _selectors_of_pods(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any] | 
 
 
 def _group(pod: Object) -> object:
-    owner = meta.controller_of(pod)
-    if owner is not None:
-        return owner.get("uid")
-    labels = sorted(each for each in meta.labels(pod).items() if each[0] not in TOPOLOGY_LABELS)
-    return f"{meta.namespace(pod)}/{labels}" if labels else None
+    owner = meta.controller_of(pod) or {}
+    return owner.get("uid") if (owner.get("apiVersion"), owner.get("kind")) in _SPREAD else None

@@ -44,7 +44,9 @@ class Budget:
         """Whether deleting the pod would use up one of the budget's allowed disruptions."""
         if self.namespace != pod.namespace or pod.deleting or pod.key in self.disrupted:
             return False
-        return self.selector.matches(pod.labels)
+        # Unlike eviction, preemption ignores an empty selector and a pod without labels.
+        is_ignored = self.selector.matches_everything or not pod.labels
+        return not is_ignored and self.selector.matches(pod.labels)
 
     def after(self, victims: Iterable[PodInfo]) -> "Budget":
         """Return the budget as it will be once these victims are deleted."""

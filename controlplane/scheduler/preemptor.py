@@ -16,7 +16,7 @@ from podling.kube.client.client import STRATEGIC_MERGE_PATCH, Client
 from podling.kube.client.transport import TransportError
 from podling.kube.control.event_recorder import NORMAL, EventRecorder
 from podling.kube.control.informer import Informer
-from podling.kube.objects import disruption, label_selectors, meta, timestamps
+from podling.kube.objects import disruption, label_selectors, meta
 from podling.kube.objects.errors import ApiError, NotFound
 from podling.kube.objects.meta import Object
 
@@ -111,7 +111,8 @@ class Preemptor:
             for other in displaced:
                 await self.withdraw(other)
             for victim in found.victims:
-                await self._evict(victim, pod, found.node_name)
+                if not victim.deleting:
+                    await self._evict(victim, pod, found.node_name)
         except (ApiError, TransportError) as error:
             log.info("preemption for %s failed: %s", pod.key, error)
             for victim in found.victims:
@@ -127,13 +128,9 @@ class Preemptor:
             await self._patch(pod, {"nominatedNodeName": None})
 
     async def _evict(self, victim: PodInfo, pod: PodInfo, node_name: str) -> None:
-        condition = {
-            "type": disruption.TARGET,
-            "status": "True",
-            "reason": PREEMPTION_BY_SCHEDULER,
-            "message": f"{pod.scheduler_name}: preempting to accommodate a higher priority pod",
-            "lastTransitionTime": timestamps.format_time(self._clock()),
-        }
+        text = f"{pod.scheduler_name}: preempting to accommodate a higher priority pod"
+        found = self._pods.view(victim.key) or {}
+        condition = disruption.target(found, PREEMPTION_BY_SCHEDULER, text, self._clock())
         namespace, name = meta.split_key(victim.key)
         try:
             await self._patch(victim, {"conditions": [condition]})

@@ -18,7 +18,7 @@ from podling.controlplane.scheduler.plugins.node_resources_balanced_allocation i
 from podling.controlplane.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from podling.controlplane.scheduler.plugins.node_unschedulable import NodeUnschedulable
 from podling.controlplane.scheduler.plugins.node_volume_limits import NodeVolumeLimits
-from podling.controlplane.scheduler.plugins.plugin import Change, GetObject, NodeChange, Plugin
+from podling.controlplane.scheduler.plugins.plugin import Change, GetObject, Plugin
 from podling.controlplane.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from podling.controlplane.scheduler.plugins.scheduling_gates import SchedulingGates
 from podling.controlplane.scheduler.plugins.taint_toleration import TaintToleration
@@ -96,29 +96,11 @@ class Profile:
         return all(each.plugin.pre_enqueue(pod) for each in self.plugins)
 
     def may_help(self, pod: PodInfo, rejected_by: Collection[str], change: Change) -> bool:
-        """Whether a pod that these plugins rejected may find a node after this change.
-
-        A change of one node helps only if none of them rejects that node now, or preemption could
-        fix that. Any other change helps if one of the plugins says so.
-        """
-        plugins = [each.plugin for each in self.plugins if each.plugin.name in rejected_by]
-        if not isinstance(change, NodeChange):
-            return any(plugin.woken_by(pod, change) for plugin in plugins)
-        if change.node.facts.name == pod.nominated_node and not self._is_worth_waiting(pod, change):
-            return True
-        lower = (other.priority < pod.priority for other in change.node.pods.values())
-        if self.preempts and pod.preempts and not pod.nominated_node and any(lower):
-            plugins = [plugin for plugin in plugins if not plugin.helped_by_preemption]
-        return all(plugin.woken_by(pod, change) for plugin in plugins)
-
-    def _is_worth_waiting(self, pod: PodInfo, change: NodeChange) -> bool:
-        """Whether the pod's nominated node still has victims, and could take the pod once they are
-        gone.
-        """
-        return change.node.has_victims_of(pod) and all(
+        """Whether one of the plugins that rejected a pod wants it tried again after this change."""
+        return not rejected_by or any(
             each.plugin.woken_by(pod, change)
             for each in self.plugins
-            if each.filters and not each.plugin.helped_by_preemption
+            if each.plugin.name in rejected_by
         )
 
 

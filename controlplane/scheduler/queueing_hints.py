@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from podling.controlplane.scheduler.plugins.plugin import Change, PodChange, TopologyChange
+from podling.controlplane.scheduler.plugins.plugin import Change, PodChange
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.profiles import Profile
 
@@ -19,9 +19,7 @@ class QueueingHints:
     def __init__(self) -> None:
         self._pods: dict[str, _Rejected] = {}
         self._by_other_pods: dict[str, _Rejected] = {}
-        """The pods rejected because of pods on other nodes; kept apart since pod changes are
-        frequent.
-        """
+        """The pods that another's arrival may help; kept apart because arrivals are frequent."""
 
     def record(self, pod: PodInfo, profile: Profile, rejected_by: frozenset[str]) -> None:
         """Record the plugins that rejected nodes for the pod, or the pod as a whole."""
@@ -33,13 +31,22 @@ class QueueingHints:
             self._by_other_pods[pod.key] = rejected
 
     def forget(self, key: str) -> None:
-        """Forget a pod that is no longer waiting."""
+        """Forget a pod that is woken or no longer waiting."""
         self._pods.pop(key, None)
         self._by_other_pods.pop(key, None)
 
+    def update(self, pod: PodInfo) -> bool:
+        """Note a waiting pod's new state, and return whether it should be tried."""
+        if pod.key not in self._pods:
+            return True
+        before, profile, rejected_by = self._pods[pod.key]
+        self.record(pod, profile, rejected_by)
+        return profile.may_help(pod, rejected_by, PodChange(before, pod))
+
     def woken_by(self, change: Change) -> list[str]:
         """Return the keys of the pods that may find a node after this change."""
-        pods = self._by_other_pods if isinstance(change, PodChange | TopologyChange) else self._pods
+        is_arrival = isinstance(change, PodChange) and change.before is None
+        pods = self._by_other_pods if is_arrival else self._pods
         return [
             key
             for key, (pod, profile, rejected_by) in pods.items()

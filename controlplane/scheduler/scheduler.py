@@ -11,7 +11,7 @@ limit. Everything is driven by informer notifications; nothing polls.
 import asyncio
 import itertools
 import logging
-from collections.abc import Callable, Coroutine, Iterable, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import replace
 from functools import partial
 from random import Random
@@ -30,12 +30,12 @@ from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
 from podling.controlplane.scheduler.decide import Placement
 from podling.controlplane.scheduler.node_info import node_facts
 from podling.controlplane.scheduler.pending import FOREVER, PendingPods
+from podling.controlplane.scheduler.plugins.dynamic_resources import DynamicResources, has_claims
 from podling.controlplane.scheduler.plugins.plugin import (
     Change,
     NodeChange,
     PodChange,
     PodRejected,
-    TopologyChange,
 )
 from podling.controlplane.scheduler.pod_conditions import PodConditions
 from podling.controlplane.scheduler.pod_info import DEFAULT_SCHEDULER, PodInfo, pod_info
@@ -43,6 +43,7 @@ from podling.controlplane.scheduler.preemption import WAITING, Preemption
 from podling.controlplane.scheduler.preemptor import Preemptor
 from podling.controlplane.scheduler.profiles import Profile
 from podling.controlplane.scheduler.queueing_hints import QueueingHints
+from podling.controlplane.scheduler.service_labels import ServiceLabels
 from podling.controlplane.scheduler.snapshot import Cluster
 from podling.controlplane.scheduler.volume_binder import VolumesNotBoundError
 from podling.kube import kinds
@@ -63,6 +64,11 @@ DECISIONS_IN_A_ROW: Final = 16
 """Decisions made before yielding to the event loop. Their bindings reach the store together."""
 PRE_BIND_PATIENCE = 2.0
 """Seconds after which a binding that waits for volumes or devices no longer counts as work."""
+_BIND: Final = 'running Bind plugin "DefaultBinder"'
+_FAILED_STEPS: Final = {
+    VolumesNotBoundError: 'running PreBind plugin "VolumeBinding": binding volumes',
+    PodRejected: 'running PreBind plugin "DynamicResources"',
+}
 
 
 class Scheduler:
@@ -92,6 +98,7 @@ class Scheduler:
         budgets = informers.informer(kinds.POD_DISRUPTION_BUDGET)
         self._preemptor = Preemptor(client, self._pods, budgets, events, wall_clock)
         self._binder = Binder(client, informers, self._notify)
+        self._services = ServiceLabels(informers.informer(kinds.SERVICE))
         self._cluster = Cluster()
         self._batch = Batch(self._cluster, rng)
         self._profiles = {
@@ -146,17 +153,14 @@ class Scheduler:
                     self._pods.notify(self._pod_changed, key)
 
     def _node_changed(self, name: str) -> None:
-        node = self._nodes.view(name)
+        node, known = self._nodes.view(name), self._cluster.node(name)
+        before = None if known is None else known.facts
         if node is None:
             self._cluster.remove_node(name)
-            self._wake()  # the pods there count no longer
-            return
-        facts, known = node_facts(node), self._cluster.node(name)
-        before = None if known is None else (known.facts.labels, known.facts.taints)
-        if self._cluster.set_node(facts):
-            self._notify_node_change(name)
-            if before != (facts.labels, facts.taints):
-                self._notify(TopologyChange())
+            self._binder.volumes.look_again()
+            self._notify(NodeChange(before, None))
+        elif self._cluster.set_node(facts := node_facts(node)):
+            self._notify(NodeChange(before, facts))
 
     def _pod_changed(self, key: str) -> None:
         pod = self._pods.view(key)
@@ -179,10 +183,11 @@ class Scheduler:
 
     def _pod_bound(self, info: PodInfo) -> None:
         known = self._cluster.set_pod(info)
+        if known is not None and (known.uid, known.node_name) != (info.uid, info.node_name):
+            self._notify(PodChange(known, None))
+            known = None
         if known != info:
-            self._notify(PodChange(info))
-            if known is not None:
-                self._notify_room(known)
+            self._notify(PodChange(known, info))
 
     def _may_enqueue(self, info: PodInfo) -> bool:
         profile = self._profiles.get(info.scheduler_name)
@@ -213,6 +218,8 @@ class Scheduler:
         if info.nominated_node and not self._cluster.nominated_node(info.key):
             # The previous leader's scheduler nominated this node.
             self._cluster.nominate(info, info.nominated_node)
+        if not self._hints.update(info):
+            return
         if recording.listeners:
             self._causes.note(info.key)
         self._pending.add(info.key, info.priority, self._now())
@@ -223,7 +230,7 @@ class Scheduler:
         removed = self._cluster.remove_pod(key)
         if removed is not None:
             self._binder.volumes.look_again()
-            self._notify_room(removed)
+            self._notify(PodChange(removed, None))
 
     def _stop_waiting(self, key: str) -> None:
         if self._waiting.pop(key, None) is not None:
@@ -235,18 +242,8 @@ class Scheduler:
 
     def _withdraw(self, key: str) -> None:
         """Cancel the pod's nomination, which frees the reserved room for other pods."""
-        if node_name := self._cluster.nominated_node(key):
-            self._cluster.withdraw(key)
-            self._notify_node_change(node_name)
-
-    def _notify_room(self, removed: PodInfo) -> None:
-        self._notify_node_change(removed.node_name)
-        self._notify(PodChange(removed))
-
-    def _notify_node_change(self, name: str) -> None:
-        node = self._cluster.node(name)
-        if node is not None:
-            self._notify(NodeChange(node))
+        if (pod := self._cluster.withdraw(key)) is not None:
+            self._notify(PodChange(pod, None))
 
     def _notify(self, change: Change) -> None:
         """Wake the unschedulable pods that this change may help."""
@@ -256,7 +253,9 @@ class Scheduler:
                 self._causes.note(key)
             self._wake(keys)
 
-    def _wake(self, keys: Iterable[str] | None = None) -> None:
+    def _wake(self, keys: list[str]) -> None:
+        for key in keys:
+            self._hints.forget(key)
         self._pending.wake(self._now(), keys)
         self._news.set()
 
@@ -308,7 +307,13 @@ class Scheduler:
         """
         if (nominated := self._cluster.nominated_node(pod.key)) != pod.nominated_node:
             pod = replace(pod, nominated_node=nominated)
+        if pod.group is None and (labels := self._services.of(pod)):
+            pod = replace(pod, service_labels=labels)
         profile = self._profiles[pod.scheduler_name]
+        uses_devices = pod.resource_claims and profile.filters_by(DynamicResources.name)
+        if uses_devices and not has_claims(pod, self._binder.devices.get):
+            self._park(pod, profile, frozenset({DynamicResources.name}))
+            return
         verdict = self._batch.decide(pod, profile)
         if isinstance(verdict, Placement):
             self._place(pod, verdict.node_name, profile)
@@ -317,32 +322,45 @@ class Scheduler:
         self._hints.forget(pod.key)
         message = verdict.message
         if profile.preempts and verdict.rejected_by:
-            message += self._preempt(pod, profile)
+            failure = self._preempt(pod, profile)
+            if failure and uses_devices and verdict.filtered:
+                message += " still not schedulable,"
+            message += failure
         if pod.resource_claims:
             self._spawn(self._binder.devices.deallocate(pod), name=f"deallocate {pod.key}")
-        self._pending.unfit(pod.key, self._now())
-        pod = replace(pod, nominated_node=self._cluster.nominated_node(pod.key))
-        self._hints.record(pod, profile, verdict.rejected_by)
         self._refuse(pod, pod_conditions.UNSCHEDULABLE, message)
+        self._park(pod, profile, verdict.rejected_by)
+
+    def _park(self, pod: PodInfo, profile: Profile, rejected_by: frozenset[str]) -> None:
+        """Let the pod wait until one of these plugins wakes it, and give back its slot."""
+        self._pending.unfit(pod.key, self._now())
+        self._hints.record(pod, profile, rejected_by)
         self._slots.release()
 
     def _place(self, pod: PodInfo, node_name: str, profile: Profile) -> None:
         """Assume the pod on its node and start binding it. The binding task takes over the slot."""
         node = self._cluster.snapshot().by_name[node_name].facts
-        steps = self._binder.reserve(pod, node, profile, partial(self._cluster.is_assumed, pod))
+        steps = self._binder.reserve(pod, node, profile, partial(self._obstacle, pod, node_name))
         self._hints.forget(pod.key)
-        self._notify(PodChange(self._cluster.assume(pod, node_name)))
+        self._notify(PodChange(None, self._cluster.assume(pod, node_name)))
         patience = PRE_BIND_PATIENCE if steps else PATIENCE
         self._spawn(self._bind(pod, node_name, steps), f"bind {pod.key}", patience)
+
+    def _obstacle(self, pod: PodInfo, node_name: str) -> str:
+        """Return why it is useless to wait for a pod's volumes any longer, if it is."""
+        if not self._cluster.is_assumed(pod):
+            return f'pod does not exist any more: pod "{meta.split_key(pod.key)[1]}" not found'
+        if self._cluster.node(node_name) is None:
+            return f'failed to get node "{node_name}": node "{node_name}" not found'
+        return ""
 
     def _preempt(self, pod: PodInfo, profile: Profile) -> str:
         """Start a preemption for the pod if possible; otherwise return the reason to report."""
         found = self._preemptor.find(pod, self._cluster, profile)
         if isinstance(found, Preemption):
-            self._withdraw(pod.key)
+            if found.node_name != pod.nominated_node:
+                self._withdraw(pod.key)
             displaced = self._cluster.nominate(pod, found.node_name)
-            if displaced:
-                self._wake([other.key for other in displaced])
             self._spawn(self._make_room(pod, found, displaced), name=f"preempt {pod.key}")
             return ""
         if found != WAITING and pod.nominated_node:
@@ -353,6 +371,8 @@ class Scheduler:
     async def _make_room(self, pod: PodInfo, found: Preemption, displaced: list[PodInfo]) -> None:
         if not await self._preemptor.carry_out(pod, found, displaced):
             self._wake([pod.key])
+        # Not sooner, because clearing their nominations would undo their next ones.
+        self._wake([other.key for other in displaced])
 
     async def _bind(self, pod: PodInfo, node_name: str, steps: list[PreBind]) -> None:
         if steps:
@@ -379,13 +399,16 @@ class Scheduler:
         """
         log.info("binding %s to %s failed: %s", pod.key, node_name, error)
         removed = self._cluster.forget(pod.key) if self._cluster.is_assumed(pod) else None
+        message = f"{_FAILED_STEPS.get(type(error), _BIND)}: {error}"
         if removed is None:
+            if isinstance(error, VolumesNotBoundError):
+                recorder = self._recorders[pod.scheduler_name]
+                recorder.event(pod.reference, WARNING, FAILED_SCHEDULING, message)
             return
         self._pending.failed(pod.key, self._now())
         self._news.set()  # its back-off may end before anything else is due
-        self._notify_room(removed)
+        self._notify(PodChange(removed, None))
         if not isinstance(error, NotFound | Conflict):
-            message = f"binding to {node_name} failed: {error}"
             self._refuse(pod, pod_conditions.SCHEDULER_ERROR, message)
 
     def _refuse(self, pod: PodInfo, reason: str, message: str) -> None:

@@ -213,15 +213,16 @@ class Cluster:
         """Return the node that the pod is nominated for; empty if there is none."""
         return self._nominated_node.get(key, "")
 
-    def withdraw(self, key: str) -> None:
-        """Cancel the pod's nomination."""
+    def withdraw(self, key: str) -> PodInfo | None:
+        """Cancel the pod's nomination, and return the pod if it had one."""
         node_name = self._nominated_node.pop(key, None)
-        if node_name is not None:
-            others = self._nominated[node_name]
-            del others[key]
-            self.generation += 1
-            if not others:
-                del self._nominated[node_name]
+        if node_name is None:
+            return None
+        pod = self._nominated[node_name].pop(key)
+        self.generation += 1
+        if not self._nominated[node_name]:
+            del self._nominated[node_name]
+        return pod
 
     def is_assumed(self, pod: PodInfo) -> bool:
         """Whether this pod, and not an earlier one of the same name, is assumed on a node."""

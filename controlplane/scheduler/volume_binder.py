@@ -6,6 +6,7 @@ only once, and pods that share a claim follow it to its node.
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 
 from podling.controlplane.scheduler.csi_objects import CsiObjects
 from podling.controlplane.scheduler.node_info import NodeFacts
@@ -14,7 +15,7 @@ from podling.controlplane.scheduler.plugins.volume_binding import NO_VOLUMES, Bi
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.control.informer import InformerFactory
+from podling.kube.control.informer import Informer, InformerFactory
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
@@ -48,13 +49,13 @@ class VolumeBinder:
         Returns the functions that unsubscribe.
         """
 
-        def notify(key: str) -> None:
+        def notify(informer: Informer, key: str) -> None:
             self._news.set()
-            changed(key)
+            if informer.resource_version(key) or informer.kind == kinds.CSI_NODE:
+                changed(key if informer is self._claims else "")
 
         return [self.csi.subscribe(lambda: changed(""))] + [
-            informer.subscribe(notify if informer is self._claims else lambda _: notify(""))
-            for informer in self._informers.values()
+            informer.subscribe(partial(notify, informer)) for informer in self._informers.values()
         ]
 
     async def wait_synced(self) -> None:
@@ -106,10 +107,10 @@ class VolumeBinder:
         return bindings
 
     async def bind(
-        self, bindings: Bindings, node: NodeFacts, is_wanted: Callable[[], bool], timeout: float
+        self, bindings: Bindings, node: NodeFacts, obstacle: Callable[[], str], timeout: float
     ) -> None:
         """Write the bindings, and wait up to `timeout` seconds for the controllers to complete
-        them.
+        them, or until `obstacle` returns a reason to give up.
 
         Raises the client's errors, and VolumesNotBoundError.
         """
@@ -123,12 +124,12 @@ class VolumeBinder:
                 planned.append((None, await self._select_node(claim, node.name)))
             async with asyncio.timeout(timeout):
                 while False in [self._is_bound(claim, volume, node) for volume, claim in planned]:
-                    if not is_wanted():
-                        raise VolumesNotBoundError("the pod is gone")
+                    if why := obstacle():
+                        raise VolumesNotBoundError(why)
                     self._news.clear()
                     await self._news.wait()
         except TimeoutError:
-            raise VolumesNotBoundError("binding volumes: context deadline exceeded") from None
+            raise VolumesNotBoundError("context deadline exceeded") from None
         finally:
             for volume, _ in bindings.static:
                 self._promised.pop(meta.name(volume), None)
@@ -136,7 +137,7 @@ class VolumeBinder:
                 self._selected.pop(meta.key(claim), None)
 
     def look_again(self) -> None:
-        """Wake the waiting `bind` calls, because a pod whose volumes they wait for may be gone."""
+        """Wake the waiting `bind` calls, because their pod or node may be gone."""
         self._news.set()
 
     async def _select_node(self, claim: Object, node_name: str) -> Object:
@@ -181,7 +182,7 @@ class VolumeBinder:
         volume = self._volumes.get(name)
         if volume is not None and not volumes.is_reachable(volume, node.name, node.labels):
             text = f'pv "{name}" node affinity doesn\'t match node "{node.name}"'
-            raise VolumesNotBoundError(text)
+            raise VolumesNotBoundError(f"{text}: no matching NodeSelectorTerms")
         return volume is not None
 
     def _has_lost(self, claim: Object, chosen: Object) -> bool:

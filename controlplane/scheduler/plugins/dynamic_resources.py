@@ -18,8 +18,10 @@ from podling.controlplane.scheduler.plugins.plugin import (
     DeviceChange,
     GetObject,
     Plugin,
+    PodChange,
     PodRejected,
     fewest_is_best,
+    has_new_labels,
 )
 from podling.controlplane.scheduler.pod_info import PodClaim, PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -51,6 +53,10 @@ class PodDevices:
 def pod_devices(pod: PodInfo, get: GetObject) -> PodDevices:
     """Look up a pod's ResourceClaims and their requests. Raises PodRejected."""
     claims = [_claim(pod, wanted, get) for wanted in dict.fromkeys(pod.resource_claims)]
+    for claim in claims:
+        others = [each for each in resource_claims.consumers(claim) if each["uid"] != pod.uid]
+        if len(others) >= resource_claims.MAX_CONSUMERS:
+            raise PodRejected("resourceclaim in use")
     try:
         requests = [
             alternatives
@@ -67,6 +73,14 @@ def pod_devices(pod: PodInfo, get: GetObject) -> PodDevices:
     return PodDevices(claims, requests)
 
 
+def has_claims(pod: PodInfo, get: GetObject) -> bool:
+    """Whether all of a pod's ResourceClaims exist. Until then, it waits without a message."""
+    try:
+        return all(_claim(pod, wanted, get) for wanted in pod.resource_claims)
+    except PodRejected:
+        return False
+
+
 def _claim(pod: PodInfo, wanted: PodClaim, get: GetObject) -> Object:
     if not wanted.name:
         raise PodRejected(f'pod "{pod.key}": ResourceClaim not created yet')
@@ -79,9 +93,6 @@ def _claim(pod: PodInfo, wanted: PodClaim, get: GetObject) -> Object:
     if wanted.ephemeral and (meta.controller_of(claim) or {}).get("uid") != pod.uid:
         text = f"ResourceClaim {key} was not created for pod {pod.key} (pod is not owner)"
         raise PodRejected(text)
-    others = [each for each in resource_claims.consumers(claim) if each["uid"] != pod.uid]
-    if len(others) >= resource_claims.MAX_CONSUMERS:
-        raise PodRejected("resourceclaim in use")
     return claim
 
 
@@ -121,8 +132,10 @@ class DynamicResources(Plugin[PodDevices]):
         return fewest_is_best([sum(ranks[request] for request in dict(each)) for each in chosen])
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
+        if isinstance(change, PodChange):
+            return change.after is not None and change.after.key == pod.key
         if not isinstance(change, DeviceChange):
-            return super().woken_by(pod, change)
+            return has_new_labels(change)
         return not change.key or any(
             change.key == meta.join_key(pod.namespace, claim.name) for claim in pod.resource_claims
         )

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from podling.controlplane.scheduler.domain_counts import PodQuery
-from podling.controlplane.scheduler.node_info import NodeInfo
+from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import (
     ACCEPTED,
     MAX_SCORE,
@@ -20,7 +20,6 @@ from podling.controlplane.scheduler.plugins.plugin import (
     Plugin,
     PodChange,
     PodRejected,
-    TopologyChange,
 )
 from podling.controlplane.scheduler.pod_info import PodAffinity, PodInfo, PodTerm
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -134,17 +133,18 @@ class InterPodAffinity(Plugin[Neighbours]):
         return [MAX_SCORE * (total - least) / (most - least) for total in totals]
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        """Wake the pod on any node change, or on a change of a pod that it has (anti-)affinity
-        with.
-        """
-        if isinstance(change, NodeChange | TopologyChange):
-            return True
-        if not isinstance(change, PodChange):
-            return False
-        other = change.pod
-        return any(
-            term.matches(other) for term in (*pod.affinity.near, *pod.affinity.apart)
-        ) or any(term.matches(pod) for term in other.affinity.apart)
+        match change:
+            case NodeChange(None, _):
+                return True
+            case NodeChange(NodeFacts() as before, NodeFacts() as after):
+                keys = (term.topology_key for term in (*pod.affinity.near, *pod.affinity.apart))
+                return any(before.labels.get(key) != after.labels.get(key) for key in keys)
+            case PodChange(PodInfo() as was, PodInfo() as now) if now.key == pod.key:
+                return (was.labels, was.namespace_labels) != (now.labels, now.namespace_labels)
+            case PodChange(old, new):
+                is_nearer = _attracts(new, pod) and not _attracts(old, pod)
+                return is_nearer or (_repels(old, pod) and not _repels(new, pod))
+        return False
 
     def _weights(self, pod: PodInfo, snapshot: Snapshot) -> Iterator[tuple[int, Matches]]:
         for weight, term in pod.affinity.preferred:
@@ -156,6 +156,18 @@ class InterPodAffinity(Plugin[Neighbours]):
             for weight, term in affinity.preferred + required:
                 if weight and term.matches(pod):
                     yield weight, _find(_Having(term.topology_key, affinity), snapshot)
+
+
+def _attracts(other: PodInfo | None, pod: PodInfo) -> bool:
+    terms = pod.affinity.near
+    return other is not None and bool(terms) and all(term.matches(other) for term in terms)
+
+
+def _repels(other: PodInfo | None, pod: PodInfo) -> bool:
+    return other is not None and (
+        any(term.matches(other) for term in pod.affinity.apart)
+        or any(term.matches(pod) for term in other.affinity.apart)
+    )
 
 
 def _find(query: PodQuery, snapshot: Snapshot) -> Matches:

@@ -4,7 +4,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from podling.controlplane.scheduler.node_info import NodeInfo
-from podling.controlplane.scheduler.plugins.plugin import ACCEPTED, MAX_SCORE, Plugin
+from podling.controlplane.scheduler.plugins.plugin import (
+    ACCEPTED,
+    MAX_SCORE,
+    Change,
+    NodeChange,
+    Plugin,
+)
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects.node_selection import NodeTerm
@@ -43,6 +49,9 @@ class NodeAffinity(Plugin[PodInfo]):
         totals = [_weights(terms, node) for node in nodes]
         most = max(totals)
         return [MAX_SCORE * total / most for total in totals] if most else None
+
+    def woken_by(self, pod: PodInfo, change: Change) -> bool:
+        return isinstance(change, NodeChange) and super().woken_by(pod, change)
 
 
 def _weights(terms: Sequence[tuple[int, NodeTerm]], node: NodeInfo) -> int:

@@ -4,7 +4,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from podling.controlplane.scheduler.node_info import NodeInfo
-from podling.controlplane.scheduler.plugins.plugin import ACCEPTED, Plugin
+from podling.controlplane.scheduler.plugins.plugin import (
+    ACCEPTED,
+    Change,
+    NodeChange,
+    Plugin,
+    PodChange,
+)
 from podling.controlplane.scheduler.pod_info import HostPort, PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 
@@ -20,3 +26,9 @@ class NodePorts(Plugin[tuple[HostPort, ...]]):
     def filter(self, state: tuple[HostPort, ...], node: NodeInfo) -> Sequence[str]:
         taken = any(port.clashes(used) for port in state for used in node.host_ports)
         return (PORTS,) if taken else ACCEPTED
+
+    def woken_by(self, pod: PodInfo, change: Change) -> bool:
+        match change:
+            case PodChange(PodInfo() as gone, None):
+                return any(own.clashes(used) for own in pod.host_ports for used in gone.host_ports)
+        return isinstance(change, NodeChange) and change.before is None

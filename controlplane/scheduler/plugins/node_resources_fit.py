@@ -9,14 +9,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from podling.controlplane.scheduler.node_info import NodeInfo
+from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import (
     ACCEPTED,
     MAX_SCORE,
+    Change,
+    NodeChange,
     Plugin,
+    PodChange,
     score_by_usage,
 )
-from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.pod_info import PodInfo, Resources
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects import quantity
 
@@ -91,6 +94,17 @@ class NodeResourcesFit(Plugin[PodInfo]):
             for name, amount in pod.requests.items()
         )
 
+    def woken_by(self, pod: PodInfo, change: Change) -> bool:
+        match change:
+            case PodChange(_, None):
+                return True
+            case PodChange(PodInfo() as old, PodInfo() as new):
+                return _has_more(old.requests, new.requests, pod)
+            case NodeChange(before, NodeFacts() as after):
+                grown = before is None or _has_more(after.allocatable, before.allocatable, pod)
+                return grown and self._accepts_alone(pod, after)
+        return False
+
     def _is_ignored(self, name: str) -> bool:
         domain, slash, _ = name.partition("/")
         return name in self._ignored or bool(slash and domain in self._ignored)
@@ -106,6 +120,11 @@ class NodeResourcesFit(Plugin[PodInfo]):
                 total += weight * self._strategy(_requested(name, pod, node), allocatable)
                 weights += weight
         return total / weights if weights else 0.0
+
+
+def _has_more(one: Resources, other: Resources, pod: PodInfo) -> bool:
+    """Whether `one` has more than `other` of something that the pod needs."""
+    return any(one.get(name, 0) > other.get(name, 0) for name in ("pods", *pod.requests))
 
 
 def _requested(name: str, pod: PodInfo, node: NodeInfo) -> int:

@@ -13,7 +13,9 @@ from podling.controlplane.scheduler.plugins.plugin import (
     Change,
     ClaimChange,
     GetObject,
+    NodeChange,
     Plugin,
+    PodChange,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -75,7 +77,12 @@ class NodeVolumeLimits(Plugin[Needs]):
         return ACCEPTED
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        return isinstance(change, ClaimChange) or super().woken_by(pod, change)
+        match change:
+            case PodChange(PodInfo() as gone, None):
+                return bool(gone.claims)
+            case ClaimChange() | NodeChange(None, _):
+                return True
+        return False
 
     def _is_required(self, name: str) -> bool:
         driver = self._get(kinds.CSI_DRIVER, name)

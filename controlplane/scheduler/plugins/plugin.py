@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Final, Generic, TypeVar
 
-from podling.controlplane.scheduler.node_info import NodeInfo
+from podling.controlplane.scheduler.node_info import NodeFacts, NodeInfo
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.kinds import Kind
@@ -16,6 +16,7 @@ State = TypeVar("State")
 
 MAX_SCORE: Final = 100.0
 ACCEPTED: Final[Sequence[str]] = ()
+_NOTHING: Final = Snapshot.of(())
 
 
 class PodRejected(Exception):
@@ -24,23 +25,21 @@ class PodRejected(Exception):
 
 @dataclass(frozen=True, slots=True)
 class NodeChange:
-    """A node was added, has changed, or has fewer pods."""
+    """A node was added (`before` is None), has changed, or was removed (`after` is None)."""
 
-    node: NodeInfo
-
-
-@dataclass(frozen=True, slots=True)
-class TopologyChange:
-    """A node was added or its labels or taints changed, which can affect placement on other
-    nodes.
-    """
+    before: NodeFacts | None
+    after: NodeFacts | None
 
 
 @dataclass(frozen=True, slots=True)
 class PodChange:
-    """A pod was added to a node or removed from it, which can affect placement on other nodes."""
+    """A pod came to a node (`before` is None), has changed, or has left it (`after` is None).
 
-    pod: PodInfo
+    A waiting pod is also told of its own changes.
+    """
+
+    before: PodInfo | None
+    after: PodInfo | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +58,7 @@ class DeviceChange:
     key: str
 
 
-Change = NodeChange | TopologyChange | PodChange | ClaimChange | DeviceChange
+Change = NodeChange | PodChange | ClaimChange | DeviceChange
 
 
 class Plugin(Generic[State]):
@@ -113,14 +112,31 @@ class Plugin(Generic[State]):
         return None
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        """Whether this change may make the plugin accept `pod`, which it has rejected."""
-        if not isinstance(change, NodeChange):
+        """Whether this change may make the plugin accept `pod`, which it has rejected.
+
+        These are upstream's queueing hints, which also decide how fresh a pod's message is. This
+        one is for plugins that read only the node's facts and the pod's tolerations.
+        """
+        match change:
+            case NodeChange(before, after):
+                return self._accepts_alone(pod, after) and not self._accepts_alone(pod, before)
+            case PodChange(PodInfo() as old, PodInfo() as new):
+                return new.key == pod.key and old.tolerations != new.tolerations
+        return False
+
+    def _accepts_alone(self, pod: PodInfo, facts: NodeFacts | None) -> bool:
+        """Whether the node exists, and would be accepted if it had no pods."""
+        if facts is None:
             return False
-        try:
-            state = self.prepare(pod, Snapshot.of((change.node,)))
-        except PodRejected:
-            return False
-        return state is None or not self.filter(state, change.node)
+        state = self.prepare(pod, _NOTHING)
+        return state is None or not self.filter(state, NodeInfo(facts))
+
+
+def has_new_labels(change: Change) -> bool:
+    """Whether the change adds a node, or gives one other labels."""
+    if not isinstance(change, NodeChange) or change.after is None:
+        return False
+    return change.before is None or change.before.labels != change.after.labels
 
 
 def fewest_is_best(counts: Sequence[float]) -> list[float] | None:

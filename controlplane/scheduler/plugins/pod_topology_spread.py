@@ -1,14 +1,14 @@
 """The PodTopologySpread plugin, which spreads pods evenly over nodes, zones or any node label.
 
-A pod without constraints is spread apart from the pods of the same owner, by node and by zone, so
-that losing one node or zone loses few of them.
+A pod without constraints is spread apart from the other replicas of its workload, or else from the
+pods of its Services, by node and by zone, so that losing one node or zone loses few of them.
 
 Source: the Kubernetes document "Pod Topology Spread Constraints".
 """
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from podling.controlplane.scheduler.domain_counts import PodQuery
@@ -20,11 +20,10 @@ from podling.controlplane.scheduler.plugins.plugin import (
     NodeChange,
     Plugin,
     PodChange,
-    TopologyChange,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo, SpreadConstraint
 from podling.controlplane.scheduler.snapshot import Snapshot
-from podling.kube.objects.label_selectors import NOTHING, LabelSelector
+from podling.kube.objects.label_selectors import NOTHING, LabelSelector, from_map
 from podling.kube.objects.node_selection import (
     NO_EXECUTE,
     NO_SCHEDULE,
@@ -72,9 +71,15 @@ class _Counted(PodQuery):
 
     def matches(self, pod: PodInfo) -> bool:
         if self.selector is None:
-            return pod.group == self.group
+            return pod.group == self.group and not pod.deleting
         counts = pod.namespace == self.namespace and not pod.deleting
         return counts and self.selector.matches(pod.labels)
+
+    def selects(self, pod: PodInfo | None) -> bool:
+        """Like `matches`, but a pod that is being deleted counts until it is gone."""
+        return pod is not None and self.matches(
+            replace(pod, deleting=False) if pod.deleting else pod
+        )
 
     def count_on(self, node: NodeInfo) -> int:
         if self.selector is None:
@@ -139,7 +144,12 @@ class PodTopologySpread(Plugin[Spread]):
         return Spread(pod, tuple(domains), tuple(preferred), snapshot)
 
     def _constraints(self, pod: PodInfo) -> Sequence[SpreadConstraint]:
-        return pod.spread or (self._defaults if pod.group is not None else ())
+        if pod.spread or pod.group is not None:
+            return pod.spread or self._defaults
+        if not pod.service_labels:
+            return ()
+        selector = from_map(pod.service_labels)
+        return [each._replace(selector=selector) for each in self._defaults]
 
     def spans_nodes(self, state: Spread) -> bool:
         wider = any(each.topology_key != HOSTNAME for each in state.preferred)
@@ -163,7 +173,7 @@ class PodTopologySpread(Plugin[Spread]):
         if state.pod.spread:
             scored = [node for node in nodes if _has_labels(node, state.preferred)]
         columns = (_costs(state, constraint, scored) for constraint in state.preferred)
-        costs = dict(zip(scored, map(sum, zip(*columns, strict=True)), strict=True))
+        costs = dict(zip(scored, map(round, map(sum, zip(*columns, strict=True))), strict=True))
         least, most = min(costs.values(), default=0), max(costs.values(), default=0)
         if least == most:
             alike = len(scored) in (0, len(nodes))
@@ -173,15 +183,24 @@ class PodTopologySpread(Plugin[Spread]):
         ]
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        """Wake the pod on any node change, or on a change of a pod that its required constraints
-        count.
-        """
-        if isinstance(change, NodeChange | TopologyChange):
-            return True
+        required = [each for each in self._constraints(pod) if each.required]
+        if isinstance(change, NodeChange):
+            return _topology(change.before, required) != _topology(change.after, required)
         if not isinstance(change, PodChange):
             return False
-        required = (each for each in self._constraints(pod) if each.required)
-        return any(_Counted.by(pod, each).matches(change.pod) for each in required)
+        old, new = change.before, change.after
+        if old and new and new.key == pod.key and old.tolerations != new.tolerations:
+            return any(each.honors_taints for each in required)
+        queries = (_Counted.by(pod, each) for each in required)
+        return any(query.selects(old) != query.selects(new) for query in queries)
+
+
+def _topology(node: NodeFacts | None, constraints: Iterable[SpreadConstraint]) -> object:
+    """Return a node's domains and taints, or None if it lacks a domain."""
+    if node is None:
+        return None
+    domains = [node.labels.get(each.topology_key) for each in constraints]
+    return None if None in domains else (domains, node.taints)
 
 
 def _has_labels(node: NodeInfo, constraints: Iterable[SpreadConstraint]) -> bool:
@@ -201,11 +220,12 @@ def _costs(state: Spread, constraint: SpreadConstraint, nodes: Sequence[NodeInfo
     """Return each node's cost, from the matching pods in its domain. More domains give more
     weight.
     """
-    query, base = _Counted.by(state.pod, constraint), constraint.max_skew - 1
+    needed = [each.topology_key for each in state.preferred] if state.pod.spread else ()
+    query, base = _Counted.by(state.pod, constraint, needed), constraint.max_skew - 1
     if constraint.topology_key == HOSTNAME:
         weight = math.log(len(nodes) + 2)
         return [query.count_on(node) * weight + base for node in nodes]
     counts = state.snapshot.count(query)
     domains = [node.facts.labels.get(constraint.topology_key) for node in nodes]
-    weight = math.log(len(set(domains) - {None}) + 2)
+    weight = math.log(len(set(domains)) + 2)
     return [0 if each is None else counts.get(each, 0) * weight + base for each in domains]

@@ -18,6 +18,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     ClaimChange,
     Plugin,
     PodRejected,
+    has_new_labels,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -82,11 +83,12 @@ def prefilter(
     """
     bound: list[Object | None] = []
     unbound = []
-    for wanted in dict.fromkeys(pod.claims):
-        key = meta.join_key(pod.namespace, wanted.name)
-        claim = claim_of(key)
-        if refusal := _refusal(pod, wanted.name, wanted.ephemeral, claim):
+    claims = {each: claim_of(meta.join_key(pod.namespace, each.name)) for each in pod.claims}
+    # Upstream looks for named claims that are missing before it looks at any claim.
+    for wanted in sorted(claims, key=lambda each: each.ephemeral or claims[each] is not None):
+        if refusal := _refusal(pod, wanted.name, wanted.ephemeral, claims[wanted]):
             return PodVolumes(refusal)
+    for claim in claims.values():
         assert claim is not None
         storage_class = classes.get(volumes.class_of(claim))
         if volumes.is_bound(claim):
@@ -232,5 +234,5 @@ class VolumeBinding(Plugin[PodVolumes]):
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
         if not isinstance(change, ClaimChange):
-            return super().woken_by(pod, change)
+            return has_new_labels(change)
         return not change.key or change.key in pod.claim_keys

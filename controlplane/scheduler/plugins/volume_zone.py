@@ -10,6 +10,7 @@ from podling.controlplane.scheduler.plugins.plugin import (
     ClaimChange,
     GetObject,
     Plugin,
+    has_new_labels,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -18,6 +19,12 @@ from podling.kube.objects import meta
 from podling.kube.objects.node_selection import TOPOLOGY_LABELS
 
 NO_ZONE: Final = "node(s) had no available volume zone"
+_SUCCESSORS: Final = {
+    label.replace("topology", prefix): label
+    for label in TOPOLOGY_LABELS
+    for prefix in ("topology", "failure-domain.beta")
+}
+"""The present name of each topology label."""
 
 Zones = list[tuple[str, list[str]]]
 """Topology labels, each with the values that one volume allows."""
@@ -37,7 +44,7 @@ class VolumeZone(Plugin[Zones]):
             volume = self._get(kinds.PERSISTENT_VOLUME, claim["spec"].get("volumeName", ""))
             labels = meta.labels(volume or {})
             zones += [
-                (label, labels[label].split("__")) for label in TOPOLOGY_LABELS if label in labels
+                (label, labels[label].split("__")) for label in _SUCCESSORS if label in labels
             ]
         return zones or None
 
@@ -46,8 +53,11 @@ class VolumeZone(Plugin[Zones]):
         cluster.
         """
         labels = node.facts.labels
-        elsewhere = any(labels.get(label) not in values for label, values in state)
-        return (NO_ZONE,) if elsewhere and labels.keys() & TOPOLOGY_LABELS else ACCEPTED
+        elsewhere = any(
+            labels.get(label, labels.get(_SUCCESSORS[label])) not in values
+            for label, values in state
+        )
+        return (NO_ZONE,) if elsewhere and labels.keys() & _SUCCESSORS else ACCEPTED
 
     def woken_by(self, pod: PodInfo, change: Change) -> bool:
-        return isinstance(change, ClaimChange) or super().woken_by(pod, change)
+        return isinstance(change, ClaimChange) or has_new_labels(change)

@@ -2,12 +2,21 @@ from collections import Counter
 from dataclasses import replace
 from random import Random
 
+import pytest
+
 from podling.controlplane.scheduler.decide import Placement, Unschedulable
 from podling.controlplane.scheduler.decide import decide as decide_by
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Cluster, Snapshot
-from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile, node
+from tests.controlplane.scheduler.objects import (
+    a_node,
+    a_pod,
+    a_profile,
+    expression,
+    node,
+    node_affinity,
+)
 
 DICE = Random(5)
 
@@ -95,3 +104,19 @@ def test_in_a_large_cluster_the_one_node_that_will_do_is_found() -> None:
     small = [a_node(f"n{number}", cpu="1") for number in range(300)]
     nodes = on(*small, a_node("big", cpu="64"))
     assert decide(a_pod(requests={"cpu": "32"}), nodes, DICE) == Placement("big", 1)
+
+
+def test_only_the_node_that_a_pod_names_gives_its_reason() -> None:
+    terms = [{"matchFields": [expression("metadata.name", "In", "n1")]}]
+    pod = a_pod(affinity=node_affinity("required", {"nodeSelectorTerms": terms}))
+    nodes = Snapshot.of([a_node("n1", pods="0"), a_node("n2", unschedulable=True)])
+    message = decide(pod, nodes, a_profile(), Random(1)).message
+    assert message.endswith("1 Too many pods, 1 node(s) didn't satisfy plugin(s) [NodeAffinity].")
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+def test_only_readers_share_a_disk_on_a_node(read_only: bool) -> None:
+    disk = [{"name": "disk", "iscsi": {"iqn": "one", "readOnly": read_only}}]
+    nodes = Snapshot.of([a_node(running=[a_pod("other", volumes=disk)])])
+    verdict = decide(a_pod(volumes=disk), nodes, a_profile(), Random(1))
+    assert isinstance(verdict, Placement) == read_only

@@ -16,7 +16,7 @@ from tests.controlplane.scheduler.objects import node, pod
 from tests.controlplane.scheduler.rig import bound, make, refused, reported, scheduling_with
 
 TEMPLATE = typed("ResourceClaimTemplate", "gpu", {"spec": a_claim()["spec"]}, namespace="default")
-NO_DEVICE = "0/2 nodes are available: 2 cannot allocate all claims."
+NO_DEVICE = "0/2 nodes are available: 2 cannot allocate all claims. still not schedulable,"
 
 
 def user(name: str, **source: str) -> Object:

@@ -47,10 +47,10 @@ def test_an_unfit_pod_waits_for_a_change_and_for_its_back_off(pending: PendingPo
     pending.unfit("a", now=50)
     pending.wake(now=50.5)
     assert pending.place("a") is Place.BACKOFF
-    assert pending.next_due() == 52
-    pending.advance(51.9)
+    assert pending.next_due() == 51
+    pending.advance(50.9)
     assert pending.pop() is None
-    pending.advance(52)
+    pending.advance(51)
     assert pending.pop() == "a"
 
 
@@ -107,3 +107,13 @@ def test_nothing_is_due_for_those_who_do_not_wait_for_time(pending: PendingPods)
     assert pending.next_due() == FOREVER
     add(pending, "a")
     assert pending.next_due() == FOREVER
+
+
+def test_the_back_off_of_an_unfit_pod_grows_only_in_a_long_queue(pending: PendingPods) -> None:
+    add(pending, *map(str, range(500)))
+    for now in (10, 50):
+        pending.advance(now)
+        assert pending.pop() == "0"
+        pending.unfit("0", now)
+        pending.wake(now)
+    assert pending.next_due() == 52

@@ -66,11 +66,9 @@ def test_who_is_being_deleted_waits_for_no_node() -> None:
     assert not pod_info(deleted).waits
 
 
-def test_pods_of_one_owner_or_of_the_same_labels_are_a_group() -> None:
+def test_pods_of_one_owner_are_a_group() -> None:
     assert a_pod("a", owner="x").group == a_pod("b", owner="x", labels={"a": "b"}).group
-    assert a_pod("a", labels={"app": "x"}).group == a_pod("b", labels={"app": "x"}).group
-    assert a_pod("a", labels={"app": "x"}).group != a_pod("b", labels={"app": "y"}).group
-    assert a_pod("a").group is None
+    assert a_pod("a", labels={"app": "x"}).group is None
 
 
 @pytest.mark.parametrize("labels", [{}, {"app": "x"}])

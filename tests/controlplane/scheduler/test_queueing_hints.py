@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins.plugin import (
     Change,
     ClaimChange,
@@ -13,9 +12,8 @@ from podling.controlplane.scheduler.plugins.plugin import (
     PodChange,
 )
 from podling.controlplane.scheduler.queueing_hints import QueueingHints
-from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile, terminating
+from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile
 
-FITS = frozenset({"NodeResourcesFit"})
 CACHE = {"labelSelector": {"matchLabels": {"app": "cache"}}, "topologyKey": "zone"}
 NEAR_CACHE = {
     "affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [CACHE]}}
@@ -26,68 +24,59 @@ CLAIMS: dict[str, Any] = {
 TAINT = {"key": "k", "value": "v", "effect": "NoSchedule"}
 
 
-def full(cpu: str) -> NodeInfo:
-    return a_node(running=[a_pod("a", requests={"cpu": "3"})], cpu=cpu)
+FIT, SPREAD, NEAR = "NodeResourcesFit", "PodTopologySpread", "InterPodAffinity"
+LARGE = {"requests": {"cpu": "6"}}
+APART = {"affinity": {"podAntiAffinity": NEAR_CACHE["affinity"]["podAffinity"]}}
+EVEN = {"topologySpreadConstraints": [CACHE]}
+A_CACHE, OTHER = a_pod("cache", labels={"app": "cache"}), a_pod("other")
+PLAIN, TAINTED = a_node().facts, a_node(taints=[TAINT]).facts
+ZONED = a_node(labels={"zone": "a"}).facts
 
 
 @pytest.mark.parametrize(
     ("pod", "rejected_by", "change", "woken"),
     [
-        ({"requests": {"cpu": "1"}}, FITS, NodeChange(full("4")), True),
-        ({"requests": {"cpu": "2"}}, FITS, NodeChange(full("4")), False),
-        # It could preempt there.
-        ({"requests": {"cpu": "2"}, "priority": 1}, FITS, NodeChange(full("4")), True),
-        ({}, FITS, PodChange(a_pod("cache", labels={"app": "cache"})), False),
-        # The node with room is not the one that was rejected for its room.
-        ({}, FITS | {"TaintToleration"}, NodeChange(a_node(taints=[TAINT])), False),
-        ({}, frozenset({"NodeUnschedulable"}), NodeChange(a_node()), True),
-        ({}, frozenset({"NodeUnschedulable"}), NodeChange(a_node(unschedulable=True)), False),
-        (
-            NEAR_CACHE,
-            frozenset({"InterPodAffinity"}),
-            PodChange(a_pod("cache", labels={"app": "cache"})),
-            True,
-        ),
-        (NEAR_CACHE, frozenset({"InterPodAffinity"}), PodChange(a_pod("other")), False),
-        (
-            CLAIMS,
-            frozenset({"VolumeBinding"}),
-            ClaimChange("default/data"),
-            True,
-        ),
-        ({}, frozenset({"VolumeBinding"}), ClaimChange("default/data"), False),
-        # The claim is for one pod at a time, and that has gone, from a node that stays full.
-        (CLAIMS, FITS | {"VolumeRestrictions"}, PodChange(a_pod("other", **CLAIMS)), True),
-        (CLAIMS, FITS | {"VolumeRestrictions"}, PodChange(a_pod("other")), False),
+        (LARGE, FIT, NodeChange(PLAIN, a_node(cpu="8").facts), True),
+        (LARGE, FIT, NodeChange(None, PLAIN), False),
+        (LARGE, FIT, NodeChange(PLAIN, None), False),
+        (LARGE, FIT, PodChange(OTHER, None), True),
+        (LARGE, FIT, PodChange(None, OTHER), False),
+        (LARGE, FIT, PodChange(a_pod("other", requests={"cpu": "1"}), OTHER), True),
+        (LARGE, f"{FIT} TaintToleration", NodeChange(TAINTED, PLAIN), True),
+        ({}, "TaintToleration", NodeChange(PLAIN, ZONED), False),
+        ({}, "NodeUnschedulable", NodeChange(None, TAINTED), True),
+        ({}, "NodeUnschedulable", NodeChange(None, a_node(unschedulable=True).facts), False),
+        ({"host_port": 1}, "NodePorts", PodChange(a_pod("other", host_port=1), None), True),
+        ({"host_port": 1}, "NodePorts", PodChange(OTHER, None), False),
+        (NEAR_CACHE, NEAR, PodChange(None, A_CACHE), True),
+        (NEAR_CACHE, NEAR, PodChange(None, OTHER), False),
+        (NEAR_CACHE, NEAR, NodeChange(PLAIN, ZONED), True),
+        (NEAR_CACHE, NEAR, NodeChange(TAINTED, PLAIN), False),
+        (APART, NEAR, PodChange(A_CACHE, None), True),
+        (APART, NEAR, PodChange(None, A_CACHE), False),
+        (EVEN, SPREAD, PodChange(replace(A_CACHE, deleting=True), None), True),
+        (EVEN, SPREAD, NodeChange(ZONED, None), True),
+        (EVEN, SPREAD, NodeChange(None, PLAIN), False),
+        (CLAIMS, "VolumeBinding", ClaimChange("default/data"), True),
+        ({}, "VolumeBinding", ClaimChange("default/data"), False),
+        (CLAIMS, "VolumeRestrictions", PodChange(a_pod("other", **CLAIMS), None), True),
+        (CLAIMS, "VolumeRestrictions", PodChange(OTHER, None), False),
         # There was no node at all.
-        ({}, frozenset(), NodeChange(a_node()), True),
+        ({}, "", NodeChange(None, PLAIN), True),
     ],
 )
-def test_only_pods_that_may_profit_are_woken(
-    pod: dict[str, Any], rejected_by: frozenset[str], change: Change, woken: bool
+def test_a_pod_is_woken_by_a_plugin_that_rejected_it(
+    pod: dict[str, Any], rejected_by: str, change: Change, woken: bool
 ) -> None:
     hints = QueueingHints()
-    hints.record(a_pod(**pod), a_profile(), rejected_by)
+    hints.record(a_pod(**pod), a_profile(), frozenset(rejected_by.split()))
     assert hints.woken_by(change) == (["default/p"] if woken else [])
     hints.forget("default/p")
     assert hints.woken_by(change) == []
 
 
-VICTIM = terminating("victim", requests={"cpu": "3"})
-
-
-@pytest.mark.parametrize(
-    ("node", "woken"),
-    [
-        (a_node("n1", [VICTIM]), False),
-        (a_node("n1", [VICTIM], taints=[TAINT]), True),
-        # Its victims are gone, but another pod has taken the room.
-        (full("4"), True),
-        (a_node("n2", [a_pod("a", requests={"cpu": "3"})]), False),
-    ],
-)
-def test_a_preemptor_is_woken_when_waiting_is_of_no_use(node: NodeInfo, woken: bool) -> None:
+def test_its_own_change_wakes_a_pod_only_if_it_may_help() -> None:
     hints = QueueingHints()
-    pod = replace(a_pod(requests={"cpu": "2"}, priority=1), nominated_node="n1")
-    hints.record(pod, a_profile(), FITS)
-    assert bool(hints.woken_by(NodeChange(node))) == woken
+    hints.record(a_pod(), a_profile(), frozenset({"TaintToleration"}))
+    assert not hints.update(a_pod(image="other"))
+    assert hints.update(a_pod(tolerations=[TAINT]))

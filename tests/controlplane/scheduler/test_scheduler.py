@@ -141,6 +141,7 @@ async def test_a_preemptor_whose_node_is_lost_makes_room_on_another(client: Clie
         await reported(client, "Preempted")
         lost = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
         await client.patch(kinds.NODE, "n1", {"spec": {"taints": [lost]}})
+        await make(client, node("n3", cpu="1", unschedulable=True))  # Taints alone wake nobody.
         await bound(client, high="n2")
 
 
@@ -244,7 +245,7 @@ async def test_a_binding_that_failed_is_tried_again(client: Client, server: Serv
         await bound(client, p="n1")
         assert server.bindings == 2
         (message,) = await reported(client, "FailedScheduling")
-        assert message == "binding to n1 failed: connection refused"
+        assert message == 'running Bind plugin "DefaultBinder": connection refused'
 
 
 async def test_a_binding_of_unknown_outcome_is_settled_by_what_is_seen(
