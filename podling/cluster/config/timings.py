@@ -49,6 +49,10 @@ class Timings:
     """
     report_unsettled: bool
     """Whether a pod is reported as Running before `settle_time` is over; upstream it is not."""
+    pod_gc_period: float = 0.0
+    """How long a deleted pod that has a finalizer but no node may stay Pending."""
+    namespace_deletion_delay: float = 0.0
+    """How long a deleted namespace keeps its contents."""
 
 
 PROFILES = {
@@ -87,6 +91,8 @@ PROFILES = {
         restart_backoff=10.0,
         settle_time=1.0,
         report_unsettled=False,
+        pod_gc_period=20.0,
+        namespace_deletion_delay=5.0,
     ),
 }
 PROFILES["machines"] = replace(

@@ -35,6 +35,8 @@ def _controller_config(layout: Layout, cluster: Cluster) -> ControllerConfig:
         routed_service_blocks=cluster.routed_service_blocks,
         load_balancer_pool=cluster.load_balancer_network,
         node_monitor_grace_period=timings.node_monitor_grace_period,
+        pod_gc_period=timings.pod_gc_period,
+        namespace_deletion_delay=timings.namespace_deletion_delay,
         partitions=cluster.machine is not None or not cluster.remove_lost_pods,
         remove_lost_pods=cluster.remove_lost_pods,
         node_autoscaler=autoscaler if cluster.max_nodes else None,
