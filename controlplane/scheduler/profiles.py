@@ -18,7 +18,7 @@ from podling.controlplane.scheduler.plugins.node_resources_balanced_allocation i
 from podling.controlplane.scheduler.plugins.node_resources_fit import NodeResourcesFit
 from podling.controlplane.scheduler.plugins.node_unschedulable import NodeUnschedulable
 from podling.controlplane.scheduler.plugins.node_volume_limits import NodeVolumeLimits
-from podling.controlplane.scheduler.plugins.plugin import Change, GetObject, Plugin
+from podling.controlplane.scheduler.plugins.plugin import Change, GetObject, NodeChange, Plugin
 from podling.controlplane.scheduler.plugins.pod_topology_spread import PodTopologySpread
 from podling.controlplane.scheduler.plugins.scheduling_gates import SchedulingGates
 from podling.controlplane.scheduler.plugins.taint_toleration import TaintToleration
@@ -97,8 +97,9 @@ class Profile:
 
     def may_help(self, pod: PodInfo, rejected_by: Collection[str], change: Change) -> bool:
         """Whether one of the plugins that rejected a pod wants it tried again after this change."""
+        is_of_taints = isinstance(change, NodeChange) and change.is_of_taints
         return not rejected_by or any(
-            each.plugin.woken_by(pod, change)
+            (is_of_taints and each.plugin.woken_by_any_taint) or each.plugin.woken_by(pod, change)
             for each in self.plugins
             if each.plugin.name in rejected_by
         )

@@ -13,7 +13,6 @@ class Excuse(NamedTuple):
 
 
 EXCUSES = [
-    Excuse("differences.md: no TTL annotation on Nodes", r"Node .*node\.alpha\.kubernetes\.io/ttl"),
     Excuse("differences.md: a second attachment is refused", r"VolumeAttachment .*podling\.io/"),
     Excuse(
         "differences.md: metrics are built in", r"HorizontalPodAutoscaler .*no metrics returned"

@@ -17,6 +17,7 @@ CORDON: Final = {"key": "node.kubernetes.io/unschedulable", "effect": NO_SCHEDUL
 
 class NodeUnschedulable(Plugin[PodInfo]):
     name = "NodeUnschedulable"
+    woken_by_any_taint = False
     helped_by_preemption = False
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> PodInfo | None:

@@ -43,6 +43,7 @@ class Needs(NamedTuple):
 
 class NodeVolumeLimits(Plugin[Needs]):
     name = "NodeVolumeLimits"
+    woken_by_any_taint = False
 
     def __init__(
         self, get: GetObject, attachments: Callable[[str], Iterable[Object]] = lambda node: ()

@@ -30,6 +30,14 @@ class NodeChange:
     before: NodeFacts | None
     after: NodeFacts | None
 
+    @property
+    def is_of_taints(self) -> bool:
+        """Whether a node has other taints than before, or is uncordoned."""
+        if self.before is None or self.after is None:
+            return False
+        is_uncordoned = self.before.unschedulable and not self.after.unschedulable
+        return is_uncordoned or self.before.taints != self.after.taints
+
 
 @dataclass(frozen=True, slots=True)
 class PodChange:
@@ -74,6 +82,8 @@ class Plugin(Generic[State]):
     """Whether `prepare` depends on the pods that are on the nodes."""
     helped_by_preemption: ClassVar[bool] = True
     """Whether a node that `filter` rejects may be accepted once it has fewer pods."""
+    woken_by_any_taint: ClassVar[bool] = True
+    """Whether every change of a node's taints wakes the pod, whatever `woken_by` says."""
     unresolvable: ClassVar[frozenset[str]] = frozenset()
     """The rejection reasons that preemption cannot fix, even if `helped_by_preemption` is true."""
 

@@ -123,6 +123,7 @@ class Spread:
 
 class PodTopologySpread(Plugin[Spread]):
     name = "PodTopologySpread"
+    woken_by_any_taint = False
     across_nodes = True
     unresolvable = frozenset({MISSING_LABEL})
 

@@ -19,6 +19,7 @@ nodes.
 
 class TaintToleration(Plugin[PodInfo]):
     name = "TaintToleration"
+    woken_by_any_taint = False
     helped_by_preemption = False
 
     def prepare(self, pod: PodInfo, snapshot: Snapshot) -> PodInfo:

@@ -141,7 +141,6 @@ async def test_a_preemptor_whose_node_is_lost_makes_room_on_another(client: Clie
         await reported(client, "Preempted")
         lost = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
         await client.patch(kinds.NODE, "n1", {"spec": {"taints": [lost]}})
-        await make(client, node("n3", cpu="1", unschedulable=True))  # Taints alone wake nobody.
         await bound(client, high="n2")
 
 

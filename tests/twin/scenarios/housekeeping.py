@@ -1,7 +1,32 @@
 """Scenarios of garbage and namespaces."""
 
-from tests.twin.objects import HOLD, config_map, deployment, meta, owner, pod, thing
-from tests.twin.steps import create, delete, linger, release, scenario, wait
+from tests.twin.objects import (
+    HOLD,
+    budget,
+    claim,
+    config_map,
+    deployment,
+    meta,
+    nodes,
+    owner,
+    pod,
+    service,
+    taint,
+    thing,
+)
+from tests.twin.steps import (
+    annotate,
+    change,
+    create,
+    delete,
+    evict,
+    linger,
+    patch,
+    relabel,
+    release,
+    scenario,
+    wait,
+)
 
 
 @scenario()
@@ -82,3 +107,143 @@ def cluster_roles_aggregate():
     yield create(thing("ClusterRole", "$NS", aggregationRule=rule))
     yield create(part("b", "pods", "nodes"), part("a", "secrets", "pods"))
     yield delete("ClusterRole/$NS-a"), delete("ClusterRole/$NS-b")
+
+
+@scenario()
+def owners_in_a_cycle():
+    yield create(
+        config_map("one"),
+        config_map("two", owner("ConfigMap/one", blockOwnerDeletion=True), finalizers=HOLD),
+    )
+    yield patch(
+        "ConfigMap/one",
+        metadata={"ownerReferences": [owner("ConfigMap/two", blockOwnerDeletion=True)]},
+    )
+    yield delete("ConfigMap/one", "Foreground")
+    yield release("ConfigMap/two")
+
+
+@scenario()
+def deletion_changes_its_policy():
+    yield create(
+        config_map("top"),
+        config_map("held", owner("ConfigMap/top", blockOwnerDeletion=True), finalizers=HOLD),
+    )
+    yield delete("ConfigMap/top", "Foreground")
+    yield delete("ConfigMap/top", "Orphan")
+
+
+@scenario()
+def owners_of_other_kinds():
+    yield wait(35), create(thing("Widget"), thing("ClusterRole", "$NS"))
+    yield create(
+        config_map("custom", owner("Widget/web", "example.com/v1")),
+        config_map("wide", owner("ClusterRole/$NS", "rbac.authorization.k8s.io/v1")),
+        config_map("leaf", owner("ConfigMap/wide")),
+    )
+    yield patch("ConfigMap/wide", metadata={"finalizers": ["orphan"]})
+    yield delete("Widget/web", "Foreground"), delete("ClusterRole/$NS")
+
+
+@scenario()
+def namespace_contents_are_repaired():
+    yield delete("ServiceAccount/default"), annotate("ConfigMap/kube-root-ca.crt", None)
+    yield patch("ConfigMap/kube-root-ca.crt", data={"more": "x"})
+    yield delete("ConfigMap/kube-root-ca.crt")
+
+
+@scenario()
+def namespace_with_a_finalizer_of_its_own():
+    yield patch("Namespace/$NS", metadata={"finalizers": HOLD}), create(service(), claim())
+    yield delete("Namespace/$NS"), wait(25)
+    yield delete("Namespace/$NS")
+    yield release("Namespace/$NS")
+
+
+@scenario()
+def namespace_with_a_held_pod():
+    yield create(meta(pod("one"), finalizers=HOLD), config_map("settings"))
+    yield delete("Namespace/$NS"), wait(30)
+    yield release("Pod/one"), wait(25)
+
+
+def _token(name, account="web", **fields):
+    secret = thing("Secret", name, type="kubernetes.io/service-account-token", **fields)
+    return meta(secret, annotations={"kubernetes.io/service-account.name": account})
+
+
+@scenario()
+def token_secrets_that_are_unusual():
+    yield create(thing("ServiceAccount", secrets=[{"name": "listed"}, {"name": "other"}]))
+    yield create(
+        _token("listed"), _token("stray", "absent"), _token("own", data={"namespace": "eA=="})
+    )
+    yield patch("Secret/own", data={"token": None}), delete("Secret/listed")
+
+
+@scenario()
+def pod_without_a_node_is_deleted():
+    yield create(meta(pod("one", nodeSelector={"disk": "none"}), finalizers=HOLD))
+    yield delete("Pod/one"), wait(22)
+    yield release("Pod/one")
+
+
+@scenario()
+def evictions_of_pods_in_every_state():
+    pods = (
+        pod("done", "exit:0"),
+        pod("pending", "missing:1"),
+        pod("unready", "unready:1"),
+        pod("ready"),
+    )
+    yield create(*(meta(each, finalizers=HOLD) for each in pods))
+    yield create(budget(minAvailable=2))
+    yield linger(), evict("done"), evict("pending"), evict("unready"), evict("absent")
+    yield change("PodDisruptionBudget/web", unhealthyPodEvictionPolicy="AlwaysAllow")
+    yield evict("unready"), evict("ready")
+
+
+def _conditions(name, **statuses):
+    listed = [{"type": type_, "status": status} for type_, status in statuses.items()]
+    return patch(f"Node/{name}/status", status={"conditions": listed})
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def node_conditions_become_taints():
+    brief = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 1}]
+    yield create(pod("one", nodeName="node-a"), pod("brief", nodeName="node-a", tolerations=brief))
+    yield (
+        _conditions("node-a", Ready="True", DiskPressure="True"),
+        relabel("Node/node-b", **{"kubernetes.io/os": "linux"}),
+    )
+    yield linger(), _conditions("node-a", Ready="Unknown"), wait(14)
+    yield _conditions("node-a", Ready="False"), wait(7)
+    yield _conditions("node-a", Ready="True"), wait(7)
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def node_is_out_of_service():
+    yield create(
+        meta(pod("one", nodeName="node-a"), finalizers=HOLD), pod("two", nodeName="node-a")
+    )
+    yield (
+        linger(),
+        change("Node/node-a", taints=[taint("NoExecute", "node.kubernetes.io/out-of-service")]),
+    )
+    yield _conditions("node-a", Ready="False"), wait(24)
+    yield release("Pod/one")
+
+
+@scenario(nodes=nodes("a"))
+def taint_meets_pods_in_every_state():
+    patient = taint("NoExecute", tolerationSeconds=600)
+    yield create(
+        pod("done", "exit:0"),
+        pod("ending"),
+        pod("patient", tolerations=[patient]),
+        pod("twice", tolerations=[{"operator": "Exists"}, patient | {"tolerationSeconds": 0}]),
+    )
+    yield linger(), delete("Pod/ending")
+    yield change("Node/node-a", taints=[taint("NoExecute")])
+    yield evict("ending")
+    yield change("Node/node-a", taints=None)

@@ -1,7 +1,26 @@
 """Scenarios of quotas."""
 
-from tests.twin.objects import claim, config_map, pod, quota, service, thing
-from tests.twin.steps import become, change, create, delete, scenario
+from tests.twin.objects import (
+    claim,
+    config_map,
+    pod,
+    priority,
+    quota,
+    service,
+    storage_class,
+    thing,
+    volume,
+)
+from tests.twin.steps import (
+    become,
+    change,
+    create,
+    delete,
+    linger,
+    patch,
+    scenario,
+    wait,
+)
 
 
 @scenario()
@@ -29,3 +48,60 @@ def quota_with_a_limit_range():
     yield create(pod("one", initContainers=[sidecar, {"name": "init", "image": "ready:1"}]))
     yield create(quota({"limits.cpu": "300m", "requests.memory": "4Gi"}))
     yield create(pod("two"), pod("big", cpu="2"), may_fail=True)
+
+
+@scenario()
+def quotas_with_scopes():
+    scopes = "BestEffort", "NotBestEffort", "Terminating", "NotTerminating"
+    high = {"scopeName": "PriorityClass", "operator": "In", "values": ["$NS-high"]}
+    yield create(
+        priority("high", 5),
+        *(quota({"pods": "2"}, each.lower(), scopes=[each]) for each in scopes),
+        quota({"cpu": "1"}, scopeSelector={"matchExpressions": [high]}),
+    )
+    yield create(
+        pod("one"), pod("two", cpu="1", priorityClassName="$NS-high"), pod("three"), may_fail=True
+    )
+    yield change("Pod/one", activeDeadlineSeconds=900)
+    yield linger(), delete("Pod/two")
+    yield linger(False)
+
+
+@scenario()
+def quota_is_changed():
+    yield create(
+        pod(
+            "one",
+            container={"resources": {"requests": {"memory": "1.5Gi", "ephemeral-storage": "0"}}},
+        )
+    )
+    yield create(
+        quota(
+            {"memory": "1G", "ephemeral-storage": "1", "resourcequotas": "2", "count/events": "99"}
+        )
+    )
+    yield create(quota({}, "empty"))
+    yield change(
+        "ResourceQuota/limits", hard={"memory": None, "secrets": "0", "limits.example.com/gpu": "1"}
+    )
+    yield create(thing("Secret"), quota({}, "third"), may_fail=True)
+    yield change("ResourceQuota/limits", hard=None)
+
+
+@scenario()
+def quota_of_a_class_and_of_custom_objects():
+    hard = {
+        "$NS.storageclass.storage.k8s.io/requests.storage": "2Gi",
+        "count/widgets.example.com": "1",
+    }
+    yield wait(35), create(storage_class(allowVolumeExpansion=True), volume("one"), quota(hard))
+    yield create(
+        claim(), claim("large", "2Gi"), thing("Widget"), thing("Widget", "more"), may_fail=True
+    )
+    yield patch(
+        "PersistentVolumeClaim/data",
+        may_fail=True,
+        spec={"resources": {"requests": {"storage": "3Gi"}}},
+    )
+    yield change("PersistentVolumeClaim/data", resources={"requests": {"storage": "2Gi"}})
+    yield delete("Widget/web"), delete("PersistentVolumeClaim/data")

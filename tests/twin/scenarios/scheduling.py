@@ -2,8 +2,10 @@
 
 from tests.twin.objects import (
     HOST,
+    WEB,
     ZONE,
     beside,
+    budget,
     claim,
     node,
     nodes,
@@ -12,13 +14,25 @@ from tests.twin.objects import (
     priority,
     replica_set,
     required,
+    service,
     spread,
     taint,
     term,
+    thing,
     uses,
     volume,
 )
-from tests.twin.steps import change, create, linger, scenario, wait
+from tests.twin.steps import (
+    become,
+    change,
+    create,
+    delete,
+    linger,
+    patch,
+    relabel,
+    scenario,
+    wait,
+)
 
 
 @scenario()
@@ -100,3 +114,146 @@ def preferences_choose_the_node():
 @scenario(nodes=[])
 def pod_waits_for_a_first_node():
     yield create(pod("one"))
+
+
+@scenario(placement=True)
+def gates_hold_a_pod():
+    gates = [{"name": "example.com/a"}, {"name": "example.com/b"}]
+    yield create(
+        pod("one", schedulingGates=gates),
+        pod("two", schedulingGates=gates, nodeSelector={"disk": "none"}),
+    )
+    yield change("Pod/one", schedulingGates=gates[:1], nodeSelector={HOST: "node-b"})
+    yield change("Pod/one", schedulingGates=None), change("Pod/two", schedulingGates=None)
+    yield change("Pod/two", activeDeadlineSeconds=900), relabel("Pod/two", more="x")
+
+
+@scenario()
+def pods_that_name_their_node():
+    def on(*names):
+        fields = [{"key": "metadata.name", "operator": "In", "values": [name]} for name in names]
+        return required("nodeAffinity", {"nodeSelectorTerms": [{"matchFields": fields}]})
+
+    yield create(
+        pod("large", cpu="100", affinity=on("node-a")),
+        pod("absent", affinity=on("absent")),
+        pod("torn", affinity=on("node-a", "node-b")),
+    )
+
+
+@scenario(nodes=nodes("abc"))
+def messages_are_refreshed_only_by_hints():
+    yield create(
+        pod("large", cpu="9"),
+        pod("picky", nodeSelector={"disk": "fast"}),
+        pod("small", nodeName="node-a"),
+        pod("lonely", affinity=required("podAffinity", [beside(labels={"app": "db"})])),
+    )
+    yield change("Node/node-b", taints=[taint("NoSchedule")])
+    yield delete("Node/node-c")
+    yield delete("Pod/small")
+    yield relabel("Node/node-b", disk="fast")
+    yield change("Node/node-b", taints=None)
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def only_replicas_and_pods_of_services_are_spread():
+    yield create(
+        pod("ballast", labels={}, cpu="1", nodeName="node-b"), pod("first", nodeName="node-a")
+    )
+    yield create(pod("second"))
+    yield create(service())
+    yield create(pod("third"))
+
+
+@scenario(nodes=[node("a"), node("b", "b", taints=[taint("NoSchedule")])], placement=True)
+def spreading_and_a_tainted_zone():
+    yield create(
+        pod("one", topologySpreadConstraints=spread(ZONE)),
+        pod("two", topologySpreadConstraints=spread(ZONE)),
+    )
+    yield create(
+        pod("honors", topologySpreadConstraints=spread(ZONE, nodeTaintsPolicy="Honor")),
+        pod(
+            "keyed",
+            labels=WEB | {"v": "2"},
+            topologySpreadConstraints=spread(ZONE, matchLabelKeys=["v"]),
+        ),
+    )
+    yield change("Node/node-b", taints=None)
+
+
+@scenario(nodes=nodes("a"))
+def anti_affinity_works_both_ways():
+    apart = required("podAntiAffinity", [beside()])
+    yield create(pod("one"))
+    yield create(pod("shy", labels={}, affinity=apart))
+    yield relabel("Pod/one", app="other")
+    yield create(pod("two"))
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def preemption_respects_a_budget_and_is_outbid():
+    yield create(priority("middle", 10), priority("high", 100), priority("top", 200))
+    yield create(
+        pod("guarded", cpu="3", nodeName="node-a"),
+        pod("free", labels={}, cpu="3", nodeName="node-b", priorityClassName="$NS-middle"),
+    )
+    yield create(budget(minAvailable=1))
+    yield linger(), create(pod("high", labels={}, cpu="3", priorityClassName="$NS-high"))
+    yield create(pod("small", labels={}, cpu="1", nodeSelector={HOST: "node-b"}))
+    yield create(pod("top", labels={}, cpu="3", priorityClassName="$NS-top"))
+    yield linger(False)
+
+
+@scenario(nodes=[node("a", room={"pods": "1"})])
+def room_goes_to_the_first_in_line():
+    yield create(priority("polite", 9, preemptionPolicy="Never"), pod("one"))
+    yield create(pod("two"), pod("polite", priorityClassName="$NS-polite"))
+    yield become("exit:0", "one")
+    yield patch("Node/node-a/status", status={"allocatable": {"pods": "2"}})
+
+
+_GPU = {"devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "$NS"}}]}}
+
+
+def _gpu_on_a_node():
+    pool = {"name": "pool", "generation": 1, "resourceSliceCount": 1}
+    offer = {
+        "driver": "$NS.example.com",
+        "nodeName": "node-b",
+        "pool": pool,
+        "devices": [{"name": "gpu"}],
+    }
+    own = {"cel": {"expression": "device.driver == '$NS.example.com'"}}
+    return create(
+        thing("DeviceClass", "$NS", spec={"selectors": [own]}),
+        thing("ResourceSlice", "$NS", spec=offer),
+    )
+
+
+@scenario(placement=True)
+def devices_from_a_template():
+    wanted = [{"name": "gpu", "resourceClaimTemplateName": "web"}]
+    yield create(pod("one", resourceClaims=wanted))
+    yield (
+        create(thing("ResourceClaimTemplate", spec={"metadata": {"labels": WEB}, "spec": _GPU})),
+        wait(6),
+    )
+    yield _gpu_on_a_node()
+    yield create(pod("two", resourceClaims=wanted))
+    yield become("exit:0", "one")
+    yield delete("Pod/two")
+
+
+@scenario(placement=True)
+def devices_of_a_shared_claim():
+    wanted = [{"name": "gpu", "resourceClaimName": "web"}]
+    yield _gpu_on_a_node(), create(pod("one", resourceClaims=wanted))
+    yield create(thing("ResourceClaim", spec=_GPU))
+    yield create(
+        pod("two", resourceClaims=wanted),
+        pod("far", resourceClaims=wanted, nodeSelector={HOST: "node-a"}),
+    )
+    yield delete("Pod/far"), delete("ResourceClaim/web"), delete("Pod/one")
+    yield delete("Pod/two")

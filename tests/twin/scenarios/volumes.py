@@ -15,7 +15,17 @@ from tests.twin.objects import (
     uses,
     volume,
 )
-from tests.twin.steps import change, create, delete, scenario
+from tests.twin.steps import (
+    annotate,
+    become,
+    change,
+    create,
+    delete,
+    patch,
+    release,
+    scenario,
+    wait,
+)
 
 
 @scenario()
@@ -80,3 +90,97 @@ def claim_of_a_finished_pod_is_deleted():
     yield create(pod("one", "exit:0", volumes=uses(), restartPolicy="Never"))
     yield delete("PersistentVolumeClaim/data")
     yield delete("Pod/one")
+
+
+@scenario()
+def volumes_that_nothing_can_delete():
+    nfs = {"hostPath": None, "nfs": {"server": "nfs.example.com", "path": "/"}}
+    sources = {"path": {}, "csi": {"csi": csi()}, "nfs": nfs}
+    yield create(
+        *(
+            volume(name, persistentVolumeReclaimPolicy="Delete", **source)
+            for name, source in sources.items()
+        )
+    )
+    yield create(*(claim(name, volumeName=f"$NS-{name}") for name in sources))
+    yield [delete(f"PersistentVolumeClaim/{name}") for name in sources]
+    yield change("PersistentVolume/$NS-path", claimRef=None)
+
+
+@scenario()
+def claim_loses_its_volume():
+    yield create(volume("one"))
+    yield create(claim())
+    yield release("PersistentVolumeClaim/data"), delete("PersistentVolume/$NS-one")
+    yield release("PersistentVolume/$NS-one")
+    yield create(pod("one", volumes=uses()))
+    yield create(volume("one")), wait(5)
+
+
+@scenario()
+def volumes_that_are_reserved():
+    yield create(claim(), claim("block", volumeMode="Block"), claim("rival", volumeName="$NS-one"))
+    yield (
+        create(volume("one", claimRef=claim_ref()), volume("block", claimRef=claim_ref("block"))),
+        wait(5),
+    )
+    yield create(
+        volume("second", claimRef=claim_ref()),
+        volume("stale", claimRef=claim_ref() | {"uid": "other"}),
+    )
+    yield delete("PersistentVolumeClaim/data")
+    yield create(claim())
+
+
+@scenario()
+def claim_in_use_is_deleted():
+    yield create(volume("one"), claim(volumeName="$NS-one"), claim("unbound"))
+    yield create(pod("one", volumes=uses()))
+    yield delete("PersistentVolumeClaim/data"), delete("PersistentVolume/$NS-one")
+    yield create(pod("two", volumes=[uses("unbound")[0] | {"name": "first"}, *uses()]))
+    yield delete("Pod/two"), delete("Pod/one")
+
+
+@scenario()
+def ephemeral_volume_meets_a_foreign_claim():
+    source = {"volumeClaimTemplate": {"spec": claim()["spec"]}}
+    yield create(claim("one-data"))
+    yield create(pod("one", volumes=[{"name": "data", "ephemeral": source}]))
+    yield delete("PersistentVolumeClaim/one-data")
+    yield create(volume("one")), wait(5)
+    yield delete("Pod/one", "Foreground")
+
+
+@scenario(placement=True)
+def provisioner_gives_up_on_a_node():
+    yield create(storage_class("$NS.example.com", late=True))
+    yield create(claim(), claim("other"))
+    yield create(
+        pod("one", volumes=uses(), nodeSelector={HOST: "node-a"}),
+        pod("two", volumes=uses("other"), nodeSelector={HOST: "node-a"}),
+    )
+    yield (
+        annotate("PersistentVolumeClaim/data", {"volume.kubernetes.io/selected-node": None}),
+        wait(4),
+    )
+    yield delete("Pod/two"), wait(2)
+
+
+@scenario(placement=True)
+def volumes_limit_the_nodes():
+    yield create(meta(volume("one"), labels={"failure-domain.beta.kubernetes.io/zone": "zone-b"}))
+    yield create(claim())
+    yield create(
+        pod("one", volumes=uses()), pod("far", volumes=uses(), nodeSelector={ZONE: "zone-a"})
+    )
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def volume_is_attached_and_moves():
+    yield create(volume("one", csi=csi()), claim(volumeName="$NS-one"))
+    yield create(pod("one", volumes=uses(), nodeName="node-a"))
+    yield patch("VolumeAttachment/*/status", status={"attached": True})
+    yield create(pod("two", volumes=uses(), nodeName="node-b"))
+    yield become("exit:0", "one"), wait(3)
+    yield patch("VolumeAttachment/*/status", status={"attached": True})
+    yield delete("Pod/two")
