@@ -46,6 +46,7 @@ from podling.controlplane.apiserver.rest.rendering import Form
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
 from podling.controlplane.apiserver.watch_cache.watchers import Caller
+from podling.kube import kinds
 from podling.kube.encoding import strict_json
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta, timestamps
@@ -130,6 +131,8 @@ class RestObjects:
         return _respond(await self._render(request, await self._read(request)))
 
     async def _render(self, request: ObjectRequest, value: bytes) -> bytes:
+        if request.resource.kind == kinds.SERVICE:
+            value = rendering.read_service(value)
         if request.form.shows_as_stored(value):
             return value
         weight = weigh(value, waits=request.resource.waits)

@@ -33,6 +33,7 @@ from podling.controlplane.apiserver.tables.scales import SCALES
 from podling.controlplane.apiserver.tables.table import row
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
+from podling.kube import kinds
 from podling.kube.encoding import kept_json, protobuf_encoder, watch_frames, yaml_writer
 from podling.kube.kinds import Kind
 from podling.kube.objects.errors import ApiError
@@ -116,6 +117,16 @@ def render_object(form: Form, value: bytes) -> bytes:
     return orjson.dumps(tables.partial_object(obj, form.api_version))
 
 
+def read_service(value: bytes) -> bytes:
+    """Hide the traffic policy of an ExternalName Service. As upstream, only watches show it."""
+    if b'"ExternalName"' not in value:
+        return value
+    service = orjson.loads(value)
+    if (service.get("spec") or {}).get("type") == "ExternalName":
+        service["spec"].pop("internalTrafficPolicy", None)
+    return orjson.dumps(service)
+
+
 def render_scale(form: Form, scale: Object) -> bytes:
     """Render a Scale, which has its own Table columns."""
     resource = replace(form.resource, printer=SCALES, conversion=None, versions=None)
@@ -125,6 +136,8 @@ def render_scale(form: Form, scale: Object) -> bytes:
 def render_list(form: Form, page: Page) -> Iterator[bytes]:
     """Yield a rendered list, piece by piece."""
     values = map(attrgetter("value"), page.entries)
+    if form.resource.kind == kinds.SERVICE:
+        values = map(read_service, values)
     metadata: Object = {"resourceVersion": str(page.revision)}
     if page.continue_token:
         metadata["continue"] = page.continue_token

@@ -142,3 +142,15 @@ async def test_a_pod_waits_silently_for_its_resource_claim_which_is_made_again(u
     [claim] = user.state.of(kinds.RESOURCE_CLAIM, "one-gpu-")
     await user.delete(kinds.RESOURCE_CLAIM, meta.name(claim))
     await user.until_count(kinds.RESOURCE_CLAIM, "one-gpu-", 1)
+
+
+@without_kubelets
+async def test_an_external_name_keeps_its_traffic_policy_out_of_sight(user: User) -> None:
+    await user.create(SERVICE, "web", {"ports": [{"port": 80}]})
+    alias = {"spec": {"type": "ExternalName", "externalName": "example.com"}}
+    answer = await user.client.patch(SERVICE, "web", alias, "default")
+    assert "internalTrafficPolicy" not in answer["spec"]
+    assert answer == await user.client.get(SERVICE, "web", "default")
+    assert answer["spec"] == (await user.client.list(SERVICE, "default")).items[-1]["spec"]
+    await settle()
+    assert user.state.get(SERVICE, "web")["spec"]["internalTrafficPolicy"] == "Cluster"

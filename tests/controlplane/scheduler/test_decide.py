@@ -110,7 +110,7 @@ def test_only_the_node_that_a_pod_names_gives_its_reason() -> None:
     terms = [{"matchFields": [expression("metadata.name", "In", "n1")]}]
     pod = a_pod(affinity=node_affinity("required", {"nodeSelectorTerms": terms}))
     nodes = Snapshot.of([a_node("n1", pods="0"), a_node("n2", unschedulable=True)])
-    message = decide(pod, nodes, a_profile(), Random(1)).message
+    message = decide(pod, nodes, Random(1)).message
     assert message.endswith("1 Too many pods, 1 node(s) didn't satisfy plugin(s) [NodeAffinity].")
 
 
@@ -118,5 +118,5 @@ def test_only_the_node_that_a_pod_names_gives_its_reason() -> None:
 def test_only_readers_share_a_disk_on_a_node(read_only: bool) -> None:
     disk = [{"name": "disk", "iscsi": {"iqn": "one", "readOnly": read_only}}]
     nodes = Snapshot.of([a_node(running=[a_pod("other", volumes=disk)])])
-    verdict = decide(a_pod(volumes=disk), nodes, a_profile(), Random(1))
+    verdict = decide(a_pod(volumes=disk), nodes, Random(1))
     assert isinstance(verdict, Placement) == read_only
