@@ -51,6 +51,10 @@ class Timings:
     """Whether a pod is reported as Running before `settle_time` is over; upstream it is not."""
     job_sync_batch_period: float = 0.0
     """How long the Job controller gathers the changes of pods before it reacts."""
+    pod_gc_period: float = 0.0
+    """How long a deleted pod that has a finalizer but no node may stay Pending."""
+    namespace_deletion_delay: float = 0.0
+    """How long a deleted namespace keeps its contents."""
 
 
 PROFILES = {
@@ -90,6 +94,8 @@ PROFILES = {
         settle_time=1.0,
         report_unsettled=False,
         job_sync_batch_period=1.0,
+        pod_gc_period=20.0,
+        namespace_deletion_delay=5.0,
     ),
 }
 PROFILES["machines"] = replace(
