@@ -16,6 +16,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     Check,
     at_most,
     choice,
+    required_value,
     text,
     unique,
     value,
@@ -62,7 +63,8 @@ def _validate_resources(rule: Object, path: str) -> list[FieldError]:
     if "*/*" in found and len(found) > 1:
         detail = "if '*/*' is present, must not specify other resources"
         errors.append(FieldError.invalid(path, found, detail))
-    if "*" in found and any(name != "*" and "/" not in name for name in found):
+    # Upstream looks only at the last resource without a subresource.
+    if "*" in found and [name for name in found if "/" not in name][-1] != "*":
         detail = "if '*' is present, must not specify other resources without subresources"
         errors.append(FieldError.invalid(path, found, detail))
     return errors
@@ -99,6 +101,9 @@ MATCH_RESOURCES = (
 )
 
 
+_NAME = required_value("name", text(names.qualified_name_errors))
+
+
 def default_matching(part: Object) -> None:
     """Default the matching fields of a webhook or policy: all objects, in any version."""
     fill(part, "matchPolicy", "Equivalent")
@@ -118,14 +123,10 @@ def match_conditions(*, has_params: bool = False) -> Rule:
 
     rules = (
         value("matchConditions", at_most(MAX_CONDITIONS)),
-        each("matchConditions", *written("expression", condition), *named()),
+        each("matchConditions", *written("expression", condition), _NAME),
         unique("matchConditions", "name"),
     )
     return lambda obj, path: check(rules, obj, path)
-
-
-def named() -> tuple[Rule, Rule]:
-    return required("name"), value("name", text(names.qualified_name_errors))
 
 
 def written(field: str, check_expression: Check, detail: str = "") -> tuple[Rule, Rule]:
