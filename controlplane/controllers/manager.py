@@ -10,7 +10,7 @@ state carries over from an earlier term.
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -138,6 +138,10 @@ class ControllerConfig:
     """The API server's URL for `kube-public/cluster-info`. If empty, that is not published."""
     missing_node_quarantine: float = 40.0
     """Time for which the pods of a deleted node are kept."""
+    pod_gc_period: float = field(default=0.0, kw_only=True)
+    """Time for which a deleted pod without a node may stay Pending."""
+    namespace_deletion_delay: float = field(default=0.0, kw_only=True)
+    """Time between the deletion of a namespace and that of its contents."""
     terminated_pod_gc_threshold: int = 12_500
     """Number of finished pods to keep; 0 keeps all."""
     pod_failure_backoff: float = 10.0
@@ -155,6 +159,10 @@ class ControllerConfig:
     """Whether Nodes get no pod CIDR until a kubelet has registered, whichever controllers run."""
     clock_check_period: float = clock_jumps.INTERVAL
     """Time between checks for a jump of the wall clock."""
+    job_sync_batch_period: float = 0.0
+    """Time for which the changes of a Job's pods are gathered before the Job reacts."""
+    disabled_gates: frozenset[str] = frozenset()
+    """See `ControllerContext`."""
 
 
 class ControllerManager:
@@ -179,7 +187,7 @@ class ControllerManager:
         self._folders = folders
         self._config = config
         self._provider = provider
-        self._context = context
+        self._context = replace(context, disabled_gates=config.disabled_gates)
         self._enabled = selection.enabled(config.controllers)
         # Fail at startup if the range cannot be divided, instead of when the first leader is
         # elected.
@@ -295,10 +303,8 @@ class ControllerManager:
             "statefulset",
             partial(StatefulSetController, named("statefulset-controller"), workers),
         )
-        yield (
-            "job",
-            partial(JobController, named("job-controller"), workers, config.pod_failure_backoff),
-        )
+        delays = config.pod_failure_backoff, config.job_sync_batch_period
+        yield "job", partial(JobController, named("job-controller"), workers, *delays)
         yield "cronjob", partial(CronJobController, named("cronjob-controller"), workers)
         yield (
             "disruption",
@@ -357,11 +363,16 @@ class ControllerManager:
     def _housekeeping(self, context: ControllerContext, workers: int) -> Named:
         config, pod_gc = self._config, "pod-garbage-collector"
         quarantine = config.missing_node_quarantine
-        yield pod_gc, partial(PodGcController, context, workers, quarantine, config.liveness)
+        period = config.pod_gc_period
+        yield (
+            pod_gc,
+            partial(PodGcController, context, workers, quarantine, config.liveness, period),
+        )
         yield pod_gc, partial(FinishedPodsController, context, config.terminated_pod_gc_threshold)
         yield "storage-version-migrator", partial(StorageMigrationController, context)
         # These controllers start informers for every served kind and wait until they have synced.
         yield "resourcequota", partial(ResourceQuotaController, context, workers, self._served)
-        yield "namespace", partial(NamespaceController, context, workers, self._served)
+        delay = config.namespace_deletion_delay
+        yield "namespace", partial(NamespaceController, context, workers, self._served, delay)
         collector = context.named("garbage-collector-controller")
         yield "garbage-collector", partial(GarbageCollector, collector, workers, self._served)

@@ -96,29 +96,12 @@ class Profile:
         return all(each.plugin.pre_enqueue(pod) for each in self.plugins)
 
     def may_help(self, pod: PodInfo, rejected_by: Collection[str], change: Change) -> bool:
-        """Whether a pod that these plugins rejected may find a node after this change.
-
-        A change of one node helps only if none of them rejects that node now, or preemption could
-        fix that. Any other change helps if one of the plugins says so.
-        """
-        plugins = [each.plugin for each in self.plugins if each.plugin.name in rejected_by]
-        if not isinstance(change, NodeChange):
-            return any(plugin.woken_by(pod, change) for plugin in plugins)
-        if change.node.facts.name == pod.nominated_node and not self._is_worth_waiting(pod, change):
-            return True
-        lower = (other.priority < pod.priority for other in change.node.pods.values())
-        if self.preempts and pod.preempts and not pod.nominated_node and any(lower):
-            plugins = [plugin for plugin in plugins if not plugin.helped_by_preemption]
-        return all(plugin.woken_by(pod, change) for plugin in plugins)
-
-    def _is_worth_waiting(self, pod: PodInfo, change: NodeChange) -> bool:
-        """Whether the pod's nominated node still has victims, and could take the pod once they are
-        gone.
-        """
-        return change.node.has_victims_of(pod) and all(
-            each.plugin.woken_by(pod, change)
+        """Whether one of the plugins that rejected a pod wants it tried again after this change."""
+        is_of_taints = isinstance(change, NodeChange) and change.is_of_taints
+        return not rejected_by or any(
+            (is_of_taints and each.plugin.woken_by_any_taint) or each.plugin.woken_by(pod, change)
             for each in self.plugins
-            if each.filters and not each.plugin.helped_by_preemption
+            if each.plugin.name in rejected_by
         )
 
 

@@ -13,7 +13,6 @@ class Excuse(NamedTuple):
 
 
 EXCUSES = [
-    Excuse("differences.md: no TTL annotation on Nodes", r"Node .*node\.alpha\.kubernetes\.io/ttl"),
     Excuse("differences.md: a second attachment is refused", r"VolumeAttachment .*podling\.io/"),
     Excuse(
         "differences.md: metrics are built in", r"HorizontalPodAutoscaler .*no metrics returned"
@@ -43,7 +42,7 @@ REWORDED = {
 RACING_EVENTS = re.compile(
     "the object has been modified|Precondition failed|informer cache is out of date"
     "|waiting for pod .* to be scheduled|waiting for ephemeral volume|endpoints .* already exists"
-    "|ResourceClaim not created yet"
+    "|ResourceClaim not created yet|delete Pod .* not found"
 )
 """The messages of Events that say only that a controller has lost a race."""
 

@@ -244,7 +244,7 @@ async def test_a_binding_that_failed_is_tried_again(client: Client, server: Serv
         await bound(client, p="n1")
         assert server.bindings == 2
         (message,) = await reported(client, "FailedScheduling")
-        assert message == "binding to n1 failed: connection refused"
+        assert message == 'running Bind plugin "DefaultBinder": connection refused'
 
 
 async def test_a_binding_of_unknown_outcome_is_settled_by_what_is_seen(
