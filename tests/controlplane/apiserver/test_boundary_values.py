@@ -115,6 +115,12 @@ async def test_these_unusual_values_are_accepted(api):
         await api.create(collection(name), changed(SPECIMENS[name], changes))
 
 
+async def test_a_resize_cannot_change_its_policy(api):
+    url, stored = await create(api, "Pod/changing")
+    without = changed(stored, {"spec.containers.0.resizePolicy": None})
+    assert (await api.put(f"{url}/resize", without)).status == 422
+
+
 async def test_the_phase_of_a_namespace_has_a_default(api):
     url, stored = await create(api, "Namespace/rich")
     reply = await api.put(f"{url}/status", stored | {"status": {}})

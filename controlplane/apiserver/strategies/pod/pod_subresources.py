@@ -134,7 +134,8 @@ def _resource_errors(spec: Object, before: Object) -> list[FieldError]:
                     errors.append(FieldError.forbidden("spec", text))
                 continue
             errors += _removed(now, then, f"{path}.resources", "resource")
-            if not same(_immutable_resources(now), _immutable_resources(then)):
+            keeps_policy = same(container.get("resizePolicy"), old.get("resizePolicy"))
+            if not (keeps_policy and same(_immutable_resources(now), _immutable_resources(then))):
                 where, text = "spec", "only cpu and memory resources are mutable"
                 if field == "initContainers":
                     where = path
