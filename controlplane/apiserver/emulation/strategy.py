@@ -102,9 +102,10 @@ class Writes:
         return [
             each
             for spec in self.pod_specs(root, obj)
-            for field, usual in (("containers", None), ("initContainers", "Always"))
+            for field in CONTAINER_LISTS
             for each in spec.get(field) or ()
-            if each.get("restartPolicy") not in (None, usual)
+            if each.get("restartPolicy")
+            not in (None, "Always" if field == "initContainers" else None)
         ]
 
     def _unmasked(self, root: str, obj: Object) -> list[Object]:

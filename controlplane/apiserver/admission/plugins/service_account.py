@@ -44,7 +44,10 @@ class ServiceAccount:
 
     async def mutate(self, admission: Admission) -> None:
         pod = _new_pod(admission)
-        if pod is None or MIRROR in meta.annotations(pod):
+        if pod is None:
+            return
+        if MIRROR in meta.annotations(pod):
+            await self.validate(admission)  # Its refusal comes before that of validation.
             return
         spec = pod["spec"]
         name = spec["serviceAccountName"] = spec.get("serviceAccountName") or DEFAULT

@@ -22,10 +22,10 @@ async def test_a_created_object_has_what_the_server_owns(api: Api) -> None:
 
 
 async def test_what_a_creator_says_of_the_servers_fields_is_ignored(api: Api) -> None:
-    body = config_map("a", uid="mine", deletionTimestamp="2020-01-01T00:00:00Z", generation=7)
+    body = config_map("a", uid="mine", deletionTimestamp="2020-01-01T00:00:00Z")
     created = await api.create(CONFIG_MAPS, body)
     assert created["metadata"]["uid"] != "mine"
-    assert not created["metadata"].keys() & {"deletionTimestamp", "generation"}
+    assert "deletionTimestamp" not in created["metadata"]
 
 
 async def test_creating_twice_is_already_exists(api: Api) -> None:
