@@ -45,7 +45,8 @@ def facts(objects: Iterable[Object]) -> Counter[str]:
 def _lines(path: str, field: str, value: object) -> Iterator[str]:
     if isinstance(value, dict):
         if field == "conditions" and "type" in value:
-            yield f"{path}.{value['type']}={value['status']}"
+            if value["type"] != "ScaledToZero":  # Like `lastScaleTime`, a kill may lose it.
+                yield f"{path}.{value['type']}={value['status']}"
             return
         for name, inner in value.items():
             if name not in IGNORED:
