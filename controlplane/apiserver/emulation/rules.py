@@ -98,6 +98,11 @@ def _least_replicas(spec: Object, prefix: str) -> Iterator[FieldError]:
         yield FieldError.invalid(f"{prefix}minReplicas", 0, "must be greater than or equal to 1")
 
 
+def _matched_attribute(constraint: Object, prefix: str) -> Iterator[FieldError]:
+    if "matchAttribute" not in constraint:
+        yield FieldError.required(f"{prefix}matchAttribute")
+
+
 def _quota_scopes(spec: Object, prefix: str) -> Iterator[FieldError]:
     if "VolumeAttributesClass" in (spec.get("scopes") or ()):
         yield FieldError.invalid(f"{prefix}scopes", spec["scopes"], "unsupported scope")
@@ -143,6 +148,7 @@ def _memory_limits(new: Object, old: Object) -> Iterator[FieldError]:
 
 RULES: Mapping[str, Mapping[str, Rule]] = {
     "ContainerRestartRules": {"PodSpec": _restart_policies},
+    "DRAConsumableCapacity": {"resource.v1.DeviceConstraint": _matched_attribute},
     "HPAScaleToZero": {"autoscaling.v2.HorizontalPodAutoscalerSpec": _least_replicas},
     "MatchLabelKeysInPodTopologySpreadSelectorMerge": {"TopologySpreadConstraint": _spread_keys},
     "PodLifecycleSleepActionAllowZero": {"PodSpec": _sleeps},
@@ -174,6 +180,8 @@ UPDATE_RULES: Mapping[str, Mapping[str, UpdateRule]] = {
 }
 """Further rules for updates, by resource or subresource."""
 TOLERATED: Mapping[str, Mapping[str, str]] = {
-    "StrictIPCIDRValidation": {"networkpolicies": "must not have bits set beyond the prefix length"}
+    "StrictIPCIDRValidation": dict.fromkeys(
+        ("networkpolicies", "services"), "must not have bits set beyond the prefix length"
+    )
 }
 """The end of an error message that does not apply yet, by resource."""
