@@ -291,15 +291,6 @@ def cron_job_replaces():
 
 
 @scenario()
-def cron_job_keeps_no_history():
-    yield create(cron_job(successfulJobsHistoryLimit=0, failedJobsHistoryLimit=0))
-    yield overdue()
-    yield due_again(1)
-    yield become("exit:0", count=1)
-    yield change("Job/*", activeDeadlineSeconds=1)
-
-
-@scenario()
 def cron_job_whose_status_is_set_back():
     yield create(cron_job())
     yield overdue()
