@@ -18,9 +18,8 @@ EXCUSES = [
         "differences.md: metrics are built in", r"HorizontalPodAutoscaler .*no metrics returned"
     ),
     Excuse(
-        "versions.md: suspending a Job clears its start time",
-        r"Job \S+ status\.startTime: .* / .*absent",
-        "'suspend': True",
+        "differences.md: an error is listed once",
+        r"Answer  \[\]\.causes: \[(.+), \1\] / \[\1\]$",
     ),
     Excuse(
         "versions.md: OnDelete completes a revision",
@@ -43,8 +42,9 @@ RACING_EVENTS = re.compile(
     "the object has been modified|Precondition failed|informer cache is out of date"
     "|waiting for pod .* to be scheduled|waiting for ephemeral volume|endpoints .* already exists"
     "|ResourceClaim not created yet|delete Pod .* not found"
+    "|pod has unbound immediate PersistentVolumeClaims|persistentvolumeclaim .data-web-.* not found"
 )
-"""The messages of Events that say only that a controller has lost a race."""
+"""The messages of Events that Kubernetes has in some runs of a scenario, and not in others."""
 
 
 def is_excused(difference, steps):

@@ -5,7 +5,7 @@ from tests.twin.scripts import Script, call
 from tests.twin.shrinking import shrink
 from tests.twin.verdicts import AGREES, DIFFERS, RACES, Run, decide
 
-STEPS = [[steps.create(objects.job())], [steps.change("Job/web", suspend=True)]]
+STEPS = [[steps.linger()], [steps.change("StatefulSet/web", updateStrategy={"type": "OnDelete"})]]
 
 
 def job(**status):
@@ -31,8 +31,10 @@ def test_a_race_of_kubernetes_excuses_only_the_field_that_it_affects():
 
 
 def test_an_excuse_applies_only_after_its_step():
-    assert outcome((job(startTime="<time>"), job())) == DIFFERS
-    assert decide(STEPS, [Run([job(), job(startTime="<time>")], [job(), job()])]).outcome == AGREES
+    real = {("StatefulSet", "web"): {"status": {"currentRevision": "old"}}}
+    ours = {("StatefulSet", "web"): {"status": {"currentRevision": "new"}}}
+    assert outcome((real, ours)) == DIFFERS
+    assert decide(STEPS, [Run([real, real], [real, ours])]).outcome == AGREES
 
 
 def test_a_printed_script_is_the_source_code_of_its_steps():

@@ -15,12 +15,13 @@ from dataclasses import dataclass, field
 from podling.controlplane.controllers.apps import rollout
 from podling.controlplane.controllers.apps.history import POD_HASH_LABEL, Revisions
 from podling.controlplane.controllers.pod_control import pod_from_template
-from podling.kube.objects import meta, pod_state
+from podling.kube.objects import meta, pod_state, timestamps
 from podling.kube.objects.meta import Object
 
 NAME_LABEL = "statefulset.kubernetes.io/pod-name"
 INDEX_LABEL = "apps.kubernetes.io/pod-index"
 PARALLEL = "Parallel"
+VANISHING_SECONDS = 2.0
 
 
 @dataclass(slots=True)
@@ -257,6 +258,17 @@ def revision(pod: Object) -> str:
 
 def claim_name(template: Object, pod: str) -> str:
     return f"{meta.name(template)}-{pod}"
+
+
+def is_vanishing(pod: Object, now: float) -> bool:
+    """Whether a pod is between the two writes of an immediate deletion.
+
+    Upstream hardly ever sees that state. Counting it would change the successor's revision.
+    """
+    if pod["metadata"].get("deletionGracePeriodSeconds") != 0 or meta.finalizers(pod):
+        return False
+    age = now - timestamps.parse_time(pod["metadata"]["deletionTimestamp"])
+    return 0 <= age < VANISHING_SECONDS
 
 
 def plan_status(

@@ -62,7 +62,10 @@ class StatefulSetController(Controller):
             return DONE  # Its status names revisions, and it may not take them back.
         revisions = await self._history.sync(stateful_set)
         found = stateful_pods.templates(stateful_set, revisions)
-        pods, now = await self._pods.claim(stateful_set, TERMS), self.context.clock()
+        pods = await self._pods.claim(stateful_set, TERMS)
+        now = self.context.clock()
+        if any(stateful_pods.is_vanishing(pod, now) for pod in pods):
+            return RequeueAfter(stateful_pods.VANISHING_SECONDS)
         plan = StatefulPlan()
         if not meta.is_deleting(stateful_set):
             plan = stateful_pods.plan_pods(stateful_set, found, pods, now, self._budgeted)

@@ -24,7 +24,7 @@ from podling.controlplane.controllers.housekeeping.owner_lookup import Owner, Ow
 from podling.controlplane.controllers.served_kinds import PERIOD, ServedKinds
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.kinds import Kind
+from podling.kube.kinds import POD, Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
@@ -144,7 +144,8 @@ class GarbageCollector(KeyController):
             await self._drop_finalizer(node, FOREGROUND)
 
     async def _orphan_dependents(self, node: Node) -> None:
-        for dependent in list(self._graph.dependents(node.uid)):
+        # Upstream releases all at once, so a StatefulSet never counts its pods while they leave.
+        for dependent in sorted(self._graph.dependents(node.uid), key=lambda one: one.kind == POD):
             obj = self._read(dependent)
             if obj is None:
                 continue

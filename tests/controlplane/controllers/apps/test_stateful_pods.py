@@ -9,6 +9,7 @@ from podling.controlplane.controllers.apps.history import POD_HASH_LABEL
 from podling.controlplane.controllers.apps.stateful_pods import Templates
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import metadata, owner_reference, pod, template
 
 NOW = 10_000.0
@@ -200,3 +201,13 @@ def test_claims_are_not_touched_beyond_an_unready_pod() -> None:
     owner, pods = stateful_set(), [member(0), member(1, **UNREADY), member(2), member(3)]
     plan = stateful_pods.plan_pods(owner, templates(owner), pods, NOW)
     assert (plan.keep, plan.surplus) == (pods[:1], [])
+
+
+def test_a_pod_that_is_deleted_at_once_is_waited_for_only_briefly() -> None:
+    pod = member(0)
+    assert not stateful_pods.is_vanishing(pod, NOW)
+    pod["metadata"] |= {"deletionTimestamp": format_time(NOW), "deletionGracePeriodSeconds": 0}
+    assert stateful_pods.is_vanishing(pod, NOW + 1)
+    assert not stateful_pods.is_vanishing(pod, NOW + 3)
+    pod["metadata"]["finalizers"] = ["example.com/hold"]
+    assert not stateful_pods.is_vanishing(pod, NOW + 1)
