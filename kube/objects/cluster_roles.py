@@ -25,5 +25,5 @@ def aggregated_rules(role: Object, cluster_roles: Iterable[Object]) -> list[Obje
     for selector in map(label_selectors.from_object, selectors):
         for other in others:
             if selector.matches(meta.labels(other)):
-                rules += [rule for rule in other.get("rules") or () if rule not in rules]
-    return rules
+                rules += other.get("rules") or ()
+    return [rule for index, rule in enumerate(rules) if rule not in rules[:index]]

@@ -4,7 +4,8 @@
     foreground   the owner waits (finalizer foregroundDeletion) until its dependents are gone
     orphan       the owner waits (finalizer orphan) until its dependents no longer name it
 
-Owner references may form a cycle. An owner never waits for an object that waits for it in turn.
+Owner references may form a cycle. The last object that a foreground deletion reaches then stops
+blocking its owners. As upstream, a cycle stays if a user has deleted all of it that way.
 
 Source: the Kubernetes document "Garbage collection", pkg/controller/garbagecollector.
 """

@@ -64,36 +64,15 @@ class OwnerGraph:
     def blocking(self, uid: str) -> list[Node]:
         """Return the dependents that block an object's foreground deletion.
 
-        A dependent that itself waits for the object, in a cycle of owners, does not count.
+        A dependent in another namespace than its owner does not count.
         """
-        waiting = self._waiting_for(uid)
+        namespace = meta.split_key(self._nodes[uid].key)[0]
         return [
             dependent
             for dependent in self.dependents(uid)
-            if dependent.uid not in waiting and uid in self._blocked_by(dependent)
+            if uid in dependent.blocks
+            and (not namespace or meta.split_key(dependent.key)[0] in ("", namespace))
         ]
-
-    def _waiting_for(self, uid: str) -> set[str]:
-        """Uids of the owners that an object blocks, directly or through other owners."""
-        found: set[str] = set()
-        ahead = [uid]
-        while ahead:
-            node = self._nodes.get(ahead.pop())
-            fresh = self._blocked_by(node) - found if node is not None else set()
-            found |= fresh
-            ahead += fresh
-        return found
-
-    def _blocked_by(self, dependent: Node) -> set[str]:
-        """Return the UIDs of the owners that an object blocks, ignoring those in other
-        namespaces.
-        """
-        reachable = ("", meta.split_key(dependent.key)[0])
-        return {
-            uid
-            for uid in dependent.blocks
-            if (owner := self._nodes.get(uid)) and meta.split_key(owner.key)[0] in reachable
-        }
 
     def observe(self, kind: Kind, key: str, obj: Mapping[str, Any] | None) -> set[str]:
         """Update the graph for an object (None if it is gone), and return the UIDs that must be

@@ -64,10 +64,10 @@ def _due(node: Object, *, evict: bool) -> list[tuple[str, str]]:
     due = []
     listed = (node.get("status") or {}).get("conditions")
     ready = ready_status(node)
-    if ready != "True":
-        key = NOT_READY if ready == "False" or not has_reported(node) else UNREACHABLE
+    if ready != "True" and has_reported(node):
+        key = NOT_READY if ready == "False" else UNREACHABLE
         due.append((key, NO_SCHEDULE))
-        if evict and has_reported(node):
+        if evict:
             due.append((key, NO_EXECUTE))
     if (node.get("spec") or {}).get("unschedulable"):
         due.append((UNSCHEDULABLE, NO_SCHEDULE))

@@ -8,13 +8,13 @@ Source: the page "Service", section "Endpoints (deprecated)"; pkg/controller/end
 from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.pod_control import is_namespace_terminating
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import HEADLESS, Ports
 from podling.controlplane.controllers.services.selected_pods import (
     TRIGGER_TIME,
     SelectedPodsController,
     annotated,
-    is_namespace_terminating,
 )
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Result

@@ -10,13 +10,13 @@ from random import Random
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.expected_writes import ExpectedWrites
 from podling.controlplane.controllers.housekeeping.pod_gc import runs_on_replica
+from podling.controlplane.controllers.pod_control import is_namespace_terminating
 from podling.controlplane.controllers.services import endpoints, topology_hints
 from podling.controlplane.controllers.services.endpoints import Ports
 from podling.controlplane.controllers.services.selected_pods import (
     TRIGGER_TIME,
     SelectedPodsController,
     annotated,
-    is_namespace_terminating,
 )
 from podling.kube import kinds
 from podling.kube.control.event_recorder import NORMAL, WARNING

@@ -10,7 +10,6 @@ from podling.controlplane.controllers.controller import KeyController
 from podling.controlplane.controllers.services import endpoints
 from podling.kube import kinds
 from podling.kube.objects import conditions, label_selectors, meta, pod_state
-from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
 
 TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
@@ -78,10 +77,6 @@ def annotated(obj: Object, name: str, value: str) -> Object:
     if not annotations:
         del metadata["annotations"]
     return {**obj, "metadata": metadata}
-
-
-def is_namespace_terminating(error: ApiError) -> bool:
-    return any(cause.get("reason") == "NamespaceTerminating" for cause in error.causes)
 
 
 def _addresses(pod: Object) -> object:

@@ -134,7 +134,7 @@ class AttachmentCaches:
         if claim["spec"]["volumeName"] != meta.name(volume):
             return []
         pods = self._pods.views(sorted(self._pods.keys_by_index(CLAIM_INDEX, meta.key(claim))))
-        return [pod for pod in pods if _may_use(pod, claim) and not pod_state.is_finished(pod)]
+        return [pod for pod in pods if _may_use(pod, claim) and not _has_ended(pod)]
 
     def _of_pod(self, pod: Object) -> list[str]:
         claims = filter(None, map(self._claims.view, claims_of_pod(pod)))
@@ -168,3 +168,12 @@ def _may_use(pod: Object, claim: Object) -> bool:
     named = (each.get("persistentVolumeClaim") or {} for each in pod["spec"]["volumes"])
     is_named = any(each.get("claimName") == meta.name(claim) for each in named)
     return is_named or meta.is_controlled_by(claim, pod)
+
+
+def _has_ended(pod: Object) -> bool:
+    """Whether the pod is finished, or is being deleted while none of its containers runs."""
+    status = pod.get("status") or {}
+    fields = "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"
+    states = (each.get("state") or {} for field in fields for each in status.get(field) or ())
+    is_idle = all("waiting" in state or "terminated" in state for state in states)
+    return pod_state.is_finished(pod) or (meta.is_deleting(pod) and is_idle)

@@ -151,7 +151,8 @@ def plan(sites: Mapping[str, Site], now: float, *, exclusive: bool) -> Plan:
     for name, site in sites.items():
         if site.doubtful_until is not None:
             result.deadlines.append(site.doubtful_until)
-        if not site.is_managed:
+        # A deleted Node's pods may still run, so they keep the volume until they are removed.
+        if not site.is_managed or (site.node is None and site.consumers):
             continue
         if not site.is_wanted:
             _release(result, name, site, now)

@@ -85,7 +85,7 @@ class VolumeReclaimController(Controller):
         """Delete a volume that nothing has provisioned, if upstream would. Its files stay."""
         name, path = meta.name(volume), (volume["spec"].get("hostPath") or {}).get("path")
         if path is None:
-            why = "no deletable volume plugin matched"
+            why = f"no {'deletable ' if 'nfs' in volume['spec'] else ''}volume plugin matched"
             text = f'error getting deleter volume plugin for volume "{name}": {why}'
             await self._fail(volume, "VolumeFailedDelete", text)
         elif not re.search(_DELETABLE, path):

@@ -247,3 +247,25 @@ def taint_meets_pods_in_every_state():
     yield change("Node/node-a", taints=[taint("NoExecute")])
     yield evict("ending")
     yield change("Node/node-a", taints=None)
+
+
+@scenario()
+def foreground_deletions_that_never_end():
+    yield create(config_map("top"), config_map("self"))
+    yield create(
+        meta(
+            thing("ClusterRole", "$NS"),
+            ownerReferences=[owner("ConfigMap/top", blockOwnerDeletion=True)],
+        )
+    )
+    yield patch(
+        "ConfigMap/self",
+        metadata={"ownerReferences": [owner("ConfigMap/self", blockOwnerDeletion=True)]},
+    )
+    yield delete("ConfigMap/top", "Foreground"), delete("ConfigMap/self", "Foreground")
+
+
+@scenario(nodes=nodes("a"))
+def node_that_has_never_reported():
+    yield create(thing("Node", "node-z"))
+    yield create(pod("one", cpu="9"))

@@ -105,3 +105,9 @@ def quota_of_a_class_and_of_custom_objects():
     )
     yield change("PersistentVolumeClaim/data", resources={"requests": {"storage": "2Gi"}})
     yield delete("Widget/web"), delete("PersistentVolumeClaim/data")
+
+
+@scenario()
+def quota_is_checked_before_the_name():
+    yield create(quota({"pods": "1"}))
+    yield create(pod("one"), pod("one"), may_fail=True)

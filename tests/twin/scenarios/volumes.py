@@ -21,6 +21,7 @@ from tests.twin.steps import (
     change,
     create,
     delete,
+    linger,
     patch,
     release,
     scenario,
@@ -184,3 +185,16 @@ def volume_is_attached_and_moves():
     yield become("exit:0", "one"), wait(3)
     yield patch("VolumeAttachment/*/status", status={"attached": True})
     yield delete("Pod/two")
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def attachments_of_an_idle_pod_and_of_a_removed_node():
+    attached = patch("VolumeAttachment/*/status", status={"attached": True})
+    yield create(volume("one", csi=csi()), claim(volumeName="$NS-one"))
+    yield create(pod("one", "missing:1", volumes=uses(), nodeName="node-a"))
+    yield attached, wait(2)
+    yield linger(), delete("Pod/one"), wait(2)
+    yield create(pod("two", volumes=uses(), nodeName="node-b"))
+    yield attached, wait(2)
+    yield delete("Node/node-b")
+    yield delete("Pod/two", gracePeriodSeconds=0)

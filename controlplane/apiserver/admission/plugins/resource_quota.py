@@ -70,7 +70,7 @@ class ResourceQuota:
         try:
             charged = await self._charge(admission)
         except errors.Forbidden:
-            if changed := await self._changed(put):
+            if put.expected_revision and (changed := await self._changed(put)):
                 return changed
             raise
         if not charged:

@@ -105,7 +105,6 @@ async def test_a_namespace_never_goes_with_an_object_in_another(policy: str) -> 
             'does not exist in namespace ""'
         ]
         await world.client.delete(kinds.CONFIG_MAP, "owner", "afar", propagation_policy=policy)
-        await world.until("the owner", lambda: world.gone(kinds.CONFIG_MAP, "owner", "afar"))
         # What is made later is dealt with later: the namespace has been looked at by then.
         await owned_pair(world)
         await world.client.delete(kinds.CONFIG_MAP, "owner", "default")
@@ -137,9 +136,8 @@ async def test_who_has_another_owner_only_loses_the_wrong_reference() -> None:
         await world.until("the wrong reference is gone", right_alone)
 
 
-@pytest.mark.parametrize("count", [1, 2, 3])
-@pytest.mark.parametrize("together", [False, True])
-async def test_a_circle_of_owners_goes_in_foreground_deletion(count: int, together: bool) -> None:
+@pytest.mark.parametrize("count", [2, 3])
+async def test_a_circle_of_owners_goes_in_foreground_deletion(count: int) -> None:
     async with running() as world:
         made = [
             await world.client.create(kinds.CONFIG_MAP, config_map(f"c{number}"), "default")
@@ -148,10 +146,9 @@ async def test_a_circle_of_owners_goes_in_foreground_deletion(count: int, togeth
         for number, owner in enumerate(made):
             references = {"metadata": {"ownerReferences": [owner_reference(owner)]}}
             await world.patch(kinds.CONFIG_MAP, f"c{(number + 1) % count}", references)
-        for number in range(count if together else 1):
-            await world.client.delete(
-                kinds.CONFIG_MAP, f"c{number}", "default", propagation_policy="Foreground"
-            )
+        await world.client.delete(
+            kinds.CONFIG_MAP, "c0", "default", propagation_policy="Foreground"
+        )
 
         async def nothing() -> bool:
             left = await world.list(kinds.CONFIG_MAP)

@@ -67,27 +67,7 @@ def test_who_no_longer_blocks_its_owner_lets_it_go() -> None:
     assert graph.blocking("1") == []
 
 
-@pytest.mark.parametrize(
-    ("owners", "waits_for"),
-    [
-        ({"a": "", "b": "a"}, {"a": "b", "b": ""}),
-        ({"a": "a"}, {"a": ""}),
-        ({"a": "b", "b": "a"}, {"a": "", "b": ""}),
-        ({"a": "c", "b": "a", "c": "b"}, {"a": "", "b": "", "c": ""}),
-        ({"a": "b", "b": "a", "c": "b"}, {"a": "", "b": "c", "c": ""}),
-    ],
-)
-def test_nobody_waits_for_one_who_waits_for_him(
-    owners: dict[str, str], waits_for: dict[str, str]
-) -> None:
-    graph = OwnerGraph()
-    for uid, of in owners.items():
-        graph.observe(kinds.POD, uid, owned(uid, *of, blocks=True))
-    found = {uid: "".join(one.uid for one in graph.blocking(uid)) for uid in owners}
-    assert found == waits_for
-
-
-def test_an_owner_waits_only_for_what_lies_beside_or_below_it() -> None:
+def test_an_owner_does_not_wait_for_another_namespace() -> None:
     graph = OwnerGraph()
     graph.observe(kinds.NODE, "n", owned("0"))
     graph.observe(kinds.POD, "web/p", owned("1"))
@@ -95,7 +75,7 @@ def test_an_owner_waits_only_for_what_lies_beside_or_below_it() -> None:
     graph.observe(kinds.POD, "db/q", owned("3", "0", "1", blocks=True))
     graph.observe(kinds.POD, "web/q", owned("4", "0", "1", blocks=True))
     assert [node.uid for node in graph.blocking("0")] == ["2", "3", "4"]
-    assert [node.uid for node in graph.blocking("1")] == ["4"]
+    assert [node.uid for node in graph.blocking("1")] == ["2", "4"]
 
 
 def node(*finalizers: str, deleting: bool = False) -> Node:

@@ -66,6 +66,10 @@ def test_a_silent_node_is_unknown_in_every_respect() -> None:
     assert marks(plan.taints) == {("unreachable", "NoSchedule"), ("unreachable", "NoExecute")}
 
 
+def test_a_node_that_has_never_reported_is_not_tainted() -> None:
+    assert not taints.wanted({**node(), "status": {}}, evict=True, now=NOW)
+
+
 def test_a_node_that_is_well_needs_nothing() -> None:
     plan = plan_node(node(), silent=False, evict=True, now=NOW)
     assert (plan.conditions, plan.taints) == (None, None)

@@ -127,6 +127,7 @@ async def test_a_deleted_attachment_returns_to_the_node_that_has_mounted_it(worl
     await world.client.delete(ATTACHMENT, ON_A)
     await until_attachments(world, ON_A)
     await world.client.delete(kinds.NODE, "a")
+    await world.client.delete(kinds.POD, "db", "default")  # None of its containers runs.
     await until_attachments(world, ON_B)
 
 

@@ -46,6 +46,7 @@ async def test_what_is_created_is_counted_and_what_exceeds_is_refused(api: Api) 
         'pods "b" is forbidden: exceeded quota: q, requested: cpu=500m, used: cpu=600m, '
         "limited: cpu=1",
     )
+    assert (await api.post(PODS, sized("a", cpu="500m"))).status == 403
     dry = await api.post(f"{PODS}?dryRun=All", sized("c", cpu="400m"))
     assert dry.status == 201
     assert await used(api) == {"cpu": "600m", "pods": "1"}
