@@ -14,7 +14,7 @@ from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import generated_names, meta, pod_state, resource_claims
-from podling.kube.objects.errors import AlreadyExists, ApiError
+from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
 
 POD_CLAIM_NAME: Final = "resource.kubernetes.io/pod-claim-name"
@@ -71,10 +71,19 @@ class PodClaimsController(Controller):
         for entry, name in resource_claims.claims_of(pod):
             is_missing = not self._claims.resource_version(meta.join_key(meta.namespace(pod), name))
             if is_missing and entry.get("resourceClaimTemplateName"):
-                await self._create(pod, entry)
+                if not name or await self._is_still_active(pod):
+                    await self._create(pod, entry)
             elif pod_state.node_name(pod):
                 await self._reserve(pod, name)
         return DONE
+
+    async def _is_still_active(self, pod: Object) -> bool:
+        """Read a pod anew, because the cache may show the end of its claim before its own."""
+        try:
+            found = await self.context.client.get(kinds.POD, meta.name(pod), meta.namespace(pod))
+        except NotFound:
+            return False
+        return meta.uid(found) == meta.uid(pod) and pod_state.is_active(found)
 
     async def _create(self, pod: Object, entry: Object) -> None:
         template_name, client = entry["resourceClaimTemplateName"], self.context.client

@@ -25,13 +25,13 @@ COMPARED_TEXTS = frozenset({
 def identity(obj: Object) -> str:
     """Return an object's kind and key without the random part of its name: `Pod default/web-*`."""
     name = meta.name(obj)
-    if prefix := meta.metadata(obj).get("generateName"):
+    if obj["kind"] == "ResourceClaim" and meta.controller_of(obj):
+        name = "of a pod"
+    elif prefix := meta.metadata(obj).get("generateName"):
         is_ordinal = (meta.controller_of(obj) or {}).get("kind") == "StatefulSet"
         name = name if is_ordinal else f"{prefix}*"
     elif obj["kind"] == "PersistentVolume" and name.startswith("pvc-"):
         name = f"of {obj['spec']['claimRef']['name']}"
-    elif obj["kind"] == "ResourceClaim" and meta.controller_of(obj):
-        name = "of a pod"
     elif obj["kind"] == "IPAddress":
         name = f"of {obj['spec']['parentRef']['name']}"
     return f"{obj['kind']} {meta.join_key(meta.namespace(obj), name)}"
