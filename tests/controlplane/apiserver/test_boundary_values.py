@@ -46,6 +46,10 @@ NOT_CREATED = {
     "StorageClass/rich": {"volumeBindingMode": "", "allowedTopologies": [{}]},
     "PersistentVolumeClaim/clone": {"spec.volumeMode": ""},
     "CustomResourceDefinition/widgets.example.com": {f"{ROOT}.allOf": []},
+    "CustomResourceDefinition/gadgets.example.com": {f"{ROOT}.$ref": "", f"{ROOT}.default": {}},
+    "MutatingWebhookConfiguration/rich": {"webhooks.0.clientConfig.url": "https://a.invalid:b"},
+    "ResourceSlice/rich": {"spec.nodeSelector.nodeSelectorTerms": [{}, {}]},
+    "Role/rich": {"metadata.finalizers": ["other"]},
 }
 NOT_UPDATED = {
     "ConfigMap/rich": {
@@ -109,6 +113,12 @@ async def test_each_of_these_changes_is_refused(api):
 async def test_these_unusual_values_are_accepted(api):
     for name, changes in CREATED.items():
         await api.create(collection(name), changed(SPECIMENS[name], changes))
+
+
+async def test_a_resize_cannot_change_its_policy(api):
+    url, stored = await create(api, "Pod/changing")
+    without = changed(stored, {"spec.containers.0.resizePolicy": None})
+    assert (await api.put(f"{url}/resize", without)).status == 422
 
 
 async def test_the_phase_of_a_namespace_has_a_default(api):
