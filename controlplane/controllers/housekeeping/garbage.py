@@ -4,7 +4,8 @@
     foreground   the owner waits (finalizer foregroundDeletion) until its dependents are gone
     orphan       the owner waits (finalizer orphan) until its dependents no longer name it
 
-Owner references may form a cycle. An owner never waits for an object that waits for it in turn.
+Owner references may form a cycle. The last object that a foreground deletion reaches then stops
+blocking its owners. As upstream, a cycle stays if a user has deleted all of it that way.
 
 Source: the Kubernetes document "Garbage collection", pkg/controller/garbagecollector.
 """
@@ -24,7 +25,7 @@ from podling.controlplane.controllers.housekeeping.owner_lookup import Owner, Ow
 from podling.controlplane.controllers.served_kinds import PERIOD, ServedKinds
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
-from podling.kube.kinds import Kind
+from podling.kube.kinds import POD, Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
@@ -144,7 +145,8 @@ class GarbageCollector(KeyController):
             await self._drop_finalizer(node, FOREGROUND)
 
     async def _orphan_dependents(self, node: Node) -> None:
-        for dependent in list(self._graph.dependents(node.uid)):
+        # Upstream releases all at once, so a StatefulSet never counts its pods while they leave.
+        for dependent in sorted(self._graph.dependents(node.uid), key=lambda one: one.kind == POD):
             obj = self._read(dependent)
             if obj is None:
                 continue
