@@ -21,6 +21,16 @@ CHOSEN = """
 # Conformance. Its last test waits ten minutes for a compaction.
 machines/test_conformance.py::three_nodes_conform
 
+# Beside the real programs of Kubernetes
+twin/test_controllers.py::a_sample
+twin/api/test_boundaries.py
+twin/api/test_lives.py
+twin/api/test_admission.py
+twin/test_rest.py::every_cluster_comes_to_rest[1]
+e2e/test_encrypted_etcd.py
+e2e/test_store_under_kube_apiserver.py
+node/kubelet/csi/test_beside_kubernetes.py
+
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
 machines/test_etcd_partition.py
@@ -40,6 +50,7 @@ podling/simulate/store/test_seeds.py::floods_commit
 podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
 podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
 podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-volumes]
+controlplane/controllers/test_aggregated_servers.py::an_autoscaler_scales_to_zero
 controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_recorded
 
 # Several machines

@@ -36,7 +36,7 @@ REWORDED = {
     r"(0/(\d) nodes [^.]*\.) not found": r"\1 preemption: 0/\2 nodes are available: "
     r"\2 Preemption is not helpful for scheduling.",
 }
-"""The scheduler's messages, where 1.34 has other words than the versions around it."""
+"""Stray phrases in the messages of upstream's scheduler, which differences.md names."""
 
 RACING_EVENTS = re.compile(
     "the object has been modified|Precondition failed|informer cache is out of date"

@@ -263,7 +263,7 @@ def claim_name(template: Object, pod: str) -> str:
 def is_vanishing(pod: Object, now: float) -> bool:
     """Whether a pod is between the two writes of an immediate deletion.
 
-    Upstream hardly ever sees that state. Counting it would change the successor's revision.
+    Upstream seldom sees that state. Counting it would change the successor's revision.
     """
     if pod["metadata"].get("deletionGracePeriodSeconds") != 0 or meta.finalizers(pod):
         return False
