@@ -62,10 +62,10 @@ class Kubelets:
 
     async def renew_leases(self, heartbeat):
         while True:
-            await asyncio.gather(*map(self._renew_lease, sorted(self.nodes)))
+            await asyncio.gather(*map(self.renew_lease, sorted(self.nodes)))
             await asyncio.sleep(heartbeat)
 
-    async def _renew_lease(self, name):
+    async def renew_lease(self, name):
         leases = self._side.path("Lease", "kube-node-lease")
         spec = {"holderIdentity": name, "renewTime": format_micro_time(self._clock())}
         lease = {"metadata": {"name": name}, "spec": spec}

@@ -62,6 +62,8 @@ class Cluster:
 
         await self.side.must("DELETE", self.side.path("Node"))
         for node in nodes:
+            # Upstream remembers when it last heard from an earlier node of this name.
+            await self.kubelets.renew_lease(node["metadata"]["name"])
             await self.side.create(node)
         await until(are_untainted, "new nodes are ready", seconds=TIMEOUT, pause=0.2)
 
