@@ -100,16 +100,17 @@ def violations(kind: str, obj: Object, limit_range: Object) -> Iterator[str]:
             yield from _check_each(limit, "min", _min_violation, requests, None)
             yield from _check_each(limit, "max", _max_violation, requests, None)
         return
-    for limit in _limits(limit_range, _CONTAINER):
+    for limit in _limits(limit_range, _CONTAINER, _POD):
+        if limit["type"] == _POD:
+            requests, limits = (pod_resources.of_pod(spec, part) for part in (REQUESTS, LIMITS))
+            yield from _violations(limit, requests, limits)
+            continue
         for container in (*spec["containers"], *(spec.get("initContainers") or ())):
             resources = container.get("resources") or {}
             requests, limits = (
                 resource_lists.parse(resources.get(part)) for part in (REQUESTS, LIMITS)
             )
             yield from _violations(limit, requests, limits)
-    for limit in _limits(limit_range, _POD):
-        requests, limits = (pod_resources.of_pod(spec, part) for part in (REQUESTS, LIMITS))
-        yield from _violations(limit, requests, limits)
 
 
 def _violations(limit: Object, requests: ResourceList, limits: ResourceList) -> Iterator[str]:
@@ -167,6 +168,6 @@ def _ratio_violation(
     return f"{rule}, but provided ratio is {limit.nanos / request.nanos:f}"
 
 
-def _limits(limit_range: Object, limit_type: str) -> list[Object]:
+def _limits(limit_range: Object, *types: str) -> list[Object]:
     limits = (limit_range.get("spec") or {}).get("limits") or ()
-    return [limit for limit in limits if limit.get("type") == limit_type]
+    return [limit for limit in limits if limit.get("type") in types]
