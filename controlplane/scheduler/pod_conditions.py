@@ -81,10 +81,10 @@ def plan_patch(pod: Object, reason: str, message: str, now: float) -> Object | N
     """Return the status patch that sets the condition, or None if it is set. `now` is Unix time."""
     found = conditions.of(pod, POD_SCHEDULED) or {}
     condition: Object = {"status": conditions.FALSE, "reason": reason, "message": message}
-    if generation := meta.generation(pod):
-        condition["observedGeneration"] = generation
     if condition.items() <= found.items():
         return None
+    if generation := meta.generation(pod):
+        condition["observedGeneration"] = generation
     changed = timestamps.format_time(now)
     if found.get("status") == conditions.FALSE:
         changed = found.get("lastTransitionTime", changed)

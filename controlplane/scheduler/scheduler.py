@@ -28,6 +28,7 @@ from podling.controlplane.scheduler.batch import Batch
 from podling.controlplane.scheduler.binder import Binder, PreBind
 from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
 from podling.controlplane.scheduler.decide import Placement
+from podling.controlplane.scheduler.devices.requests import ClaimError
 from podling.controlplane.scheduler.node_info import node_facts
 from podling.controlplane.scheduler.pending import FOREVER, PendingPods
 from podling.controlplane.scheduler.plugins.dynamic_resources import DynamicResources, has_claims
@@ -277,15 +278,21 @@ class Scheduler:
                             self._schedule(pod)
                     else:
                         self._schedule(pod)
+            except ClaimError as error:
+                self._decision_failed(pod, f'running "DynamicResources" filter plugin: {error}')
             except Exception as error:
                 # One malformed pod must not keep all others waiting.
                 log.exception("cannot schedule %s", pod.key)
-                self._pending.failed(pod.key, self._now())
-                self._slots.release()
-                self._refuse(pod, pod_conditions.SCHEDULER_ERROR, f"cannot decide: {error!r}")
+                self._decision_failed(pod, f"cannot decide: {error!r}")
             # Yield after an unschedulable pod too, because it required checking every node.
             if number % DECISIONS_IN_A_ROW == 0 or not self._cluster.is_assumed(pod):
                 await asyncio.sleep(0)
+
+    def _decision_failed(self, pod: PodInfo, message: str) -> None:
+        """Report the error, let the pod back off, and give back its slot."""
+        self._pending.failed(pod.key, self._now())
+        self._slots.release()
+        self._refuse(pod, pod_conditions.SCHEDULER_ERROR, message)
 
     async def _next(self) -> str:
         """Wait for the next pod to schedule, and return its key."""

@@ -11,6 +11,16 @@ from podling.kube.objects.meta import Object
 
 LOST = "Lost"
 PENDING = "Pending"
+_CSI_SUCCESSORS = {
+    "kubernetes.io/aws-ebs": "ebs.csi.aws.com",
+    "kubernetes.io/azure-disk": "disk.csi.azure.com",
+    "kubernetes.io/azure-file": "file.csi.azure.com",
+    "kubernetes.io/cinder": "cinder.csi.openstack.org",
+    "kubernetes.io/gce-pd": "pd.csi.storage.gke.io",
+    "kubernetes.io/portworx-volume": "pxd.portworx.com",
+    "kubernetes.io/vsphere-volume": "csi.vsphere.vmware.com",
+}
+"""The CSI drivers that are asked in place of former in-tree provisioners."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +141,7 @@ def _plan_provisioning(
             return Stay(PENDING, "WaitForPodScheduled", f"waiting for {pods} to be scheduled")
         text = "waiting for first consumer to be created before binding"
         return Stay(PENDING, "WaitForFirstConsumer", text)
-    provisioner = storage_class["provisioner"]
+    provisioner = _CSI_SUCCESSORS.get(storage_class["provisioner"], storage_class["provisioner"])
     if provisioner.startswith("kubernetes.io/"):
         text = f"no volume plugin matched name: {provisioner}"
         return Stay(PENDING, "ProvisioningFailed", text, warning=True)

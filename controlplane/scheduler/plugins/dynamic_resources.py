@@ -108,6 +108,7 @@ class DynamicResources(Plugin[PodDevices]):
         return pod_devices(pod, self._get) if pod.resource_claims else None
 
     def filter(self, state: PodDevices, node: NodeInfo) -> Sequence[str]:
+        """Raises ClaimError if a selector fails, which keeps the pod off all other nodes too."""
         for allocation in filter(None, map(resource_claims.allocation, state.claims)):
             if not selects(allocation.get("nodeSelector"), node.facts):
                 return (ELSEWHERE,)
@@ -115,8 +116,6 @@ class DynamicResources(Plugin[PodDevices]):
             return (TIMED_OUT,)
         try:
             chosen = self._allocator_for(node.facts).allocate(state.requests)
-        except ClaimError as error:
-            return (str(error),)
         except SearchTooLongError:
             state.timeouts += 1
             return (TIMED_OUT,)

@@ -139,8 +139,10 @@ class InterPodAffinity(Plugin[Neighbours]):
             case NodeChange(NodeFacts() as before, NodeFacts() as after):
                 keys = (term.topology_key for term in (*pod.affinity.near, *pod.affinity.apart))
                 return any(before.labels.get(key) != after.labels.get(key) for key in keys)
-            case PodChange(PodInfo() as was, PodInfo() as now) if now.key == pod.key:
-                return (was.labels, was.namespace_labels) != (now.labels, now.namespace_labels)
+            case PodChange(PodInfo() as was, PodInfo() as now) if was.labels == now.labels:
+                return False  # As upstream, the labels of a namespace wake no pod.
+            case PodChange(PodInfo(), PodInfo() as now) if now.key == pod.key:
+                return True
             case PodChange(old, new):
                 is_nearer = _attracts(new, pod) and not _attracts(old, pod)
                 return is_nearer or (_repels(old, pod) and not _repels(new, pod))

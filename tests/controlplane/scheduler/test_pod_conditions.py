@@ -44,3 +44,9 @@ def test_the_verdict_names_the_generation_that_was_judged() -> None:
     pod = waiting()
     pod["metadata"]["generation"] = 2
     assert condition(plan_patch(pod, "Unschedulable", "no room", 10.0))["observedGeneration"] == 2
+
+
+def test_a_new_generation_alone_is_not_written() -> None:
+    pod = waiting(reason="Unschedulable", message="same")
+    pod["metadata"]["generation"] = 2
+    assert plan_patch(pod, "Unschedulable", "same", 10.0) is None

@@ -117,6 +117,7 @@ async def test_affinity_follows_the_labels_of_namespaces(client: Client) -> None
         message = "0/1 nodes are available: 1 node(s) didn't match pod affinity rules."
         await refused(client, "web", message)
         await client.patch(kinds.NAMESPACE, "default", {"metadata": {"labels": team}})
+        await client.patch(kinds.POD, "web", {"metadata": {"labels": {"try": "again"}}}, "default")
         await bound(client, web="n1")
 
 

@@ -269,3 +269,12 @@ def foreground_deletions_that_never_end():
 def node_that_has_never_reported():
     yield create(thing("Node", "node-z"))
     yield create(pod("one", cpu="9"))
+
+
+@scenario()
+def dependent_comes_during_a_foreground_deletion():
+    top = owner("ConfigMap/top", blockOwnerDeletion=True)
+    yield create(config_map("top"), config_map("held", top, finalizers=HOLD))
+    yield delete("ConfigMap/top", "Foreground")
+    yield create(config_map("late", top))
+    yield release("ConfigMap/held")

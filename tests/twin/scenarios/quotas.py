@@ -111,3 +111,14 @@ def quota_of_a_class_and_of_custom_objects():
 def quota_is_checked_before_the_name():
     yield create(quota({"pods": "1"}))
     yield create(pod("one"), pod("one"), may_fail=True)
+
+
+@scenario()
+def limit_ranges_of_pods_and_claims():
+    limits = [
+        {"type": "Pod", "max": {"cpu": "1"}},
+        {"type": "Container", "maxLimitRequestRatio": {"cpu": "2"}},
+        {"type": "PersistentVolumeClaim", "min": {"storage": "2Gi"}},
+    ]
+    yield create(thing("LimitRange", spec={"limits": limits}))
+    yield create(pod("bare"), claim(), may_fail=True)

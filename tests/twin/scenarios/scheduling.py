@@ -257,3 +257,38 @@ def devices_of_a_shared_claim():
     )
     yield delete("Pod/far"), delete("ResourceClaim/web"), delete("Pod/one")
     yield delete("Pod/two")
+
+
+@scenario(placement=True)
+def affinity_by_namespace_selector():
+    near = beside(namespaceSelector={"matchLabels": {"team": "$NS"}})
+    yield create(pod("db", nodeName="node-a"))
+    yield create(pod("one", labels={}, affinity=required("podAffinity", [near])))
+    yield relabel("Namespace/$NS", team="$NS")
+    yield relabel("Pod/one", look="again")
+
+
+@scenario(nodes=nodes("a"))
+def same_verdict_keeps_its_generation():
+    yield create(pod("small"), pod("large", cpu="99"))
+    yield change("Pod/large", activeDeadlineSeconds=999)
+    yield delete("Pod/small")
+
+
+@scenario(placement=True)
+def runtime_class_adds_overhead():
+    fields = {
+        "overhead": {"podFixed": {"cpu": "250m"}},
+        "scheduling": {"nodeSelector": {HOST: "node-c"}},
+    }
+    yield create(thing("RuntimeClass", "$NS", handler="runc", **fields))
+    yield create(pod("one", runtimeClassName="$NS"), pod("large", cpu="64", runtimeClassName="$NS"))
+
+
+@scenario(nodes=nodes("a"))
+def preemption_for_a_host_port_and_anti_affinity():
+    port = {"labels": {}, "container": {"ports": [{"containerPort": 80, "hostPort": 80}]}}
+    apart = required("podAntiAffinity", [beside()])
+    yield create(priority("high", 9), pod("port", **port), pod("foe"), pod("other", labels={}))
+    yield linger(), create(pod("high", affinity=apart, priorityClassName="$NS-high", **port))
+    yield linger(False)

@@ -12,6 +12,7 @@ from tests.twin.objects import (
     nodes,
     pod,
     storage_class,
+    thing,
     uses,
     volume,
 )
@@ -73,7 +74,10 @@ def ephemeral_volume_is_provisioned_late():
     zone = {"matchLabelExpressions": [{"key": ZONE, "values": ["zone-b"]}]}
     source = {"volumeClaimTemplate": {"metadata": {"labels": WEB}, "spec": claim()["spec"]}}
     yield create(storage_class("$NS.example.com", late=True, allowedTopologies=[zone]))
-    yield create(pod("one", volumes=[{"name": "data", "ephemeral": source}]))
+    # Without a gate, the scheduler would race with the creation of the claim.
+    gates = [{"name": "example.com/claim"}]
+    yield create(pod("one", volumes=[{"name": "data", "ephemeral": source}], schedulingGates=gates))
+    yield change("Pod/one", schedulingGates=None)
     yield create(volume("one", claimRef=claim_ref("one-data")))
     yield delete("Pod/one")
 
@@ -198,3 +202,19 @@ def attachments_of_an_idle_pod_and_of_a_removed_node():
     yield attached, wait(2)
     yield delete("Node/node-b")
     yield delete("Pod/two", gracePeriodSeconds=0)
+
+
+@scenario()
+def claim_of_an_in_tree_provisioner():
+    yield create(storage_class("kubernetes.io/aws-ebs"))
+    yield create(claim())
+
+
+@scenario(placement=True)
+def storage_capacity_chooses_the_node():
+    driver = thing("CSIDriver", "$NS.example.com", spec={"storageCapacity": True})
+    room = {"capacity": "9Gi", "nodeTopology": {"matchLabels": {HOST: "node-b"}}}
+    yield create(driver, storage_class("$NS.example.com", late=True))
+    yield create(claim())
+    yield create(pod("one", volumes=uses()))
+    yield create(thing("CSIStorageCapacity", storageClassName="$NS", **room))
