@@ -1,27 +1,43 @@
 """What written scenarios have found, with the results of the real programs."""
 
+import pytest
+
 from podling.kube.objects import conditions, meta, volumes
+from tests.twin.objects import nodes
 from tests.twin.scenarios import devices, quotas, scheduling
 from tests.twin.scenarios.volumes import claim_of_an_in_tree_provisioner
-from tests.twin.test_findings import after
+from tests.twin.simulation import play
+from tests.twin.steps import Scenario
+
+
+def after(scenario, steps=None):
+    """Return the stage after all steps of a scenario, or after its first ones."""
+    [stage] = play(Scenario(scenario.name, lambda: scenario.steps()[:steps], nodes("a")))
+    return stage
 
 
 def test_a_device_selector_that_fails_is_an_error_of_the_scheduler():
-    [pod] = after(*devices.device_selector_fails.steps()).of("Pod")
+    [pod] = after(devices.device_selector_fails).of("Pod")
     assert conditions.of(pod, "PodScheduled")["reason"] == "SchedulerError"
     assert conditions.of(pod, "PodScheduled")["message"].startswith('running "DynamicResources"')
 
 
 def test_the_labels_of_a_namespace_wake_no_pod():
-    stage = after(*scheduling.affinity_by_namespace_selector.steps()[:-1])
+    stage = after(scheduling.affinity_by_namespace_selector, steps=3)
     assert [pod["status"]["phase"] for pod in stage.of("Pod")] == ["Running", "Pending"]
 
 
 def test_a_claim_of_an_in_tree_provisioner_waits_for_its_csi_driver():
-    [claim] = after(*claim_of_an_in_tree_provisioner.steps()).of("PersistentVolumeClaim")
+    [claim] = after(claim_of_an_in_tree_provisioner).of("PersistentVolumeClaim")
     assert meta.annotations(claim).get(volumes.STORAGE_PROVISIONER) == "ebs.csi.aws.com"
 
 
 def test_violations_are_listed_in_the_order_of_their_limit_range():
-    stage = after(*quotas.limit_ranges_of_pods_and_claims.steps())
+    stage = after(quotas.limit_ranges_of_pods_and_claims)
     assert "[maximum cpu usage per Pod" in stage.answers[0]["message"]
+
+
+@pytest.mark.parametrize(("steps", "used"), [(3, "2"), (4, "0")])
+def test_only_a_new_type_frees_the_node_ports_of_a_service_at_once(steps, used):
+    [quota] = after(quotas.service_drops_a_node_port, steps).of("ResourceQuota")
+    assert quota["status"]["used"] == {"services.nodeports": used}

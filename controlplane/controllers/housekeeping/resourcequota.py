@@ -68,6 +68,8 @@ class ResourceQuotaController(KeyController):
         evaluator = evaluator_of(kind) if quotas else None
         if evaluator is None:
             return
+        if kind == kinds.SERVICE and _keeps_type(informer.previous(key), informer.view(key)):
+            return  # As upstream, a node port that was removed counts until the next recount.
         for quota in quotas:
             if evaluator.matching(_hard(quota)):
                 self._reconciler.enqueue_soon(meta.key(quota), SETTLE_SECONDS)
@@ -122,6 +124,10 @@ class ResourceQuotaController(KeyController):
                     total = resource_lists.add(total, usage)
             used = resource_lists.add(used, total)
         return resource_lists.select(used, hard)
+
+
+def _keeps_type(before: Object | None, after: Object | None) -> bool:
+    return bool(before and after and before["spec"].get("type") == after["spec"].get("type"))
 
 
 def _hard(quota: Object) -> Object:

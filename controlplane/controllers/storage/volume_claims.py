@@ -141,7 +141,8 @@ def _plan_provisioning(
             return Stay(PENDING, "WaitForPodScheduled", f"waiting for {pods} to be scheduled")
         text = "waiting for first consumer to be created before binding"
         return Stay(PENDING, "WaitForFirstConsumer", text)
-    provisioner = _CSI_SUCCESSORS.get(storage_class["provisioner"], storage_class["provisioner"])
+    provisioner: str = storage_class["provisioner"]
+    provisioner = _CSI_SUCCESSORS.get(provisioner, provisioner)
     if provisioner.startswith("kubernetes.io/"):
         text = f"no volume plugin matched name: {provisioner}"
         return Stay(PENDING, "ProvisioningFailed", text, warning=True)

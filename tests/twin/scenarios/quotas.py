@@ -122,3 +122,12 @@ def limit_ranges_of_pods_and_claims():
     ]
     yield create(thing("LimitRange", spec={"limits": limits}))
     yield create(pod("bare"), claim(), may_fail=True)
+
+
+@scenario()
+def service_drops_a_node_port():
+    ports = [{"name": "http", "port": 80}, {"name": "https", "port": 443}]
+    yield create(quota({"services.nodeports": "2"}))
+    yield create(service(type="NodePort", ports=ports))
+    yield change("Service/web", ports=ports[:1])
+    yield change("Service/web", type="ClusterIP")

@@ -265,7 +265,7 @@ def affinity_by_namespace_selector():
     yield create(pod("db", nodeName="node-a"))
     yield create(pod("one", labels={}, affinity=required("podAffinity", [near])))
     yield relabel("Namespace/$NS", team="$NS")
-    yield relabel("Pod/one", look="again")
+    yield create(pod("two", labels={}, affinity=required("podAffinity", [near])))
 
 
 @scenario(nodes=nodes("a"))
