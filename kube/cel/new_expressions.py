@@ -84,7 +84,7 @@ def _call_problems(checked: CheckedExpr, expression: Expr) -> Iterator[Problem]:
 
 
 def _is_undeclared_type(name: str) -> bool:
-    """Of the types of Kubernetes' libraries, only those of addresses can be named."""
+    """Return whether a rule cannot name this library type. It can name only those of addresses."""
     return name.startswith("kubernetes.") or (name.startswith("net.") and withheld.includes(name))
 
 

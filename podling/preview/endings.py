@@ -81,7 +81,7 @@ def _stay(pod: Object, node: Object) -> float:
     limits: list[float] = []
     for taint in taints_of(node, NO_EXECUTE):
         matching = [each.seconds for each in tolerations(pod["spec"]) if each.tolerates(taint)]
-        limits += [max(0, seconds) for seconds in matching or [0] if seconds is not None]
+        limits += [max(0, seconds) for seconds in matching[:1] or [0] if seconds is not None]
     return min(limits, default=math.inf)
 
 

@@ -1,5 +1,6 @@
 """The configuration of a replica's scheduler and controllers, from the files of its cluster."""
 
+from dataclasses import replace
 from functools import partial
 
 from podling.cluster.config.timings import PROFILES
@@ -27,6 +28,11 @@ def managers_config(layout: Layout, cluster: Cluster) -> ManagersConfig:
 
 def _controller_config(layout: Layout, cluster: Cluster) -> ControllerConfig:
     timings = PROFILES[cluster.timings]
+    if cluster.in_memory:
+        # A preview or a test would take a cluster that only waits for one that has finished.
+        timings = replace(
+            timings, pod_gc_period=0, namespace_deletion_delay=0, job_sync_batch_period=0
+        )
     autoscaler = NodeAutoscalerConfig(cluster.max_nodes, timings.scale_down_unneeded_time)
     return ControllerConfig(
         cluster_cidr=cluster.pod_network,
