@@ -54,7 +54,7 @@ LEFT_OUT = frozenset(
         "ObjectMeta.creationTimestamp", "ObjectMeta.deletionGracePeriodSeconds",
         "ObjectMeta.deletionTimestamp", "ObjectMeta.generateName", "ObjectMeta.generation",
         "ObjectMeta.managedFields", "ObjectMeta.namespace", "ObjectMeta.resourceVersion",
-        "ObjectMeta.selfLink", "ObjectMeta.uid",
+        "ObjectMeta.selfLink", "ObjectMeta.uid", "Endpoint.deprecatedTopology",
         # Excluded by another field
         "ClusterTrustBundleProjection.name", "DeviceConstraint.distinctAttribute",
         "Device.allNodes", "Device.nodeName", "Device.nodeSelector",

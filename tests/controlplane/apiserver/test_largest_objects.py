@@ -88,6 +88,8 @@ async def test_a_patch_changes_what_it_names(api: Api, resource: Resource) -> No
         patched = await api.patch(path, change(patch_type), patch_type)
         assert patched.status == 200, patched.json["message"]
         expected["metadata"]["labels"]["b"] = patch_type
+        if kind.kind == "EndpointSlice":  # Its labels count as a change of its contents.
+            expected["metadata"]["generation"] += 1
         assert differences(stable(patched.json), stable(expected)) == []
 
 

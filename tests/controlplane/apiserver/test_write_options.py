@@ -27,9 +27,8 @@ BODIES: dict[str, Object] = {
 }
 """Of the subresources that are not views of the object itself."""
 APPROVED = [{"type": "Approved", "status": "True"}]
-RESIZED = {
-    "spec.containers.0.resizePolicy": [{"resourceName": "cpu", "restartPolicy": "NotRequired"}]
-}
+RESIZED = {"spec.containers.0.resources": {"requests": {"cpu": "0"}}}
+"""A request of zero keeps the pod in its QoS class."""
 
 
 @dataclass(frozen=True)

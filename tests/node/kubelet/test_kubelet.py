@@ -424,7 +424,8 @@ async def test_a_node_that_cannot_mount_says_what_that_means(ready_node: Node) -
     mount = {"name": access, "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount"}
     sources = [{"serviceAccountToken": {"path": "token"}}]
     volume = {"name": access, "projected": {"sources": sources}}
-    await ready_node.create(pod(container_spec(volumeMounts=[mount]), volumes=[volume]))
+    container = container_spec(volumeMounts=[mount])
+    await ready_node.create(pod(container, volumes=[volume], serviceAccountName="default"))
     await ready_node.until_event("ServiceAccountNotMounted")
     events = (await ready_node.client.list(kinds.EVENT)).items
     assert any("/etc/resolv.conf that leads" in event["message"] for event in events)
