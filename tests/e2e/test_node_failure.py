@@ -42,18 +42,18 @@ def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
         "get", "pod", "-l", "tier=storage", "-o", "jsonpath={.items[0].spec.nodeName}"
     )
     victim = next(node for node in sorted(frontends(podling_cluster).values()) if node != storage)
-    load = Load(guestbook)
-    with load.running():
-        load.reaches(25)
+    # Any number of requests can die with the node, but none that begins after its death.
+    with Load(guestbook).running() as earlier:
+        earlier.reaches(25)
         podling_cluster.chaos.kill(victim)
+    with Load(guestbook).running() as load:
         eventually(
             lambda: len(pods := frontends(podling_cluster)) == 3 and victim not in pods.values(),
             90,
             lambda: f"three frontends away from {victim}, now {frontends(podling_cluster)}",
         )
-        load.reaches(50)
-    # Connections that the dead node's own proxy had accepted died with it, and no others.
-    assert len(load.failures) <= 8, load.failures
+        load.reaches(25)
+    assert not load.failures
 
 
 @pytest.mark.slow
