@@ -17,7 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from podling.testing.commands import Command
+from podling.judging.commands import Command
 
 EXAMPLE = Path(__file__).parents[1] / "examples/buggy-operator"
 BIN = Path(sys.executable).parent

@@ -21,7 +21,7 @@ LEFT_OUT = """
     podling/cli/test_conformance.py podling/cli/test_help.py
     podling/cluster/identity/test_docker_logins.py podling/programs/node podling/programs/store
     podling/launcher podling/programs/adapters podling/programs/test_imports.py podling/simulate
-    podling/testing/test_commands.py
+    podling/judging/test_commands.py
 """
 """Directories and files whose tests start processes or take long."""
 PROCESS_EVENTS = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn"})

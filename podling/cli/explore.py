@@ -3,21 +3,15 @@
 import contextlib
 import dataclasses
 import json
-import shlex
-import signal
-import sys
-import traceback
 from pathlib import Path
 from typing import Any
 
 import click
 
 from podling.aiokit.clock import system_wall_clock
-from podling.cli import progress
+from podling.cli import verdicts
 from podling.cli.options import duration, output_format
 from podling.cli.value_types import UserPath
-from podling.cluster import waiting
-from podling.cluster.errors import LauncherError
 from podling.explore import formats, scenario
 from podling.explore.errors import ExploreError
 from podling.explore.explorer import Explorer
@@ -102,18 +96,8 @@ _REPLACED = ("--only", "--patience", "--junit")
     "in which they compute counts a tenth (default: 1m).",
 )
 @click.option("--kubernetes-version", metavar="VERSION", help="Version (default: the newest).")
-@click.option(
-    "--timelines",
-    type=UserPath(path_type=Path, file_okay=False),
-    metavar="DIRECTORY",
-    help="Directory for the findings' timelines and logs (default: a new temporary one).",
-)
-@click.option(
-    "--junit",
-    type=UserPath(path_type=Path, dir_okay=False),
-    metavar="FILE",
-    help="Also write the results as JUnit XML.",
-)
+@verdicts.timelines_option
+@verdicts.junit_option
 @output_format
 @click.argument("operator", nargs=-1, type=click.UNPROCESSED)
 def explore(
@@ -134,37 +118,20 @@ def explore(
     """
     try:
         explorer = Explorer(_scenario(file, options), timelines, _repeat, system_wall_clock)
-        if junit:
-            junit.touch()
-        if timelines:
-            timelines.mkdir(parents=True, exist_ok=True)
     except (ExploreError, OSError) as error:
         raise click.UsageError(str(error)) from None
-    report = explorer.report
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) is signal.SIG_DFL:
-            signal.signal(number, signal.default_int_handler)
-    try:
-        with _showing(explorer), contextlib.closing(Clusters()) as clusters:
+    verdicts.prepare_outputs(junit, timelines)
+
+    def work() -> None:
+        with contextlib.closing(Clusters()) as clusters:
             explorer.explore(clusters.in_memory(kubernetes_version=kubernetes_version))
-    except KeyboardInterrupt:
-        report.error = f"interrupted while {explorer.progress}"
-    except (LauncherError, ValueError, OSError) as error:
-        report.error = report.scenario.secrecy.hide(str(error))
-    except Exception:  # noqa: BLE001 - Python's own status, 1, would claim findings
-        report.error = report.scenario.secrecy.output(traceback.format_exc())
+
+    report = explorer.report
+    if problem := verdicts.attempt(work, lambda: explorer.progress):
+        report.error = report.scenario.secrecy.output(problem)
     is_json = output == "json"
     text = json.dumps(formats.as_json(report), indent=2) if is_json else formats.as_text(report)
-    try:
-        try:
-            if junit:
-                junit.write_bytes(formats.as_junit(report))
-        finally:
-            click.echo(text)
-    except OSError as error:
-        click.echo(f"Error: cannot write the results: {error}", err=True)
-        sys.exit(2)
-    sys.exit(report.status)
+    verdicts.conclude(text, formats.as_junit(report), junit, report.status)
 
 
 def _scenario(file: Path | None, options: dict[str, Any]) -> scenario.Scenario:
@@ -180,22 +147,7 @@ def _scenario(file: Path | None, options: dict[str, Any]) -> scenario.Scenario:
     return chosen
 
 
-def _showing(explorer: Explorer) -> contextlib.AbstractContextManager[None]:
-    if sys.stderr.isatty():
-        return progress.progress(lambda: explorer.progress)
-    return waiting.reported(
-        lambda: explorer.progress, lambda text: progress.say(text.removeprefix("waiting for "))
-    )
-
-
 def _repeat(schedule: str, patience: float) -> str:
     """Return this command with only one schedule."""
-    words = sys.argv[sys.argv.index("explore") + 1 :]
-    kept: list[str] = []
-    while words and words[0].startswith("-") and words[0] != "--":
-        length = 1 if "=" in words[0] or (words[0][1] != "-" and words[0][2:]) else 2
-        if words[0].partition("=")[0] not in _REPLACED:
-            kept += words[:length]
-        words = words[length:]
     added = ["--only", schedule, f"--patience={round(patience, 1):g}s"]
-    return shlex.join(["podling", "explore", *kept, *added, *words])
+    return verdicts.repeated(explore, _REPLACED, added)

@@ -13,13 +13,14 @@ from podling.cli.value_types import Timeout, UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.judging import commands, known_secrets
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
 from podling.preview import limits
 from podling.preview.report import Report
 from podling.preview.secrecy import Secrecy
 from podling.programs.preview import copies, sources
-from podling.testing import clock, commands, known_secrets, previews
+from podling.testing import clock, previews
 
 INTERRUPTS_PODS, UNKNOWN = 1, 2
 """Exit statuses."""

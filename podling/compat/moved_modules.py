@@ -168,6 +168,7 @@ _MOVES = {
     ),
     ("simulate", "simulate.checkers"): "histories linearizability revision_order store_model",
     ("simulate", "simulate.store"): "disk disk_content network snapshot_stream",
+    ("testing", "judging"): "commands keeper other_clusters",
 }
 """(old package, new package) -> the modules that moved, as `name` or `old_name:new_name`."""
 

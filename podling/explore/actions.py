@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Protocol
 
 from podling.explore.scenario import Step
-from podling.testing.commands import Command, ending
+from podling.judging.commands import Command, ending
 from podling.testing.handle import ClusterFork
 
 

@@ -1,13 +1,10 @@
 """A report as text, as JSON and as JUnit XML. Pure."""
 
 import json
-import re
-import textwrap
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from typing import Any
-from xml.etree import ElementTree
 
 from podling.explore.fields import Path, dotted
 from podling.explore.journal import DIGEST
@@ -15,13 +12,12 @@ from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
 from podling.explore.states import Difference, Place
 from podling.explore.trials import Problem
+from podling.judging import junit, report_text
+from podling.judging.report_text import listed
 from podling.kube.objects.meta import Object
 
-LISTED_MAX = 10
 VALUE_MAX = 160
 LINE_MAX = 300
-_CONTROLS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
-"""A terminal would obey these characters, and XML cannot hold them."""
 
 
 def as_text(report: Report) -> str:
@@ -34,10 +30,10 @@ def as_text(report: Report) -> str:
         for step, each in sorted(report.races, key=lambda race: race[0]):
             first.setdefault(each.place, f"after step {step}: {_difference(each)}")
         title = "Races, which are differences between runs without faults, and were not compared:"
-        parts.append(f"{title}\n{_listed(list(first.values()))}")
+        parts.append(f"{title}\n{listed(list(first.values()))}")
     if report.unconfirmed:
         lines = [f"{each.id} ({_headline(it)})" for each, it in report.unconfirmed.items()]
-        parts.append(f"Differences that no repeat has confirmed:\n{_listed(lines)}")
+        parts.append(f"Differences that no repeat has confirmed:\n{listed(lines)}")
     if skipped := Counter(report.skipped.values()):
         parts.append(
             "\n".join(f"Skipped {count}, because {why}." for why, count in skipped.items())
@@ -47,7 +43,7 @@ def as_text(report: Report) -> str:
         parts.append(f"Could not judge: {report.error}")
     if report.schedules:
         parts.append(_summary(report))
-    return _CONTROLS.sub("?", "\n\n".join(parts))
+    return report_text.printable("\n\n".join(parts))
 
 
 def as_json(report: Report) -> Object:
@@ -88,25 +84,9 @@ def as_junit(report: Report) -> bytes:
         for name in [schedule.id for schedule in each.schedules] or ["without faults"]
     }
     plain = "error" if report.error else "failed" if "without faults" in failures else "passed"
-    cases = [("without faults", "", plain, report.error), *_results(report)]
-    tags = {"failed": "failure", "error": "error", "skipped": "skipped", "untried": "skipped"}
-    counts = Counter(tags.get(result) for _, _, result, _ in cases)
-    suite = ElementTree.Element(
-        "testsuite",
-        name="podling explore",
-        tests=str(len(cases)),
-        failures=str(counts["failure"]),
-        errors=str(counts["error"]),
-        skipped=str(counts["skipped"]),
-        time=f"{report.seconds:.1f}",
-    )
-    for name, _, result, reason in cases:
-        shown = _CONTROLS.sub("?", name)
-        case = ElementTree.SubElement(suite, "testcase", classname="podling.explore", name=shown)
-        if result in tags:
-            text = _CONTROLS.sub("?", failures.get(name) or reason or "It was not tried.")
-            ElementTree.SubElement(case, tags[result], message=text.partition("\n")[0]).text = text
-    return bytes(ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True))
+    results = [("without faults", "", plain, report.error), *_results(report)]
+    cases = [junit.Case(name, result, failures.get(name, why)) for name, _, result, why in results]
+    return junit.document("podling explore", cases, report.seconds)
 
 
 def _results(report: Report) -> Iterator[tuple[str, str, str, str]]:
@@ -144,27 +124,15 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     ]
     sections = {
         "Fault": fault or "None is needed.",
-        "Result": f"After {scenario.title(problem.step)}{rest}:\n{_listed(outcome or [headline])}",
-        "Writes": _listed(writes, indent=""),
-        "Also by": _listed(others[1:], indent=""),
+        "Result": f"After {scenario.title(problem.step)}{rest}:\n{listed(outcome or [headline])}",
+        "Writes": listed(writes, indent=""),
+        "Also by": listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
-        "Repeat": _CONTROLS.sub(_for_shell, finding.repeat),
+        report_text.REPEAT: finding.repeat,
         "Full log": str(finding.log_file) if finding.log else "",
         "Timeline": str(finding.timeline),
     }
-    return "\n".join([headline, *(_section(*each) for each in sections.items() if each[1])])
-
-
-def _section(title: str, text: str) -> str:
-    # Spaces would become part of a step that has several lines.
-    indented = text if title == "Repeat" else textwrap.indent(text, " " * 12).lstrip()
-    return f"  {f'{title}:':10}{indented}"
-
-
-def _for_shell(control: re.Match[str]) -> str:
-    """Spell a character between single quotes so that it can be printed and pasted."""
-    octal = "".join(f"\\{byte:03o}" for byte in control[0].encode(errors="surrogateescape"))
-    return f"'\"$(printf '{octal}')\"'"
+    return report_text.finding(headline, sections)
 
 
 def _headline(problem: Problem) -> str:
@@ -192,11 +160,6 @@ def _explained(differences: Sequence[Difference]) -> list[str]:
 
 def _rank(path: Path) -> tuple[bool, ...]:
     return bool(path), path[:1] == ("metadata",), path[:2] == ("metadata", "annotations")
-
-
-def _listed(lines: Sequence[str], indent: str = "  ") -> str:
-    rest = [f"... and {len(lines) - LISTED_MAX} more"] if len(lines) > LISTED_MAX else []
-    return "\n".join(indent + line for line in (*lines[:LISTED_MAX], *rest))
 
 
 def _difference(difference: Difference) -> str:

@@ -10,10 +10,10 @@ from podling.explore import actions
 from podling.explore.errors import ExploreError, Stuck
 from podling.explore.run import SHOWN_LINES, Run
 from podling.explore.scenario import Scenario, Step
+from podling.judging import known_secrets
 from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
 from podling.kube.objects import errors
-from podling.testing import known_secrets
 from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import ADVICE
 

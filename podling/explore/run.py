@@ -14,7 +14,7 @@ from podling.explore.journal import Journal
 from podling.explore.pace import Pace
 from podling.explore.scenario import Scenario
 from podling.explore.states import Masking
-from podling.testing import commands, known_secrets
+from podling.judging import commands, known_secrets
 from podling.testing.handle import ClusterHandle
 from podling.testing.operators import Operator
 from podling.ui.export_of_test import Recording

@@ -12,7 +12,7 @@ from podling.explore.results import Finding
 from podling.explore.run import Run
 from podling.explore.scenario import Scenario
 from podling.explore.trials import Problem
-from podling.testing import commands
+from podling.judging import commands
 from podling.testing.handle import ClusterFork
 
 LOG_LINES = 12

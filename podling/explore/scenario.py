@@ -1,27 +1,20 @@
 """What to explore, and the file in which that can be kept."""
 
-import dataclasses
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
-import msgspec
-
-from podling.aiokit import durations
 from podling.explore.errors import ExploreError
 from podling.explore.ignoring import Ignored
-from podling.kube.encoding import config_files
+from podling.judging import scenario_files
+from podling.judging.commands import CommandError, refuse_other_clusters
 from podling.preview.secrecy import Secrecy
-from podling.testing.commands import CommandError, refuse_other_clusters
 from podling.testing.handle import ClusterFork
 
 #: A shell command, or a function that is called with the cluster of one run.
 Step = str | Callable[[ClusterFork], object]
 
-VERSION = "1"
 PARALLEL_MAX = 64
-FILE_MAX = 1 << 20
 _DURATIONS = ("settle", "patience", "timeout", "budget")
 
 
@@ -78,13 +71,12 @@ class Scenario:
         return getattr(step, "__name__", "function")
 
 
-class _File(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):
-    version: str
+class _File(scenario_files.Form):
     operator: str | list[str] = ""
-    steps: list[str] = []
-    setup: list[str] = []
-    ignore: list[str] = []
-    env: dict[str, str] = {}
+    steps: list[str] | None = None
+    setup: list[str] | None = None
+    ignore: list[str] | None = None
+    env: dict[str, str] | None = None
     service_account: str = ""
     webhook_port: str = ""
     parallel: int | None = None
@@ -97,17 +89,6 @@ class _File(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_def
 def load(path: Path) -> Scenario:
     """Read a scenario file. Its commands run in its directory. Raises ExploreError."""
     try:
-        with path.open("rb") as source:
-            text = source.read(FILE_MAX + 1)
-        if len(text) > FILE_MAX:
-            raise ExploreError(f"it is larger than {FILE_MAX >> 20} MiB")
-        content = config_files.parse(text, config_files.as_typed, unique=True)
-        if isinstance(content, dict) and content.get("version", VERSION) != VERSION:
-            raise ExploreError(f"the version must be {VERSION}; a later one needs a newer Podling")
-        file = msgspec.structs.asdict(msgspec.convert(content, _File, strict=False))
-        del file["version"]
-        given: dict[str, Any] = {name: value for name, value in file.items() if value or value == 0}
-        given |= {name: durations.parse_option(given[name]) for name in _DURATIONS if name in given}
-        return dataclasses.replace(Scenario(cwd=path.absolute().parent), **given)
-    except (OSError, ValueError, RecursionError, ExploreError) as error:
+        return Scenario(**scenario_files.read(path, _File, _DURATIONS))
+    except (ValueError, ExploreError) as error:
         raise ExploreError(f"{path}: {error}") from None

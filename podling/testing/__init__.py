@@ -7,6 +7,7 @@ The classes below can be imported from here, to annotate fixtures or to catch er
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from podling.judging.commands import CommandError
     from podling.testing.cluster import (
         ClusterFork,
         ClusterNamespace,
@@ -17,7 +18,6 @@ if TYPE_CHECKING:
         WaitError,
     )
     from podling.testing.clusters import Clusters
-    from podling.testing.commands import CommandError
     from podling.testing.operators import Operator, OperatorError
 
 __all__ = [

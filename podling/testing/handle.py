@@ -5,7 +5,6 @@ import functools
 import json
 import os
 import subprocess
-import sys
 import threading
 from abc import abstractmethod
 from collections.abc import AsyncIterator, Iterator, Sequence
@@ -25,6 +24,7 @@ from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.state.faults import IN_MEMORY, ChaosError
+from podling.judging import commands
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
@@ -34,7 +34,6 @@ from podling.testing import previews
 from podling.testing.clock import Clock
 from podling.testing.objects import POLL_SECONDS, KubeconfigPath, ObjectHelpers
 from podling.testing.operators import Operator
-from podling.testing.other_clusters import VARIABLES
 from podling.testing.pods import Pods
 
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
@@ -212,17 +211,7 @@ class ClusterHandle(ObjectHelpers):
         return os.environ | {name: ours[name] for name in ("KUBECONFIG", "KUBECACHEDIR")}
 
     def environment(self) -> dict[str, str]:
-        kept = {name: value for name, value in os.environ.items() if not VARIABLES.fullmatch(name)}
-        # kubectl and podling may be installed in a virtual environment that is not active.
-        path = [*os.get_exec_path(), os.path.dirname(sys.executable)]
-        return kept | {
-            "KUBECONFIG": str(self.kubeconfig),
-            # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
-            "KUBECACHEDIR": str(self.directory / "kubectl-cache"),
-            "PODLING_DIR": str(self.kubeconfig.parent),
-            "PODLING_KIND_DIR": str(self.directory / "kind"),
-            "PATH": os.pathsep.join(dict.fromkeys(path)),
-        }
+        return commands.environment_for(self.kubeconfig, self.directory)
 
 
 class ClusterFork(ClusterHandle):

@@ -16,12 +16,12 @@ from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.identity.kubeconfigs import Access
 from podling.cluster.state import cluster_file
 from podling.cluster.waiting import Deadline, WaitTimeout
+from podling.judging import commands
+from podling.judging.commands import Command, CommandError
+from podling.judging.other_clusters import VARIABLES
 from podling.kube import kinds
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
-from podling.testing import commands
-from podling.testing.commands import Command, CommandError
-from podling.testing.other_clusters import VARIABLES
 from podling.testing.webhooks import Redirection
 
 if TYPE_CHECKING:

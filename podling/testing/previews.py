@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from podling.cluster.clients.admin_client import AdminClient
+from podling.judging import known_secrets
 from podling.kube.client.client import Client
 from podling.preview import state
 from podling.preview.report import Report
 from podling.preview.secrecy import Secrecy
-from podling.testing import known_secrets
 
 Connect = Callable[[], contextlib.AbstractAsyncContextManager[Client]]
 

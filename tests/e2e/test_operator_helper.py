@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from podling.judging.commands import CommandError
 from podling.kube.objects import errors, meta
-from podling.testing.commands import CommandError
 from podling.testing.operators import Operator, OperatorError
 from tests.waiting import eventually
 

@@ -24,12 +24,12 @@ from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import VERSION, Cluster, ReplicaEntry
 from podling.cluster.waiting import wait_for
 from podling.controlplane.apiserver.frontends.http_server import BACKLOG
+from podling.judging import commands
 from podling.kube.client.client import Client
 from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects.errors import ApiError
 from podling.programs.preview import server
 from podling.programs.preview.sources import Source
-from podling.testing import commands
 from podling.testing.handle import ClusterHandle
 
 ADDRESS = "127.0.0.1"

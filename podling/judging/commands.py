@@ -14,8 +14,8 @@ from typing import Self
 
 from podling.aiokit import portable
 from podling.cluster.errors import LauncherError
+from podling.judging import other_clusters
 from podling.node.runtime.shim import process_table
-from podling.testing import other_clusters
 
 KEEPER = Path(__file__).with_name("keeper.py")
 KILL_SECONDS = 20.0
@@ -35,6 +35,22 @@ def refuse_other_clusters(command: str | Sequence[str]) -> None:
             f"{found} could lead to another cluster, so this command was not run: "
             f"{as_text(command)}\nLeave it out: $KUBECONFIG already names the cluster to use."
         )
+
+
+def environment_for(kubeconfig: Path, directory: Path) -> dict[str, str]:
+    """Return this process's environment, changed so that clients reach only that cluster."""
+    leads_away = other_clusters.VARIABLES.fullmatch
+    kept = {name: value for name, value in os.environ.items() if not leads_away(name)}
+    # kubectl and podling may be installed in a virtual environment that is not active.
+    path = [*os.get_exec_path(), os.path.dirname(sys.executable)]
+    return kept | {
+        "KUBECONFIG": str(kubeconfig),
+        # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
+        "KUBECACHEDIR": str(directory / "kubectl-cache"),
+        "PODLING_DIR": str(kubeconfig.parent),
+        "PODLING_KIND_DIR": str(directory / "kind"),
+        "PATH": os.pathsep.join(dict.fromkeys(path)),
+    }
 
 
 def as_text(command: str | Sequence[str]) -> str:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.testing.commands import CommandError, refuse_other_clusters
+from podling.judging.commands import CommandError, refuse_other_clusters
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from podling.aiokit.portable import process_states
-from podling.testing import commands, keeper
-from podling.testing.commands import Command, CommandError
+from podling.judging import commands, keeper
+from podling.judging.commands import Command, CommandError
 from tests.waiting import eventually
 
 FAMILY = """
@@ -95,7 +95,7 @@ def test_without_linux_it_finds_orphans_by_session_and_others_by_parent(log, tmp
 
 def test_nothing_survives_a_killed_parent(log):
     program = (
-        "import os, pathlib, sys; from podling.testing.commands import Command\n"
+        "import os, pathlib, sys; from podling.judging.commands import Command\n"
         "command = Command(sys.argv[1], os.environ, pathlib.Path(sys.argv[2])); input()"
     )
     arguments = [sys.executable, "-c", program, FAMILY, log]
