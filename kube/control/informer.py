@@ -292,6 +292,11 @@ class InformerFactory:
                 self._follow(informer)
         return informer
 
+    def adopt(self, informer: Informer) -> None:
+        """Use this informer for its source. Call it before `start`, and before anybody asks."""
+        assert not self._started and informer.source not in self._informers
+        self._informers[informer.source] = informer
+
     def forget(self, kind: Kind) -> None:
         """Stop the informers of a kind that is no longer served, and report all its objects as
         deleted.
