@@ -3,9 +3,23 @@
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Protocol
 
 FAILURES, PERIOD = 3, 300.0
 """An endpoint is reported once in a period of so many seconds, when it has failed so often."""
+
+
+class Witness(Protocol):
+    """Is told how endpoints behave. `service` is a key, and `address` the endpoint's IP address."""
+
+    def connected(self, service: str, address: str, client: str) -> None: ...
+
+    def refused(self, service: str, address: str, client: str, seconds: float) -> None:
+        """Learn that an attempt to connect has failed after so many seconds."""
+
+    def broken(self, service: str, address: str) -> None: ...
+
+    def server_error(self, service: str, address: str) -> None: ...
 
 
 @dataclass(slots=True)
@@ -16,6 +30,8 @@ class Failover:
     """It is read for each connection and request, so it may change while the proxies run."""
     report: Callable[[str, str], None] = lambda *_: None
     """Called with the key of a Service and a message."""
+    witness: Witness | None = field(default=None, kw_only=True)
+    """It is set during a drill."""
     _failures: Counter[tuple[str, str, int]] = field(default_factory=Counter)
     _period_ends: float = 0.0
 

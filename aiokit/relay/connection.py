@@ -13,7 +13,7 @@ from select import POLLOUT
 
 from podling.aiokit.addresses import family_of
 from podling.aiokit.relay import tcp
-from podling.aiokit.relay.destinations import Address, Destinations, Outbound
+from podling.aiokit.relay.destinations import Address, Destinations, OnDial, Outbound
 from podling.aiokit.relay.pipe import Pipe
 from podling.aiokit.relay.poller import Poller
 from podling.aiokit.relay.sides import Side
@@ -34,13 +34,21 @@ class Shared:
 class Connection:
     """A client's connection, from `start` until it reports its end."""
 
-    def __init__(self, shared: Shared, client: socket.socket, source: str, called: str) -> None:
+    def __init__(
+        self,
+        shared: Shared,
+        client: socket.socket,
+        source: str,
+        called: str,
+        on_dial: OnDial | None = None,
+    ) -> None:
         """`source` is the client's address, and `called` is the address that it connected to."""
         self._shared = shared
         self._client = client
         self._source = source
         self._link_end = shared.outbound.end_of(source)
         self._called = called
+        self._on_dial = on_dial
         self._endpoints: Sequence[Address] = ()
         """The endpoint that is being dialed, and those to try after it."""
         self._server: socket.socket | None = None
@@ -111,6 +119,8 @@ class Connection:
 
     def _unanswered(self) -> None:
         """Move an endpoint behind a cut link to the end. Other clients may well reach it."""
+        if self._on_dial is not None and not self._waited:
+            self._on_dial(self._endpoints[0], False)
         self._waited += tcp.DIAL_SECONDS
         first, *others = self._endpoints
         self._endpoints = (*others, first) if self._waited < tcp.LAST_DIAL_SECONDS else ()
@@ -129,6 +139,8 @@ class Connection:
         if code in (errno.ETIMEDOUT, errno.EHOSTUNREACH):
             self._shared.destinations.timed_out(endpoint, now)
         self._shared.outbound.failed(self._source, endpoint, not self._endpoints, now)
+        if self._on_dial is not None:
+            self._on_dial(endpoint, False)
         self._hang_up()
 
     def _hang_up(self) -> None:
@@ -144,6 +156,8 @@ class Connection:
         assert server is not None
         endpoint = self._endpoints[0]
         shared.destinations.connected(self._source, endpoint, shared.loop.time())
+        if self._on_dial is not None:
+            self._on_dial(endpoint, True)
         links, ends = shared.outbound.links, (self._link_end, endpoint[0])
         near = Side(client, shared.poller, shared.pipe, self.end, links, ends)
         far = Side(server, shared.poller, shared.pipe, self.end, links, ends[::-1])

@@ -16,6 +16,9 @@ Address = tuple[str, int]
 #: endpoint sees the client's address, or None to use an ordinary one. May raise OSError.
 SourceSockets = Callable[[int, str, str], socket.socket | None]
 
+#: Called with an endpoint that was dialed for one connection, and whether it has accepted.
+OnDial = Callable[[Address, bool], None]
+
 #: Address, port, and TCP or UDP -> the port at which this machine reaches that endpoint instead.
 PortMap = Mapping[tuple[str, int, str], int]
 

@@ -7,9 +7,10 @@ import resource
 import socket
 from collections.abc import Callable
 from functools import partial
+from typing import Protocol
 
 from podling.aiokit.relay.connection import Connection, Shared
-from podling.aiokit.relay.destinations import Destinations, Outbound
+from podling.aiokit.relay.destinations import Destinations, OnDial, Outbound
 from podling.aiokit.relay.pipe import Pipe
 from podling.aiokit.relay.poller import Poller
 from podling.aiokit.relay.tcp import reset_on_close
@@ -67,6 +68,14 @@ class Acceptor:
 Serving = Acceptor | UdpRelay
 
 
+class Relay(Protocol):
+    """Connects an accepted client, whose address is `source`, to an endpoint."""
+
+    def __call__(
+        self, client: socket.socket, source: str, on_dial: OnDial | None = None
+    ) -> None: ...
+
+
 class Relays:
     """All relayed connections of one component.
 
@@ -88,7 +97,7 @@ class Relays:
         listener: socket.socket,
         destinations: Destinations,
         outbound: Outbound,
-        detour: Callable[[OnClient, socket.socket, str], None] | None = None,
+        detour: Callable[[Relay, socket.socket, str], None] | None = None,
     ) -> Serving:
         """Relay the traffic of a non-blocking TCP or UDP listener. The result owns the listener.
 
@@ -103,7 +112,7 @@ class Relays:
             own.discard(connection)
             self._connections.discard(connection)
 
-        def accepted(client: socket.socket, source: str) -> None:
+        def accepted(client: socket.socket, source: str, on_dial: OnDial | None = None) -> None:
             nonlocal warned
             if len(own) >= 3 * (self._connections_max - len(self._connections)):
                 if not warned:
@@ -113,7 +122,7 @@ class Relays:
                 reset_on_close(client)
                 client.close()
                 return
-            connection = Connection(shared, client, source, client.getsockname()[0])
+            connection = Connection(shared, client, source, client.getsockname()[0], on_dial)
             own.add(connection)
             self._connections.add(connection)
             connection.start()

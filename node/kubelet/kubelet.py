@@ -410,6 +410,7 @@ class Kubelet:
             service_variables=self._service_variables,
             reread_dns=self._read_dns,
             network_gate=self._parts.network_gate,
+            stop_witness=self._parts.stop_witness,
             recorder=self._recorder,
             facts=self._facts,
             clock=self._clock,

@@ -13,7 +13,7 @@ from podling.node.kubelet.housekeeping.log_rotation import LogRotation
 from podling.node.kubelet.logs.log_directory import LogDirectory
 from podling.node.kubelet.logs.termination_messages import TerminationMessages
 from podling.node.kubelet.network_gate import NetworkGate, OpenGate
-from podling.node.kubelet.pods.node_tools import NodeTools
+from podling.node.kubelet.pods.node_tools import NodeTools, StopWitness
 from podling.node.kubelet.pods.user_namespaces import UserNamespaces
 from podling.node.kubelet.probes.prober import Prober
 from podling.node.kubelet.server.node_api import NodeApi
@@ -42,6 +42,7 @@ class KubeletParts:
     on_heartbeat: Callable[[bool], None] = lambda _: None
     """Is told whether each attempt to renew the node's Lease has succeeded."""
     messages: type[TerminationMessages] = TerminationMessages
+    stop_witness: StopWitness | None = None
 
 
 REAL_PARTS = KubeletParts()

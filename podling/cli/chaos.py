@@ -16,7 +16,7 @@ from podling.cli.options import completing, directory, duration, output_format
 from podling.cli.value_types import WholeDuration
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file, faults
-from podling.launcher import outdated
+from podling.launcher import health, outdated
 from podling.launcher.chaos import Chaos, targets
 from podling.launcher.chaos.injector import between_machines
 
@@ -198,6 +198,20 @@ def _are_machines(layout: Layout, names: tuple[str, ...]) -> bool:
     return between_machines(cluster_file.load(layout.cluster_file), names)
 
 
+@chaos.command()
+@directory
+@click.option("--by", type=duration, default="2s", show_default=True, help="How late, at most 60s.")
+@_lasting
+@click.pass_obj
+def lag(layout: Layout, by: float, seconds: float | None) -> None:
+    """Make changes of endpoints reach the nodes late, as in a large cluster.
+
+    This affects Services, Ingresses, Gateways, the mesh and DNS on the real nodes of this machine,
+    but not programs that watch the API themselves. To end only this fault, heal `endpoints`.
+    """
+    _say(_chaos(layout).lag(by, seconds), seconds)
+
+
 @chaos.command("slow-disk")
 @directory
 @_by("Time to add to each sync.")
@@ -234,12 +248,15 @@ def heal(layout: Layout, names: tuple[str, ...], namespace: str) -> None:
     """End the faults of links, disks and the API, those of one target, or those between NAMES.
 
     Only a target that is named continues if it is paused, or is started if it was killed. An API
-    fault is named by its ID.
+    fault is named by its ID. Without NAMES, this also ends a lag, and all that an interrupted drill
+    has left.
     """
     if not (names or layout.cluster_file.exists()):
         click.echo(f"nothing to heal: there is no cluster in {layout.root}")
         return
     lines = [f"healed: {fault}" for fault in _chaos(layout).heal(*names, namespace=namespace)]
+    if not names:
+        lines += health.drill_problems(layout, api_serves=bool(local_cluster(layout).running()))
     for fault in () if names else _chaos(layout).stopped():
         option = f" -n {fault.namespace}" if fault.namespace else ""
         remedy = f"resume{option}" if fault.kind == faults.PAUSE else "heal"

@@ -2,7 +2,7 @@
 
 import dataclasses
 import json
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import click
 
@@ -70,8 +70,7 @@ def status(layout: Layout, output: str, check: bool) -> None:
     if any(replica.serves for replica in seen.replicas):
         problems += stuck_objects.problems(layout, cluster, system_wall_clock() + offset)
         lines += stuck_objects.notes(layout, cluster) if output == "text" else []
-    if all(replica.serves for replica in seen.replicas):  # Otherwise this takes seconds.
-        problems += map(health.in_force, api_rules.in_force(local_cluster(layout), ()))
+    problems += _faults_in_api(layout, seen)
     content |= {"version": podling.__version__, "problems": problems}
     abilities = machine_limits.of_nodes(layout, cluster)
     content["limits"] = machine_limits.limits(abilities)
@@ -80,6 +79,13 @@ def status(layout: Layout, output: str, check: bool) -> None:
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:
         raise click.exceptions.Exit(1)
+
+
+def _faults_in_api(layout: Layout, seen: ClusterStatus) -> Iterator[str]:
+    serving = [replica.serves for replica in seen.replicas]
+    yield from health.drill_problems(layout, api_serves=any(serving))
+    if all(serving):  # Otherwise this takes seconds.
+        yield from map(health.in_force, api_rules.in_force(local_cluster(layout), ()))
 
 
 def _entrances(cluster: Cluster) -> tuple[dict[str, object], list[str]]:

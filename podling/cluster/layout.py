@@ -183,6 +183,15 @@ class Layout:
         return self.root / "run" / f"{name}.receipt"
 
     @property
+    def drill_lock(self) -> Path:
+        """The file that a drill locks, and removes when it has cleaned up."""
+        return self.busy("drill")
+
+    def sightings(self, node: str) -> Path:
+        """Return the journal that a node keeps during a drill."""
+        return self.root / "run" / f"{node}.sightings"
+
+    @property
     def injected_bug(self) -> Path:
         """The file that only the temporary cluster of `podling chaos run --inject` has."""
         return self.root / "injected-bug.json"

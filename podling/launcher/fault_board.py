@@ -157,6 +157,8 @@ class FaultBoard:
 
     def _lasts(self, fault: Fault) -> bool:
         """Return whether something has yet to end the fault. `podling up` ends a kill too."""
+        if fault.by_drill:  # Its kill is recorded while the node still runs.
+            return True
         if fault.kind == faults.PAUSE:
             return any(map(is_stopped, fault.pids))
         if fault.kind == faults.KILL:
@@ -179,6 +181,8 @@ def is_stopped(pid: int) -> bool:
 
 def _place(fault: Fault) -> object:
     """Return what a fault occupies. A later fault in the same place replaces it."""
+    if fault.by_drill:  # It must not replace one of the user's.
+        return faults.DRILL, fault.kind, fault.target
     if fault.kind in faults.LINK_KINDS:
         ends = fault.target, fault.peer
         return ends if fault.one_way else frozenset(ends)

@@ -11,6 +11,7 @@ from podling.cluster.state.cluster_file import NETWORK, Cluster, member_of
 from podling.cluster.state.faults import Fault
 from podling.launcher import outdated, supervision
 from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import fork_client, process_logs
 from podling.launcher.outdated import Outdated
@@ -37,7 +38,7 @@ class Host:
     damaged_service: str = ""
     """The file of the installed service that is empty, if there is one."""
     faults: tuple[Fault, ...] = ()
-    """The injected faults, except the killed and paused processes named above."""
+    """The injected faults, except a drill's, and the killed and paused processes named above."""
     refusals: Mapping[str, str] = field(default_factory=dict)
     """Why the API server last refused to register a node, by its name."""
 
@@ -72,7 +73,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         faults=tuple(
             fault
             for fault in FaultBoard(layout).in_force()
-            if not set(fault.processes) & set(names)
+            if not set(fault.processes) & set(names) and not fault.by_drill
         ),
     )
 
@@ -138,6 +139,22 @@ def cluster_problems(seen: ClusterStatus, host: Host, *, has_stores: bool) -> It
             f"only {hollow.ready} of {hollow.count} hollow nodes are known to be Ready; "
             "see: podling kubectl get nodes"
         )
+
+
+def drill_problems(layout: Layout, *, api_serves: bool) -> Iterator[str]:
+    """Yield what a running or abandoned drill has in force."""
+    if not layout.drill_lock.exists():
+        return
+    traces = DrillTraces(layout)
+    found = [fault for fault in FaultBoard(layout).in_force() if fault.by_drill]
+    found += traces.in_api() if api_serves else []
+    if pid := traces.pid():
+        yield from (f"in force until the drill (pid {pid}) ends it: {fault}" for fault in found)
+        return
+    for fault in found:
+        yield f"left by an interrupted drill: {fault}; end it with: podling chaos heal"
+    if not api_serves:
+        yield "an interrupted drill may have left cordons and pods; remove them with: podling up"
 
 
 def in_force(fault: Fault) -> str:

@@ -118,10 +118,6 @@ class LocalCluster:
             cluster = self._reconfigure(cluster, changes)
             is_new = self._start_fork_server(cluster, listener, tether, deadline)
             self._ensure_credentials(cluster)
-            for fault in FaultBoard(self.layout).in_force():
-                if not fault.processes:
-                    self._say(f"a fault is in force: {fault}; end it with: podling chaos heal")
-            FaultBoard(self.layout).start_process()
             Startup(self.layout, cluster, self._say).run(deadline)
             if cluster.established and spec.hollow_nodes is not None:
                 hollow_nodes.delete_surplus(self.layout, cluster)

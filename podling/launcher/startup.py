@@ -9,12 +9,13 @@ from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
-from podling.cluster.state import cluster_file
-from podling.cluster.state.cluster_file import Cluster
+from podling.cluster.state.cluster_file import Cluster, member_of
 from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
 from podling.launcher import hollow_nodes
 from podling.launcher.cluster_processes import ClusterProcesses
+from podling.launcher.drill_traces import DrillTraces
+from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import process_logs
 from podling.launcher.forking.fork_client import ForkClient
 
@@ -39,6 +40,7 @@ class Startup:
         self._say = say
         self._fork = ForkClient(layout)
         self._processes = ClusterProcesses(layout, say)
+        self._drill = DrillTraces(layout)
         self._started: dict[str, StartedProcess] = {}
 
     def _start_missing(self) -> None:
@@ -46,7 +48,8 @@ class Startup:
         missing = [
             name for name in self._cluster.process_names if self._processes.pid(name) is None
         ]
-        new = [name for name in missing if name not in self._started]
+        spared = self._drill.lost_nodes()
+        new = [n for n in missing if n not in self._started and member_of(n) not in spared]
         if new:
             self._say(f"starting {', '.join(new)}")
         for name in new:
@@ -57,7 +60,26 @@ class Startup:
     def run(self, deadline: Deadline) -> None:
         """Start the processes and wait until all is Ready. Raises ClusterError on an exit or
         timeout.
+
+        What an abandoned drill has left is ended, and the faults of a running one stay.
         """
+        board = FaultBoard(self._layout)
+        with self._drill.abandoned() as is_abandoned:
+            if is_abandoned:
+                self._say("ending what an interrupted drill has left")
+                board.remove(lambda fault: fault.by_drill)
+                board.signal()
+            elif pid := self._drill.pid():
+                self._say(f"a drill is running (pid {pid}), so its faults stay in force")
+            for fault in board.in_force():
+                if not (fault.processes or fault.by_drill):
+                    self._say(f"a fault is in force: {fault}; end it with: podling chaos heal")
+            board.start_process()
+            self._start_and_wait(deadline)
+            if is_abandoned:
+                self._drill.finish()
+
+    def _start_and_wait(self, deadline: Deadline) -> None:
         cluster, waiting_for = self._cluster, "the processes to start"
 
         def ready() -> bool:
@@ -74,10 +96,12 @@ class Startup:
                 for replica in map(cluster.reachable, cluster.replicas):
                     session.get(replica.address, replica.api_port, "/readyz")
                 nodes = session.get_json(cluster.api_address, cluster.api_port, hollow_nodes.REAL)
-                unready = unready_nodes(nodes, [node.name for node in cluster.nodes])
+                spared = self._drill.lost_nodes()
+                wanted = [node for node in cluster.nodes if node.name not in spared]
+                unready = unready_nodes(nodes, [node.name for node in wanted])
                 if cluster.established and not unready:
                     # A node's condition may be older than this life of it.
-                    for node in map(cluster.reachable, cluster.nodes):
+                    for node in map(cluster.reachable, wanted):
                         session.get(node.address, node.kubelet_port, "/healthz")
             except ProbeError as error:
                 waiting_for = f"the cluster to serve ({error})"
@@ -126,7 +150,7 @@ class Startup:
         if paused:
             raise ClusterError(
                 f"{', '.join(paused)} cannot become Ready while paused: "
-                f"podling chaos resume {cluster_file.member_of(paused[0])}"
+                f"podling chaos resume {member_of(paused[0])}"
             )
 
 

@@ -17,6 +17,7 @@ from podling.aiokit.backoff import Backoff
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
+from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.forking import fork_client, process_lock
 
 NAME = "supervisor"
@@ -79,7 +80,8 @@ def supervise(layout: Layout) -> None:
     backoff = Backoff(2 * INTERVAL, INTERVAL_MAX)
     while True:
         names = (fork_client.NAME, *cluster_file.load(layout.cluster_file).process_names)
-        missing = any(process_lock.holder(layout.lock(name)) is None for name in names)
+        stopped = [name for name in names if process_lock.holder(layout.lock(name)) is None]
+        missing = set(map(cluster_file.member_of, stopped)) - DrillTraces(layout).lost_nodes()
         failed = missing and subprocess.call(command(layout, "up", f"--timeout={UP_SECONDS}"))
         if not failed:
             backoff.reset()

@@ -165,6 +165,8 @@ class Call:
         self._caller.informed(status, headers)
 
     def response(self, status: int, headers: Headers, length: int) -> None:
+        if status >= 500 and (witness := self._forwarding.failover.witness) and self.endpoint:
+            witness.server_error(self._target.service, self.endpoint[0])
         if self._request.grpc:
             # A gRPC call usually fails with status 200, so it is judged when its trailers arrive.
             self._grpc_failed = status >= 500 or replies.is_grpc_failure(headers)
@@ -205,6 +207,8 @@ class Call:
             self._caller.client_failed(0)
             return
         self._record(failed=processed)
+        if processed and (witness := self._forwarding.failover.witness) and self.endpoint:
+            witness.broken(self._target.service, self.endpoint[0])
         reply = Reply(502, reason)
         most = BROKEN_ATTEMPTS if processed else UNSENT_ATTEMPTS
         if (
@@ -288,6 +292,8 @@ class Call:
         return Reply(503, "a NetworkPolicy denies connections to the endpoints")
 
     async def _dial(self, destination: Destination) -> None:
+        witness = self._forwarding.failover.witness
+        began = 0.0 if witness is None else self._forwarding.loop.time()
         try:
             connection = await self._forwarding.pools.connect(
                 destination, self._rule.timeouts.connect
@@ -295,6 +301,8 @@ class Call:
         except OSError as error:
             self._waiting = None
             now = self._forwarding.loop.time()
+            if witness is not None:
+                witness.refused(self._target.service, destination.address[0], "", now - began)
             if self._fails_over:
                 self._balancer.unreachable(destination.address, now)
             self._record(failed=True)

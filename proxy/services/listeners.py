@@ -16,9 +16,9 @@ from typing import Protocol
 from podling.aiokit import addresses
 from podling.aiokit.links import INTACT, Links
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
-from podling.aiokit.relay.destinations import Outbound, PortMap, SourceSockets
-from podling.aiokit.relay.relays import OnClient, Relays, Serving
-from podling.proxy.failover import Failover
+from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
+from podling.aiokit.relay.relays import Relay, Relays, Serving
+from podling.proxy.failover import Failover, Witness
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.balancer import Affinities, Balancer
 from podling.proxy.services.interception import Arrival, Interceptor
@@ -84,6 +84,24 @@ class _Listener:
         if route.only_for != self.balancer.route.only_for:
             addresses.accept_only(self.listening, route.only_for)
         self.balancer.route = route
+
+
+def _telling(witness: Witness, service: str, accepted: socket.socket) -> OnDial | None:
+    """Return what tells the witness how the endpoint of a new connection has answered."""
+    try:
+        client = "{}:{}".format(*accepted.getpeername())
+    except OSError:  # The client has left.
+        return None
+    now = asyncio.get_running_loop().time
+    began = now()
+
+    def dialed(endpoint: Address, has_accepted: bool) -> None:
+        if has_accepted:
+            witness.connected(service, endpoint[0], client)
+        else:
+            witness.refused(service, endpoint[0], client, now() - began)
+
+    return dialed
 
 
 class Listeners:
@@ -168,7 +186,9 @@ class Listeners:
         addresses.accept_only(listening, route.only_for)
         interceptor = callers.interceptor
 
-        def detour(relay: OnClient, accepted: socket.socket, client: str) -> None:
+        def detour(relay: Relay, accepted: socket.socket, client: str) -> None:
+            if (witness := callers.failover.witness) is not None:
+                relay = partial(relay, on_dial=_telling(witness, balancer.route.service, accepted))
             if interceptor is not None and interceptor.takes(balancer.route.service):
                 interceptor.take(Arrival(accepted, client, frontend, balancer, outbound, relay))
             else:

@@ -63,6 +63,12 @@ class RuntimeEvents:
         elif self._cache.apply(snapshot, began):
             self._changed(snapshot.uid)
 
+    def exit_code(self, uid: str, container_id: str) -> int | None:
+        """Return the exit code of a pod's container, or None if it is not known to have ended."""
+        pod = self._cache.pod(uid)
+        container = None if pod is None else pod.by_id(container_id)
+        return None if container is None or container.running else container.exit_code
+
     async def _follow(self) -> None:
         while True:
             # Again once the stream is open, for runtimes that confirm it: no event is missed.

@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from podling.aiokit.cluster_clock import ClusterClock
 from podling.kube.objects.meta import Object
@@ -59,6 +60,14 @@ class ActionFailedError(Exception):
         self.waiting = waiting
 
 
+class StopWitness(Protocol):
+    """Is told when a container is about to get its stop signal, and how that has ended."""
+
+    def signalled(self, pod: Object, container: str) -> None: ...
+
+    def stopped(self, pod: Object, container: str, *, killed: bool) -> None: ...
+
+
 @dataclass(frozen=True, slots=True)
 class NodeTools:
     """The runtime client, volume manager and other services that all pods of a node share."""
@@ -86,6 +95,7 @@ class NodeTools:
     reread_dns: Callable[[], None]
     """Updates `facts.dns`: the node's resolv.conf and hosts file change with its network."""
     network_gate: NetworkGate = field(default_factory=OpenGate)
+    stop_witness: StopWitness | None = None
 
     def event(
         self, pod: Object, kind: str, reason: str, message: str, *, container: str = ""

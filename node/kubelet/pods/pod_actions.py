@@ -6,7 +6,7 @@ carries the reason for the `waiting` state. Containers are started by `container
 
 import asyncio
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from podling.kube.client.transport import TransportError
@@ -22,6 +22,8 @@ from podling.node.kubelet.planning.pod_view import PodView, Waiting
 from podling.node.kubelet.pods.node_tools import NORMAL, WARNING, ActionFailedError, NodeTools
 from podling.node.kubelet.probes.prober import Target
 
+KILLED = 137
+"""The exit code after SIGKILL."""
 HOOK_MARGIN = 2.0
 """The minimum seconds between SIGTERM and SIGKILL, when a hook or other containers used up the
 grace period.
@@ -113,13 +115,30 @@ class PodActions:
             await asyncio.wait(earlier, timeout=max(0.0, kill.grace - (loop.time() - began)))
         least = HOOK_MARGIN if kill.grace and (hook or earlier) else 0.0
         grace = max(least, kill.grace - (loop.time() - began))
+        with self._witnessed(pod, kill, grace):
+            try:
+                await self._tools.runtime.stop_container(kill.container_id, grace)
+            except RuntimeCallError as error:
+                if not error.not_found:
+                    raise
+            finally:
+                await self._tools.refresh(sandbox_id)
+
+    @contextlib.contextmanager
+    def _witnessed(self, pod: Object, kill: Kill, grace: float) -> Iterator[None]:
+        witness = self._tools.stop_witness
+        if witness is None:
+            yield
+            return
+        now = asyncio.get_running_loop().time
+        began = now()
+        witness.signalled(pod, kill.name)
         try:
-            await self._tools.runtime.stop_container(kill.container_id, grace)
-        except RuntimeCallError as error:
-            if not error.not_found:
-                raise
-        finally:
-            await self._tools.refresh(sandbox_id)
+            yield
+        finally:  # The kill is canceled if the runtime's event is quicker than its response.
+            code = self._tools.events.exit_code(meta.uid(pod), kill.container_id)
+            if code is not None:
+                witness.stopped(pod, kill.name, killed=code == KILLED and now() - began >= grace)
 
     async def stop_sandbox(self, sandbox_id: str) -> None:
         await self._tools.runtime.stop_sandbox(sandbox_id)

@@ -25,6 +25,13 @@ NOBODY = ""
 """The owner of an address in a pod CIDR that no fault affects."""
 CUT, DELAY, SLOW_DISK, FULL_DISK = "cut", "delay", "slow-disk", "full-disk"
 PAUSE, KILL, API = "pause", "kill", "api"
+LAG = "lag"
+DRILL = "drill"
+"""While this is in force, the proxies do not fail over, and the nodes keep journals."""
+CORDON, CLIENT = "cordon", "client"
+"""What a drill has put into the API. These are listed and healed, but are not in the file."""
+BY_DRILL = (DRILL,)
+"""The `named` of a drill's faults. Shims of earlier versions would not accept a new field."""
 LINK_KINDS, DISK_KINDS = (CUT, DELAY), (SLOW_DISK, FULL_DISK)
 IN_MEMORY = (
     "an in-memory cluster is a single process, without replicas, links or disks to break; inject "
@@ -42,7 +49,7 @@ class Fault:
 
     kind: str
     target: str
-    """A replica, a store, a node, a machine, `pod/NAME`, or the ID of an API fault's rule."""
+    """A replica, a store, a node, a machine, `pod/NAME`, `endpoints`, or an API fault's ID."""
     peer: str = ""
     """The other end of a link, or `EVERYBODY`."""
     one_way: bool = False
@@ -67,7 +74,11 @@ class Fault:
     @property
     def is_announced(self) -> bool:
         """Whether the cluster's own processes carry it out, when they have read the file."""
-        return self.kind in (*LINK_KINDS, *DISK_KINDS) and not self.processes
+        return self.kind in (*LINK_KINDS, *DISK_KINDS, LAG, DRILL) and not self.processes
+
+    @property
+    def by_drill(self) -> bool:
+        return self.named == BY_DRILL
 
     @property
     def pods(self) -> set[str]:
@@ -101,6 +112,10 @@ class Fault:
             PAUSE: f"paused {target}",
             API: f"API fault {target}: {self.rule}",
             KILL: f"killed {target}",
+            LAG: f"{self.delay:g}s lag of endpoints",
+            DRILL: f"no endpoint failover, for a drill in {self.namespace}",
+            CORDON: f"cordoned {target}",
+            CLIENT: f"client {target}",
         }[self.kind]
 
 

@@ -22,11 +22,13 @@ from podling.cluster.state.faults import Fault, FaultFile
 from podling.compat import old_names
 from podling.launcher.chaos import api_rules, links, signals, targets
 from podling.launcher.chaos.targets import ROLES, Target
+from podling.launcher.drill_traces import DrillTraces
 from podling.launcher.fault_board import FaultBoard, is_stopped
 from podling.launcher.local_cluster import LocalCluster
 
 TIMER = "podling.launcher.chaos.timer"
 DELAY_MAX = 60.0
+ENDPOINTS = "endpoints"
 
 
 class Injector:
@@ -42,6 +44,7 @@ class Injector:
         self._targets = targets.Targets(cluster, rng)
         self._signals = signals.Signals(cluster)
         self._board = FaultBoard(cluster.layout)
+        self._drill = DrillTraces(cluster.layout)
 
     def kill(self, target: str, namespace: str = "default", *, seconds: float | None = None) -> str:
         """Send SIGKILL, and wait until the processes are dead. A node's pods die with it."""
@@ -54,7 +57,7 @@ class Injector:
         self._signals.kill(hit)
         if hit.processes:
             fault = Fault(faults.KILL, hit.name, named=(target,), processes=hit.processes)
-            self._begin([fault], seconds)
+            self.begin([fault], seconds)
         return hit.description
 
     def pause(
@@ -71,7 +74,7 @@ class Injector:
             processes=hit.processes,
             pids=tuple(self._signals.pause(hit)),
         )
-        self._begin([fault], seconds)
+        self.begin([fault], seconds)
         return hit.description
 
     def resume(self, target: str, namespace: str = "default") -> str:
@@ -139,15 +142,30 @@ class Injector:
         """Make each write of a replica's store fail. It crashes until the fault ends."""
         return self._break_disk(Fault(faults.FULL_DISK, target), seconds)
 
+    def lag(self, by: float = 2.0, seconds: float | None = None) -> str:
+        """Make changes of EndpointSlices reach the proxies and DNS `by` seconds late.
+
+        It acts on the real nodes of this machine, and is healed by the name `endpoints`.
+        """
+        _check(seconds)
+        fault = lag_fault(by)
+        cluster = self._targets.with_proxies()
+        return self.begin([fault], seconds) + (" on this machine only" if cluster.machine else "")
+
     def heal(self, *names: str, namespace: str = "") -> tuple[Fault, ...]:
         """End the faults of one target, or those between it and the others named, and return them.
 
         A paused target continues, and a killed one is started. An API fault is named by its ID.
-        Without names, this ends all faults of links, disks and the API, but revives no process.
+        Without names, this ends all faults of links, disks, endpoints and the API, but revives no
+        process. It also ends all that an abandoned drill has left, but spares a running one.
         Without `namespace`, `pod/NAME` means the pods of that name in all namespaces.
         """
         cluster, own = self._cluster.load(), self._own_faults()
-        known = {*targets.names(cluster), *(name for fault in own for name in _names(fault))}
+        known = {
+            ENDPOINTS,
+            *targets.names(cluster),
+            *(name for fault in own for name in _names(fault)),
+        }
         if unknown := [name for name in names if name not in known and "pod/" not in name]:
             if len(names) == 1 and (rules := api_rules.remove(self._cluster, own, names[0])):
                 return tuple(rules)
@@ -162,8 +180,13 @@ class Injector:
 
         if names:
             return self.end(is_meant)
-        ended = self.end(lambda fault: fault.kind not in (faults.KILL, faults.PAUSE))
-        return (*ended, *api_rules.remove(self._cluster, own))
+        ended = self.end(lambda f: f.kind not in (faults.KILL, faults.PAUSE) and not f.by_drill)
+        ended += tuple(api_rules.remove(self._cluster, own))
+        with self._drill.abandoned() as is_abandoned:
+            if is_abandoned and self._cluster.running():  # Otherwise `up` does it.
+                ended += self.end(lambda fault: fault.by_drill)
+                ended += tuple(self._drill.finish())
+        return ended
 
     def end(self, chosen: Callable[[Fault], bool]) -> tuple[Fault, ...]:
         """End the chosen faults, except those of the API, and return those that were in force."""
@@ -184,11 +207,12 @@ class Injector:
     def list(self) -> tuple[Fault, ...]:
         """Return the faults in force, including processes that somebody else has paused."""
         own = self._own_faults()
-        return (*own, *api_rules.in_force(self._cluster, own))
+        return (*own, *api_rules.in_force(self._cluster, own), *self._drill.in_api())
 
     def stopped(self) -> Sequence[Fault]:
         """Return the kills and pauses in force, which `heal` ends only if they are named."""
-        return [each for each in self._own_faults() if each.kind in (faults.KILL, faults.PAUSE)]
+        users = (each for each in self._own_faults() if not each.by_drill)
+        return [each for each in users if each.kind in (faults.KILL, faults.PAUSE)]
 
     def refresh_ends(self) -> None:
         """Record the addresses of new nodes, and end the faults of pods that are gone."""
@@ -231,7 +255,7 @@ class Injector:
                 )
                 for n in ends
             ]
-            return self._begin(new, seconds)
+            return self.begin(new, seconds)
         found = self._targets.ends(ends, namespace)
         first, *others = found
         peers = zip(others, ends[1:], strict=True) if others else [(faults.EVERYBODY, ends[0])]
@@ -245,19 +269,17 @@ class Injector:
             raise ChaosError(
                 "one end of each link must be a pod here: run this on the pod's machine"
             )
-        return self._begin(new, seconds, dataclasses.replace(self._targets.addresses(), pods=pods))
+        return self.begin(new, seconds, dataclasses.replace(self._targets.addresses(), pods=pods))
 
     def _break_disk(self, fault: Fault, seconds: float | None) -> str:
         _check(seconds)
         name = member_of(self._targets.resolve(fault.target).name)
         if store_of(name) not in self._cluster.load().process_names:
             raise ChaosError(f"{name} has no store, and only the disk of a store can be broken")
-        return self._begin(
-            [dataclasses.replace(fault, target=name, named=(fault.target,))], seconds
-        )
+        return self.begin([dataclasses.replace(fault, target=name, named=(fault.target,))], seconds)
 
-    def _begin(
-        self, new: Sequence[Fault], seconds: float | None, ends: FaultFile | None = None
+    def begin(
+        self, new: Sequence[Fault], seconds: float | None = None, ends: FaultFile | None = None
     ) -> str:
         """Record faults of one kind, have them carried out and ended, and describe them."""
         is_announced, kind = new[0].is_announced, new[0].kind
@@ -299,6 +321,12 @@ class Injector:
         if chosen := [name for name, named in roles.items() if role in named]:
             return [targets.replica(name, f"{name} (paused as {role})") for name in chosen]
         return [targets.replica(n, n) for n, named in roles.items() if not {*named} & {*ROLES}]
+
+
+def lag_fault(by: float) -> Fault:
+    if not 0 < by <= DELAY_MAX:
+        raise ChaosError(f"a lag must be above 0 and at most {DELAY_MAX:g} seconds, not {by:g}")
+    return Fault(faults.LAG, ENDPOINTS, delay=by)
 
 
 def between_machines(cluster: Cluster, ends: Sequence[str]) -> bool:

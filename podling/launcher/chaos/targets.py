@@ -95,6 +95,20 @@ class Targets:
             raise ChaosError(IN_MEMORY)
         return cluster
 
+    def with_proxies(self) -> Cluster:
+        """Load the cluster, and check that it has nodes that can carry out a lag or a drill."""
+        cluster = self.load()
+        if not cluster.nodes:
+            raise ChaosError("there is no real node here, and hollow nodes carry no traffic")
+        if not self._launcher.running():
+            raise ChaosError("the cluster is down; start it with: podling up")
+        if old := outdated.find(self._layout, cluster):
+            raise ChaosError(
+                f"the nodes still run Podling {old.version}, so nothing was done; restart them "
+                f"with: podling {'upgrade' if cluster.machine else 'up'}"
+            )
+        return cluster
+
     def resolve(self, target: str, namespace: str = "default") -> Target:
         cluster = self.load()
         if target.startswith("pod/") or is_node_process(target):

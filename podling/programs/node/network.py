@@ -9,6 +9,7 @@ from pathlib import Path
 from prometheus_client import CollectorRegistry
 
 from podling.aiokit import ids
+from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component
 from podling.aiokit.on_demand import OnDemand
 from podling.aiokit.tasks import OnDeath
@@ -18,11 +19,13 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines.roster import Machine
 from podling.cluster.network import cluster_network
 from podling.cluster.state.cluster_file import Cluster, NodeEntry
+from podling.cluster.state.faults import DRILL, LAG
 from podling.controls.fault_watch import FaultWatch
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
+from podling.kube.control.reflector import Source
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.node.listen_records import ListenRecords
@@ -37,6 +40,8 @@ from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.programs.node.api_contact import ApiContact
+from podling.programs.node.journal import Journal
+from podling.programs.node.lagging_informer import LaggingInformer
 from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
@@ -77,6 +82,9 @@ class NodeNetwork:
         events: EventRecorder,
         on_death: OnDeath,
     ) -> None:
+        self._slices = LaggingInformer(Source(kinds.ENDPOINT_SLICE))
+        informers.adopt(self._slices)
+        self.journal = Journal(layout.sightings(node.name), system_wall_clock)
         self.directory = PodDirectory(informers)
         self.traffic = TrafficCounts()
         self.failover = Failover(cluster.endpoint_failover, self._report_hidden)
@@ -101,6 +109,15 @@ class NodeNetwork:
             None if cluster.machine else node.name,
         )
         self.contact = ApiContact(self._sockets, self.pods, [one.name for one in cluster.replicas])
+
+    def faults_changed(self, faults: FaultWatch) -> None:
+        self.contact.links_changed(faults.links)
+        in_force = faults.content.faults
+        self._slices.lag(max((each.delay for each in in_force if each.kind == LAG), default=0.0))
+        drilled = next((each.namespace for each in in_force if each.kind == DRILL), "")
+        self.journal.namespace = drilled
+        self.failover.enabled = self._cluster.endpoint_failover and not drilled
+        self.failover.witness = self.journal if drilled else None
 
     def components(
         self,

@@ -77,9 +77,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
     rng, clock = ids.system_rng(), clock_wiring.process_clock(layout, cluster)
     number, agent = cluster.nodes.index(node), f"kubelet/{node.name}"
     timeout = PROFILES[cluster.timings].node_request_timeout
-    faults: FaultWatch = FaultWatch(
-        layout, node.name, lambda: network.contact.links_changed(faults.links)
-    )
+    faults: FaultWatch = FaultWatch(layout, node.name, lambda: network.faults_changed(faults))
     http = HttpTransportConfig(links=faults.links)
     transport = tls.replicas_transport(layout, cluster, node.name, number, http)
     client = Client(transport, user_agent=agent, request_timeout=timeout)
@@ -107,6 +105,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
             watch_client=watches,
             traffic=network.traffic.read,
             on_heartbeat=network.contact.heartbeat,
+            stop_witness=network.journal,
         ),
     )
     parts: list[Component] = [

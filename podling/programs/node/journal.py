@@ -1,0 +1,49 @@
+"""Writes down for a drill what the proxies and the kubelet of a node see in its namespace."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from podling.aiokit.clock import WallClock
+from podling.cluster.state import sightings
+from podling.cluster.state.sightings import Sighting
+from podling.kube.objects import meta
+from podling.kube.objects.meta import Object
+
+
+@dataclass(slots=True)
+class Journal:
+    """The proxies' `Witness` and the kubelet's `StopWitness`."""
+
+    path: Path
+    clock: WallClock
+    namespace: str = ""
+    """It is empty while there is no drill."""
+
+    def connected(self, service: str, address: str, client: str) -> None:
+        self._of_service(service, Sighting(self.clock(), sightings.CONNECTED, address, client))
+
+    def refused(self, service: str, address: str, client: str, seconds: float) -> None:
+        began = self.clock() - seconds
+        self._of_service(service, Sighting(began, sightings.REFUSED, address, client))
+
+    def broken(self, service: str, address: str) -> None:
+        self._of_service(service, Sighting(self.clock(), sightings.BROKEN, address))
+
+    def server_error(self, service: str, address: str) -> None:
+        self._of_service(service, Sighting(self.clock(), sightings.ERROR, address))
+
+    def signalled(self, pod: Object, container: str) -> None:
+        self._of_container(pod, container, sightings.SIGTERM)
+
+    def stopped(self, pod: Object, container: str, *, killed: bool) -> None:
+        self._of_container(pod, container, sightings.KILLED if killed else sightings.EXITED)
+
+    def _of_service(self, key: str, sighting: Sighting) -> None:
+        namespace, _, name = key.partition("/")
+        if namespace == self.namespace:
+            sightings.append(self.path, sighting._replace(service=name))
+
+    def _of_container(self, pod: Object, container: str, kind: str) -> None:
+        if meta.namespace(pod) == self.namespace:
+            sighting = Sighting(self.clock(), kind, uid=meta.uid(pod), container=container)
+            sightings.append(self.path, sighting)
