@@ -3,14 +3,13 @@
 import contextlib
 import dataclasses
 import json
-import signal
 from collections.abc import Callable
 
 import click
 
 from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
-from podling.cli import chaos_api
+from podling.cli import chaos_api, drill, verdicts
 from podling.cli.launching import local_cluster
 from podling.cli.options import completing, directory, duration, output_format
 from podling.cli.value_types import WholeDuration
@@ -59,6 +58,7 @@ def chaos() -> None:
 
 
 chaos.add_command(chaos_api.api)
+chaos.add_command(drill.drill)
 
 
 def _chaos(layout: Layout) -> Chaos:
@@ -310,9 +310,7 @@ def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, outp
     if the cluster does not recover. The faults also hit whatever else runs in the cluster, and
     can evict its pods: those without a controller, and the data in emptyDir volumes, are then lost.
     """
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
-            signal.signal(number, signal.default_int_handler)  # Clean up, as after Ctrl-C.
+    verdicts.interrupt_on_signals()
     with contextlib.ExitStack() as stack:
         launcher = local_cluster(layout)
         if inject:

@@ -5,7 +5,9 @@ import functools
 import random
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from podling.aiokit.clock import system_wall_clock
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.identity.tls import replicas_transport
@@ -26,6 +28,9 @@ from podling.testing.objects import KubeconfigPath
 from podling.testing.objects import WaitError as WaitError
 from podling.testing.served_kinds import UnknownKind as UnknownKind
 
+if TYPE_CHECKING:
+    from podling.drill.report import Report
+
 UP_SECONDS = 180.0
 """The timeout of `up` in seconds, long enough for a busy machine. Exits are noticed immediately."""
 REQUEST_SECONDS = 60.0
@@ -33,6 +38,24 @@ FAILOVER_SECONDS = 5.0
 """The request timeout with several replicas. It is short so that a frozen replica is soon
 skipped.
 """
+
+
+class ClusterChaos(Chaos):
+    """The commands of `podling chaos`, including the drills."""
+
+    def drill(self, *, file: str | Path | None = None, **options: object) -> "Report":
+        """Run `podling chaos drill`, and return its report, which is true if nothing was found.
+
+        The options are the fields of `podling.drill.scenario.Scenario`. Raises ChaosError if one
+        is invalid.
+        """
+        from podling.drill import runner, scenario
+
+        def repeat(name: str) -> str:
+            return f"chaos.drill(..., only={name!r})"
+
+        chosen = scenario.load(Path(file) if file else None, options)
+        return runner.Runner(self._cluster, chosen, repeat, system_wall_clock).run()
 
 
 class TestCluster(ClusterHandle):
@@ -43,7 +66,7 @@ class TestCluster(ClusterHandle):
     def __init__(self, launcher: LocalCluster, tether: int, rng: random.Random) -> None:
         self.launcher = launcher
         self._tether = tether
-        self.chaos = Chaos(launcher, rng)
+        self.chaos = ClusterChaos(launcher, rng)
 
     def up(self, spec: ClusterSpec | None = None) -> None:
         """Start the processes that are not running and wait until all is Ready."""

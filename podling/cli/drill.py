@@ -1,0 +1,129 @@
+"""The command `podling chaos drill`, which judges a user's application."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import click
+
+from podling.aiokit.clock import system_wall_clock
+from podling.cli import verdicts
+from podling.cli.launching import local_cluster
+from podling.cli.options import Function, directory, duration, output_format
+from podling.cli.value_types import UserPath
+from podling.cluster.layout import Layout
+
+
+def _duration(name: str, text: str) -> Callable[[Function], Function]:
+    return click.option(name, type=duration, metavar="DURATION", help=text)
+
+
+@click.command()
+@directory
+@click.option(
+    "-f",
+    "--file",
+    type=UserPath(path_type=Path),
+    metavar="FILE",
+    help="Scenario file. Options replace its values.",
+)
+@click.option(
+    "-n", "--namespace", metavar="NAME", help="Namespace of the application (default: default)."
+)
+@click.option(
+    "--url",
+    multiple=True,
+    metavar="URL",
+    help="URL of a Service or an Ingress, which a pod requests steadily. Repeatable.",
+)
+@click.option(
+    "--check",
+    metavar="COMMAND",
+    help="Shell command that counts as a request, for other protocols than HTTP.",
+)
+@click.option(
+    "--write",
+    metavar="COMMAND",
+    help="Shell command that stores the number {n}, and exits with 0 if that was acknowledged.",
+)
+@click.option("--read", metavar="COMMAND", help="Shell command that prints all stored numbers.")
+@click.option(
+    "--command",
+    multiple=True,
+    metavar="COMMAND",
+    help="Shell command that is a drill of its own, such as `helm upgrade`. Repeatable.",
+)
+@click.option(
+    "--only",
+    multiple=True,
+    metavar="DRILL",
+    help="Run only the drills with this ID, pattern, workload or kind: rollout, evict, drain, "
+    "crash, kill-node, cut-node, restart-all or command. Repeatable.",
+)
+@click.option(
+    "--client-label",
+    "labels",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Label of the pod that requests the URLs, for NetworkPolicies. Repeatable.",
+)
+@click.option(
+    "--allow-disruption",
+    is_flag=True,
+    default=None,
+    help="Also drill nodes that run pods without a controller, or of other namespaces.",
+)
+@_duration("--lag", "Delay with which nodes learn of changed endpoints (default: 2s).")
+@_duration(
+    "--recovery",
+    "Time for which requests may fail after a crash or the loss of a node (default: 30s, or "
+    "more with slower --timings).",
+)
+@_duration("--request-timeout", "Time limit of a request, --check or --write (default: 5s).")
+@_duration("--timeout", "Time limit of --command and --read, and of waits for a pod (default: 2m).")
+@_duration("--budget", "Time limit of all drills together (default: 30m).")
+@verdicts.timelines_option
+@verdicts.junit_option
+@output_format
+@click.pass_obj
+def drill(
+    layout: Layout,
+    /,
+    file: Path | None,
+    labels: tuple[str, ...],
+    junit: Path | None,
+    output: str,
+    **options: Any,
+) -> None:
+    """Find out whether an application drops requests or data, and why.
+
+    Under steady requests, each workload of the namespace goes through a rolling restart, evictions,
+    a drain, a crash, a killed node, a cut node, and a restart of all its pods. That replaces the
+    pods, so their data is lost unless it is in persistent volumes.
+
+    The exit status is 0 for no findings, 1 for findings, and 2 if the application could not be
+    judged.
+    """
+    from podling.drill import runner, scenario
+
+    given = {name: value for name, value in options.items() if value not in (None, ())}
+    if wrong := [each for each in labels if "=" not in each[1:]]:
+        raise click.UsageError(f"--client-label takes KEY=VALUE, but got {wrong[0]!r}")
+    if labels:
+        given["client_labels"] = dict(each.split("=", 1) for each in labels)
+    try:
+        chosen = scenario.load(file, given)
+    except scenario.DrillError as error:
+        raise click.UsageError(str(error)) from None
+    verdicts.prepare_outputs(junit, chosen.timelines)
+    running = runner.Runner(local_cluster(layout), chosen, _repeat, system_wall_clock)
+    report = running.report
+    if problem := verdicts.attempt(running.run, lambda: running.progress):
+        report.error = problem
+    text = json.dumps(report.to_json(), indent=2) if output == "json" else str(report)
+    verdicts.conclude(text, report.to_junit(), junit, report.status)
+
+
+def _repeat(name: str) -> str:
+    return verdicts.repeated(drill, ("--only", "--junit"), ["--only", name])

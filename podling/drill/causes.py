@@ -1,0 +1,164 @@
+"""Traces each failed request to a pod or a workload, and to what was happening to it. Pure."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from podling.cluster.state import sightings
+from podling.cluster.state.sightings import Sighting
+from podling.drill import drills
+from podling.drill.record import BROKEN, ERROR, NEVER, REFUSED, Life, Record, Request
+
+NO_PRE_STOP = "no-prestop"
+CUT_OFF = "cut-off-by-sigterm"
+IGNORES_SIGTERM = "sigterm-ignored"
+READY_TOO_SOON = "ready-too-soon"
+ONE_REPLICA = "one-replica"
+RECREATE = "recreate"
+ONE_NODE = "one-node"
+NO_BUDGET = "no-budget"
+BUDGET_BLOCKS = "budget-blocks"
+NO_RECONNECT = "no-reconnect"
+LOST_DATA = "lost-data"
+STUCK = "stuck"
+UNKNOWN = "unknown"
+
+SLACK = 0.75
+"""How far the time at which a change of a pod was seen here may be from that at the proxies."""
+_FAILURES = {sightings.REFUSED: REFUSED, sightings.BROKEN: BROKEN, sightings.ERROR: ERROR}
+
+
+class Suspect(NamedTuple):
+    """A pod at which a request, or a call that was made meanwhile, has failed."""
+
+    pod: Life
+    failure: str
+    time: float
+
+
+class Blame(NamedTuple):
+    cause: str
+    workload: str
+    suspect: Suspect | None = None
+
+
+class Tracer:
+    """Answers questions about a finished record."""
+
+    def __init__(self, record: Record) -> None:
+        self._record = record
+        # Of several workloads without pods, the one that was drilled is blamed first.
+        serving = sorted(record.serving, key=lambda name: (name != record.drill.workload, name))
+        self._gaps = {name: record.gaps(name) for name in serving}
+        self._by_client: dict[str, list[Sighting]] = defaultdict(list)
+        self._failed: list[Sighting] = []
+        for each in sorted(record.traffic):
+            self._by_client[each.client].append(each)
+            if each.kind in _FAILURES:
+                self._failed.append(each)
+
+    def blame(self, request: Request) -> Blame:
+        """Go from the most direct evidence to the least."""
+        suspects = list(self.suspects(request))
+        for each in suspects:
+            if cause := self._while_stopping(request, each):
+                return Blame(cause, each.pod.workload, each)
+        new = [each for each in suspects if self._is_new(each)]
+        for each in new:
+            if each.failure == REFUSED:
+                return Blame(READY_TOO_SOON, each.pod.workload, each)
+        for workload in self._gaps:
+            if self._is_in_gap(request, workload) and (cause := self._why_gap(workload)):
+                return Blame(cause, workload)
+        for each in new:
+            if self._has_warmed_up(each):
+                return Blame(READY_TOO_SOON, each.pod.workload, each)
+        return Blame(UNKNOWN, self._record.drill.workload, next(iter(suspects), None))
+
+    def suspects(self, request: Request) -> Iterator[Suspect]:
+        """Yield the pods that may have failed a request, the likeliest first."""
+        own = self._endpoint(request)
+        # A pod that responds with an error, or not at all, may only be waiting for another.
+        if own is None or own.failure not in (REFUSED, BROKEN):
+            for each in self._failed:
+                is_meanwhile = request.start <= each.time <= request.end
+                if is_meanwhile and (pod := self._pod_at(each.address, each.time)):
+                    yield Suspect(pod, _FAILURES[each.kind], each.time)
+        if own is not None:
+            yield own
+
+    def _endpoint(self, request: Request) -> Suspect | None:
+        """Return the pod to which the request's own connection led, and how it fared there."""
+        seen = self._by_client.get(f"{self._record.client_address}:{request.port}", ())
+        earlier = [each for each in seen if each.time <= request.end]
+        during = [each for each in earlier if each.time >= request.start and each.kind in _FAILURES]
+        connected = [each for each in earlier if each.kind == sightings.CONNECTED]
+        if during:
+            pod = self._pod_at(during[0].address, during[0].time)
+            return pod and Suspect(pod, _FAILURES[during[0].kind], during[0].time)
+        pod = self._pod_at(connected[-1].address if connected else request.peer, request.end)
+        return pod and Suspect(pod, request.failure, request.end)
+
+    def _pod_at(self, address: str, time: float) -> Life | None:
+        """A pod can inherit an address, so choose the last one that the proxies had heard of."""
+        heard = time - self._record.lag + SLACK
+        found = [
+            each for each in self._record.lives.values() if address and each.address == address
+        ]
+        known = [each for each in found if each.first_ready <= heard]
+        return known[-1] if known else next(iter(found), None)
+
+    def _while_stopping(self, request: Request, suspect: Suspect) -> str:
+        pod = suspect.pod
+        if request.end < pod.signalled:
+            return ""
+        is_withdrawn = request.start > pod.deleted + self._record.lag + SLACK
+        # The last pod of a Service remains an endpoint, however long it waits.
+        if is_withdrawn and self._is_in_gap(request, pod.workload):
+            return ""
+        if any(suspect.time > killed - SLACK for killed in pod.kills.values()):
+            return IGNORES_SIGTERM
+        if suspect.failure == REFUSED:
+            return NO_PRE_STOP
+        was_in_flight = suspect.failure == BROKEN and request.start < pod.signalled
+        return CUT_OFF if was_in_flight or is_withdrawn else NO_PRE_STOP
+
+    def _is_new(self, suspect: Suspect) -> bool:
+        return self._record.began < suspect.pod.ready_since(suspect.time + SLACK) < NEVER
+
+    def _has_warmed_up(self, suspect: Suspect) -> bool:
+        """Return whether the pod has served requests, but only after this failure."""
+        for request in self._record.requests:
+            endpoint = None if request.failure else self._endpoint(request)
+            if endpoint and endpoint.pod is suspect.pod:
+                return request.end > suspect.time - SLACK
+        return False
+
+    def _is_in_gap(self, request: Request, workload: str) -> bool:
+        return any(
+            start - SLACK <= request.end and request.start <= end + self._record.lag + SLACK
+            for start, end in self._gaps.get(workload, ())
+        )
+
+    def _why_gap(self, workload: str) -> str:
+        record = self._record
+        kind = record.drill.kind
+        pods = record.ready(workload, record.began)
+        are_deleted = all(each.deleted != NEVER for each in pods)
+        are_on_node = all(each.node == record.node for each in pods)
+        if not (are_deleted or are_on_node or workload == record.drill.workload):
+            return ""  # Its pods have only noticed the trouble of others.
+        can_overlap = len(pods) > 1 or workload.startswith("deployment/")
+        if kind in (drills.ROLLOUT, drills.COMMAND) and can_overlap:
+            return RECREATE if self._were_stopped_together(workload) else ""
+        if len(pods) == 1:
+            return ONE_REPLICA
+        if are_on_node:
+            return ONE_NODE
+        is_evicted = kind in (drills.EVICT, drills.DRAIN)
+        return NO_BUDGET if is_evicted and self._were_stopped_together(workload) else ""
+
+    def _were_stopped_together(self, workload: str) -> bool:
+        """Return whether the last old pod was deleted before any new one was Ready."""
+        old = self._record.ready(workload, self._record.began)
+        return max(each.deleted for each in old) == self._gaps[workload][0][0]

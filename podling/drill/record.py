@@ -1,0 +1,151 @@
+"""What was observed in one round of a drill. Times are in seconds since the Unix epoch. Pure."""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from podling.cluster.state import sightings
+from podling.cluster.state.sightings import Sighting
+from podling.drill import workloads
+from podling.drill.drills import Drill
+from podling.kube.objects import meta, pod_state
+from podling.kube.objects.meta import Object
+
+REFUSED, BROKEN, TIMEOUT, ERROR = "refused", "broken", "timeout", "error"
+NEVER = math.inf
+
+
+class Request(NamedTuple):
+    """An HTTP request, or one run of `--check` or `--write`."""
+
+    source: str
+    start: float
+    end: float
+    settled: float
+    """All requests of its source that began until this time have ended."""
+    failure: str = ""
+    """One of the four kinds above, or empty for a success."""
+    error: str = ""
+    peer: str = ""
+    port: int = 0
+    """The client's port, by which a proxy's record tells the endpoint."""
+    may_have_crossed: bool = False
+    """Whether it may only have crossed the closing of an idle connection, on a busy machine."""
+
+
+@dataclass(slots=True)
+class Life:
+    """A pod's history. Its times are `NEVER` until they have come."""
+
+    name: str
+    workload: str
+    created: float
+    node: str = ""
+    address: str = ""
+    restarts: int = 0
+    readiness: list[tuple[float, bool]] = field(default_factory=list)
+    """Each change before its deletion."""
+    deleted: float = NEVER
+    signals: dict[str, float] = field(default_factory=dict)
+    """When each container got SIGTERM."""
+    kills: dict[str, float] = field(default_factory=dict)
+    """When the grace period of a container ran out."""
+    gone: float = NEVER
+
+    @property
+    def signalled(self) -> float:
+        return min(self.signals.values(), default=NEVER)
+
+    @property
+    def first_ready(self) -> float:
+        return next((time for time, is_ready in self.readiness if is_ready), NEVER)
+
+    def ready_since(self, time: float) -> float:
+        """Return since when it had been Ready at that time, or `NEVER` if it was not."""
+        since, is_ready = max((c for c in self.readiness if c[0] <= time), default=(0, False))
+        return since if is_ready and time < self.deleted else NEVER
+
+    def phases(self) -> list[tuple[float, str]]:
+        middle = [(time, "ready" if is_ready else "unready") for time, is_ready in self.readiness]
+        end = [(self.deleted, "terminating"), (self.signalled, "signalled"), (self.gone, "gone")]
+        return [each for each in ((self.created, "starting"), *middle, *end) if each[0] != NEVER]
+
+
+@dataclass(slots=True)
+class Record:
+    drill: Drill
+    lag: float
+    start: float
+    node: str = ""
+    """The node that is hit, if any."""
+    fault: str = ""
+    began: float = NEVER
+    ended: float = NEVER
+    """When the fault began and ended."""
+    judged_until: float = NEVER
+    """When the drill began to restart pods in search of a cause."""
+    now: float = 0.0
+    """The time of the latest look at the pods."""
+    lives: dict[str, Life] = field(default_factory=dict)
+    requests: list[Request] = field(default_factory=list)
+    traffic: list[Sighting] = field(default_factory=list)
+    client_address: str = ""
+    serving: set[str] = field(default_factory=set)
+    """The workloads that are behind a Service."""
+
+    def see_pods(self, pods: Iterable[Object], now: float) -> None:
+        self.now = now
+        present = {meta.uid(pod): pod for pod in pods if workloads.owner(pod)}
+        for uid, pod in present.items():
+            life = self.lives.setdefault(uid, Life(meta.name(pod), workloads.owner(pod), now))
+            life.node = pod_state.node_name(pod)
+            life.address = pod["status"].get("podIP") or life.address
+            life.restarts = pod_state.restarts(pod)
+            if not pod_state.is_active(pod):
+                life.deleted = min(life.deleted, now)
+            elif pod_state.is_ready(pod) != (life.ready_since(now) != NEVER):
+                life.readiness.append((now, pod_state.is_ready(pod)))
+        for uid in self.lives.keys() - present.keys():
+            life = self.lives[uid]
+            life.deleted = min(life.deleted, now)
+            life.gone = min(life.gone, now)
+
+    def see_nodes(self, seen: Iterable[Sighting]) -> None:
+        """Add what the nodes had seen before the latest look at the pods."""
+        for each in seen:
+            life = self.lives.get(each.uid)
+            if not each.uid:
+                self.traffic.append(each)
+            elif life is None or life.deleted == NEVER:
+                continue  # A failed liveness probe stops containers too.
+            elif each.kind == sightings.SIGTERM:
+                life.signals.setdefault(each.container, each.time)
+                life.deleted = min(life.deleted, each.time)
+            elif each.kind == sightings.KILLED and each.container in life.signals:
+                life.kills[each.container] = each.time
+
+    def failures(self, since: float = 0.0) -> list[Request]:
+        return [each for each in self.requests if each.failure and each.start >= since]
+
+    def calm(self, sources: Sequence[str], since: float) -> float:
+        """Return for how long, after `since`, all requests are known to have succeeded."""
+        requests = list(self.requests)  # Other threads add to it.
+        settled = {each.source: each.settled for each in requests}
+        troubled = max([since, *(each.start for each in requests if each.failure)])
+        return min(settled.get(source, 0.0) for source in sources) - troubled
+
+    def ready(self, workload: str, time: float) -> list[Life]:
+        own = (each for each in self.lives.values() if each.workload == workload)
+        return [each for each in own if each.ready_since(time) != NEVER]
+
+    def gaps(self, workload: str) -> list[tuple[float, float]]:
+        """Return the spans in which a workload that had Ready pods had none."""
+        changes = {time for life in self.lives.values() for time, _ in life.phases()}
+        edges: list[float] = []
+        if self.ready(workload, self.began):
+            for time in sorted(each for each in changes if each > self.began):
+                is_in_gap = len(edges) % 2 == 1
+                if bool(self.ready(workload, time)) == is_in_gap:
+                    edges.append(time)
+        return list(zip(edges[::2], [*edges[1::2], self.now], strict=False))

@@ -1,0 +1,282 @@
+"""One round of a drill: the fault, the wait for recovery, and the findings."""
+
+import contextlib
+from collections.abc import Sequence
+from http import HTTPStatus
+
+from podling.drill import causes, drills, findings, workloads
+from podling.drill.findings import Finding
+from podling.drill.record import NEVER, Record, Request
+from podling.drill.scenario import DrillError
+from podling.drill.stage import CATCH_UP_SECONDS, Equipment, Stage
+from podling.kube import kinds
+from podling.kube.objects import errors, meta, timestamps
+from podling.kube.objects.meta import Object
+
+RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
+_REFUSALS = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.INTERNAL_SERVER_ERROR)
+"""The statuses of an eviction that a budget forbids, and of one that has several budgets."""
+
+
+class Rehearsal:
+    """Carries out a round once. It raises LauncherError, ApiError and OutOfTime."""
+
+    def __init__(self, equipment: Equipment, record: Record, pods: Sequence[Object]) -> None:
+        """`pods` are those that the drill is to hit."""
+        self._equipment = equipment
+        self._observer = equipment.observer
+        self._record = record
+        self._pods = pods
+        self._stage = Stage(equipment, record)
+        self.findings: list[Finding] = []
+        self.has_recovered = False
+
+    def run(self) -> None:
+        record = self._record
+        act = {
+            drills.ROLLOUT: self._roll_out,
+            drills.EVICT: self._evict_in_turn,
+            drills.DRAIN: self._drain,
+            drills.CRASH: self._crash,
+            drills.KILL_NODE: self._lose_node,
+            drills.CUT_NODE: self._lose_node,
+            drills.RESTART_ALL: self._restart_all,
+            drills.COMMAND: self._run_command,
+        }[record.drill.kind]
+        self._equipment.faults.lag(record.lag)
+        with self._stage.loaded():
+            record.began = self._equipment.clock()
+            act()
+            self._equipment.faults.restore()
+            record.ended = self._equipment.clock()
+            self.has_recovered = self._recover()
+            explained = list(findings.of_failures(record, self._forbidden_failures()))
+            if self.findings:  # What has kept it from recovering explains the rest.
+                explained = [each for each in explained if each.cause != causes.UNKNOWN]
+            self.findings += [*explained, *findings.of_kills(record)]
+            if self.has_recovered and (lost := self._stage.lost_values()):
+                self.findings.insert(0, findings.of_lost(record, lost))
+
+    def _roll_out(self) -> None:
+        name = self._record.drill.workload
+        self._record.fault = f"a rolling restart of {name}"
+        if self._record.lag != self._equipment.scenario.lag:
+            self._record.fault += ", without lag"
+        kind, own_name = name.split("/")
+        stamp = {RESTARTED_AT: timestamps.format_micro_time(self._record.began)}
+        self._observer.api.request(
+            "PATCH",
+            workloads.KINDS[kind].path(self._equipment.scenario.namespace, own_name),
+            {"spec": {"template": {"metadata": {"annotations": stamp}}}},
+            content_type="application/merge-patch+json",
+        )
+
+    def _evict_in_turn(self) -> None:
+        """An upgrade of nodes waits until a pod is gone, but not for its replacement."""
+        record = self._record
+        workload = self._observer.workloads[record.drill.workload]
+        record.fault = f"the eviction of one pod of {workload.name} after another"
+        for pod in self._pods:
+            if not self._evict([pod]):
+                return
+            is_replaced = len(record.ready(workload.name, record.now)) >= workload.replicas
+            if is_replaced and not workload.has_roles:
+                return  # Further evictions would only repeat this one.
+
+    def _drain(self) -> None:
+        node = self._record.node
+        self._record.fault = f"a drain of {node}"
+        self._equipment.faults.cordon(node)
+        self._evict(drills.drained(self._observer.pods_on(node)))
+
+    def _evict(self, pods: Sequence[Object]) -> bool:
+        """Ask until the pods are gone, and return whether they are."""
+        record = self._record
+        refusals = {meta.uid(pod): "" for pod in pods}
+        restless = record.now
+
+        def is_over() -> bool:
+            nonlocal restless
+            for pod in pods:
+                if refusals.pop(meta.uid(pod), None) is not None and (why := self._ask(pod)):
+                    refusals[meta.uid(pod)] = why
+            if self._observer.trouble():
+                restless = record.now
+            if refusals:  # With all pods healthy, waiting longer would not change the budget.
+                return record.now - restless > CATCH_UP_SECONDS
+            return set(map(meta.uid, pods)).isdisjoint(map(meta.uid, self._observer.pods))
+
+        has_ended = self._stage.wait_while_moving(is_over)
+        if not has_ended:
+            self._find_stuck("The eviction did not end", list(refusals.values()))
+        for pod in pods if has_ended else ():
+            if why := refusals.get(meta.uid(pod)):
+                summary = f"{meta.name(pod)} cannot be evicted although all pods are Ready, so a "
+                summary += "drain of its node never ends."
+                workload = workloads.owner(pod)
+                self.findings.append(Finding(causes.BUDGET_BLOCKS, workload, summary, [why]))
+        return has_ended and not refusals
+
+    def _ask(self, pod: Object) -> str:
+        """Request an eviction, and return why it was refused."""
+        eviction = {
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": meta.name(pod)},
+            "deleteOptions": {"preconditions": {"uid": meta.uid(pod)}},
+        }
+        try:
+            self._observer.api.request("POST", f"{_path(pod)}/eviction", eviction)
+        except (errors.NotFound, errors.Conflict):
+            pass  # It is gone already.
+        except errors.ApiError as error:
+            if error.code not in _REFUSALS:
+                raise
+            return " ".join([error.message, *(each["message"] for each in error.causes)])
+        return ""
+
+    def _crash(self) -> None:
+        (pod,) = self._pods
+        life = self._record.lives[meta.uid(pod)]
+        restarts = life.restarts
+        self._record.fault = f"a crash of {life.name}"
+        self._equipment.injector.kill(f"pod/{life.name}", meta.namespace(pod))
+        self._stage.wait_while_moving(lambda: life.restarts > restarts or life.deleted != NEVER)
+
+    def _lose_node(self) -> None:
+        """Keep the node away until the application works without it, or its time is up."""
+        record = self._record
+        recovery = self._equipment.recovery
+        if record.drill.kind == drills.KILL_NODE:
+            record.fault = f"the death of {record.node}"
+            self._equipment.faults.kill(record.node)
+        else:
+            record.fault = f"a cut between {record.node} and everybody"
+            self._equipment.faults.cut(record.node)
+        record.fault += f", which ran {meta.name(self._pods[0])}"
+        lives = [each for each in record.lives.values() if each.node == record.node]
+        has_roles = self._observer.workloads[record.drill.workload].has_roles
+
+        def is_over() -> bool:
+            if record.failures(record.began + recovery):
+                return True
+            is_noticed = all(each.ready_since(record.now) == NEVER for each in lives)
+            # A primary that is cut off serves on until it is deposed, and only then loses data.
+            is_early = has_roles and record.drill.kind == drills.CUT_NODE and not record.failures()
+            if is_noticed and not is_early and self._stage.is_calm():
+                return True
+            return self._stage.has_been_calm(record.began + recovery)
+
+        self._stage.wait(is_over, NEVER)
+
+    def _restart_all(self) -> None:
+        whose = self._record.drill.workload or "the namespace"
+        self._record.fault = f"a restart of all pods of {whose} at once"
+        self._delete(self._pods)
+
+    def _delete(self, pods: Sequence[Object]) -> None:
+        for pod in pods:
+            with contextlib.suppress(errors.NotFound):
+                self._observer.api.request("DELETE", _path(pod))
+
+    def _run_command(self) -> None:
+        text = self._record.drill.command
+        self._record.fault = f"the command: {self._equipment.shell.secrecy.command(text)}"
+        if error := self._stage.run("--command", text):
+            raise DrillError(f"--command failed with {error}")
+        self._observer.workloads.clear()  # It may have changed how many pods an operator keeps.
+
+    def _recover(self) -> bool:
+        """Wait until all is well again, and return whether it is."""
+        record = self._record
+        timeout = self._equipment.scenario.timeout
+        if record.node and not self._stage.wait(
+            lambda: record.node in self._observer.ready_nodes(), timeout
+        ):
+            raise DrillError(f"{record.node} did not come back; see: podling status")
+
+        def are_back() -> bool:
+            own = self._observer.workloads
+            return not any(own[name].trouble() for name in self._hit() & own.keys())
+
+        patience = timeout if record.drill.kind == drills.RESTART_ALL else self._equipment.recovery
+        while self._stage.wait_while_moving(are_back):
+            if self._becomes_well(patience):
+                return True
+            if are_back():
+                if self._restart_clients():
+                    return True
+                break
+            if record.now - record.ended > timeout + patience:  # Its pods keep coming and going.
+                break
+        self._find_stuck("The application did not come back", findings.errors(record.failures()))
+        return False
+
+    def _becomes_well(self, seconds: float) -> bool:
+        """Wait until all pods and requests are well, or one still is not after that time."""
+        record = self._record
+        limit = record.now + record.lag + seconds
+
+        def is_decided() -> bool:
+            if self._observer.trouble():
+                return record.now > limit
+            return self._stage.is_calm() or bool(record.failures(limit))
+
+        self._stage.wait(is_decided, NEVER)
+        return not self._observer.trouble() and not record.failures(limit)
+
+    def _hit(self) -> set[str]:
+        """Return the workloads that the fault has hit."""
+        record = self._record
+        lives = record.lives.values()
+        return {record.drill.workload} - {""} | {
+            each.workload
+            for each in lives
+            if each.created > record.began or (record.node and each.node == record.node)
+        }
+
+    def _restart_clients(self) -> bool:
+        """Find out by experiment whether a Deployment's old pods are what still fails."""
+        record = self._record
+        hit = self._hit()
+        seconds = record.now - max(t for each in record.lives.values() for t, _ in each.readiness)
+        recent = record.failures()[-20:]
+        tracer = causes.Tracer(record)
+        failing = {each.pod.workload for request in recent for each in tracer.suspects(request)}
+        candidates = [each for each in self._observer.workloads.values() if not each.has_roles]
+        record.judged_until = record.now
+        for workload in sorted(candidates, key=lambda each: each.name not in failing):
+            old = [p for p in workload.pods if record.lives[meta.uid(p)].created < record.began]
+            if old and (servers := sorted(hit - {workload.name})):
+                self._delete(old)
+                self._stage.wait_while_moving(lambda: not self._observer.trouble())
+                if self._becomes_well(causes.SLACK):
+                    summary = (
+                        f"Requests still failed {seconds:.0f} s after {' and '.join(servers)} had "
+                        f"come back, and succeeded once the pods of {workload.name} were restarted."
+                    )
+                    seen = findings.errors(recent)
+                    self.findings.append(Finding(causes.NO_RECONNECT, workload.name, summary, seen))
+                    return True
+        return False
+
+    def _find_stuck(self, what: str, seen: list[str]) -> None:
+        record = self._record
+        reason = self._observer.trouble() or "requests fail although all pods are Ready"
+        summary = f"{what} in {record.now - record.began:.0f} s: {reason}."
+        seen = [*seen, *findings.history(record)]
+        self.findings.append(Finding(causes.STUCK, record.drill.workload, summary, seen))
+
+    def _forbidden_failures(self) -> list[Request]:
+        record = self._record
+        recovery = self._equipment.recovery
+        failures = [each for each in record.failures() if each.end < record.judged_until]
+        late = [each for each in failures if each.start > record.began + recovery]
+        if record.drill.kind in (drills.KILL_NODE, drills.CUT_NODE):
+            # The node's return is an event of its own, with the same time to recover.
+            return [e for e in late if not record.ended <= e.end <= record.ended + recovery]
+        return {drills.CRASH: late, drills.RESTART_ALL: []}.get(record.drill.kind, failures)
+
+
+def _path(pod: Object) -> str:
+    return kinds.POD.path(meta.namespace(pod), meta.name(pod))

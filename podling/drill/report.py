@@ -1,0 +1,148 @@
+"""What the drills have found, as text, JSON, JUnit XML and the timeline's data. Pure."""
+
+import dataclasses
+from collections import Counter
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from podling.aiokit import durations
+from podling.drill.findings import Finding
+from podling.drill.record import Record
+from podling.judging import junit, report_text
+from podling.judging.report_text import counted
+from podling.kube.objects.meta import Object
+
+
+@dataclass(slots=True)
+class Outcome:
+    """How one drill went, over all its rounds."""
+
+    id: str
+    result: str = "untried"
+    """One of passed, failed, skipped and untried."""
+    reason: str = ""
+    """Why all or a part of it was left out or repeated."""
+    requests: int = 0
+    failed: int = 0
+    outage: float = 0.0
+    """The longest time from a fault until the last request that failed."""
+    upstream_outage: float | None = None
+    """An estimate of that with upstream's timings, for the loss of a node."""
+
+    def details(self) -> str:
+        parts = []
+        if self.requests:
+            parts.append(f"{self.failed} of {self.requests} requests failed")
+        if self.failed:
+            parts[0] += f", the last after {self.outage:.0f} s"
+        if self.failed and self.upstream_outage:
+            estimate = durations.show(round(self.upstream_outage))
+            bound = "about" if self.result == "passed" else "at least"
+            parts[0] += f" ({bound} {estimate} with upstream's timings)"
+        return "; ".join(filter(None, [*parts, self.reason]))
+
+
+@dataclass(slots=True, repr=False)
+class Report:
+    """The verdict. It is true if the application has passed, and prints as the command's output."""
+
+    drills: list[Outcome] = field(default_factory=list)
+    findings: list[Finding] = field(default_factory=list)
+    error: str = ""
+    """Why the application could not be judged."""
+    values: int | None = None
+    """How many values `--write` has acknowledged."""
+    timeline: Path | None = None
+    seconds: float = 0.0
+
+    @property
+    def status(self) -> int:
+        """1 if there are findings, or else 2 if there is an error, or else 0."""
+        return 1 if self.findings else 2 if self.error else 0
+
+    def __bool__(self) -> bool:
+        return self.status == 0
+
+    def __repr__(self) -> str:
+        parts = []
+        is_begun = any(each.result != "untried" for each in self.drills)
+        if is_begun:
+            width = max(len(each.id) for each in self.drills)
+            rows = (f"{e.id:{width}}  {e.result:7}  {e.details()}".rstrip() for e in self.drills)
+            parts.append("\n".join(rows))
+        parts += [f"Finding {n}: {_describe(each)}" for n, each in enumerate(self.findings, 1)]
+        if self.error:
+            parts.append(f"Could not judge: {self.error}")
+        if is_begun:
+            parts.append(self._summary())
+        return report_text.printable("\n\n".join(parts))
+
+    def _summary(self) -> str:
+        counts = Counter(each.result for each in self.drills)
+        results = ", ".join(f"{counts[each]} {each}" for each in sorted(counts))
+        verdict = {0: "No findings. ", 1: f"{counted(len(self.findings), 'finding')}. ", 2: ""}
+        text = f"{verdict[self.status]}Drills: {results}, in {self.seconds:.0f} s."
+        if self.values is not None:
+            lost = sum(len(each.lost) for each in self.findings)
+            text += f" Lost values: {lost} of {self.values}."
+        return f"Timeline: {self.timeline}\n{text}" if self.timeline else text
+
+    def to_json(self) -> Object:
+        return {
+            "status": self.status,
+            "error": self.error or None,
+            "seconds": round(self.seconds, 1),
+            "values": self.values,
+            "timeline": self.timeline and str(self.timeline),
+            "findings": list(map(dataclasses.asdict, self.findings)),
+            "drills": [
+                {
+                    "id": each.id,
+                    "result": each.result,
+                    "reason": each.reason or None,
+                    "requests": each.requests,
+                    "failedRequests": each.failed,
+                    "outageSeconds": round(each.outage, 1),
+                    "upstreamOutageSeconds": each.upstream_outage and round(each.upstream_outage),
+                }
+                for each in self.drills
+            ],
+        }
+
+    def to_junit(self) -> bytes:
+        cases = [junit.Case("run", "error", self.error)] if self.error else []
+        for drill in self.drills:
+            texts = [_describe(each) for each in self.findings if drill.id in each.drills]
+            cases.append(junit.Case(drill.id, drill.result, "\n\n".join(texts) or drill.reason))
+        return junit.document("podling chaos drill", cases, self.seconds)
+
+
+def chart(record: Record, found: list[Finding]) -> Object:
+    """Return a round as the timeline page draws it."""
+    return {
+        "id": record.drill.id,
+        "result": "failed" if found else "passed",
+        "start": record.start,
+        "end": record.now,
+        "findings": [each.summary for each in found],
+        "faults": [{"label": record.fault, "start": record.began, "end": record.ended}],
+        "pods": [
+            {"name": each.name, "node": each.node, "phases": each.phases()}
+            for each in record.lives.values()
+        ],
+        "requests": [
+            [round(each.start, 3), round(each.end - each.start, 4), each.error]
+            for each in record.requests
+        ],
+    }
+
+
+def _describe(finding: Finding) -> str:
+    sections = {
+        "Remedy": finding.remedy,
+        "Drill": f"{finding.drills[0]} ({finding.fault})",
+        "Seen": report_text.listed(finding.seen, indent=""),
+        "Also by": ", ".join(finding.drills[1:]),
+        report_text.REPEAT: finding.repeat,
+    }
+    return report_text.finding(finding.summary, sections)

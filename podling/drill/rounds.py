@@ -1,0 +1,84 @@
+"""Chooses the pods and the node that each round of a drill hits."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from podling.drill import drills
+from podling.drill.drills import Drill
+from podling.drill.observer import Observer
+from podling.drill.scenario import Scenario
+from podling.drill.workloads import Workload
+from podling.kube.objects import meta, pod_state
+from podling.kube.objects.meta import Object
+
+
+class Round(NamedTuple):
+    lag: float
+    pods: Sequence[Object] = ()
+    node: str = ""
+
+
+class Rounds:
+    """Yields each round only when the one before is over, since that may have moved pods."""
+
+    def __init__(self, observer: Observer, scenario: Scenario, drill: Drill) -> None:
+        self._observer = observer
+        self._scenario = scenario
+        self._drill = drill
+        self.left_out = ""
+        """Why all rounds, or some, were left out."""
+
+    def __iter__(self) -> Iterator[Round]:
+        drill = self._drill
+        lag = self._scenario.lag
+        workloads = self._observer.workloads
+        if not drill.workload:
+            yield Round(lag, [pod for each in workloads.values() for pod in each.pods])
+            return
+        workload = workloads.get(drill.workload, Workload(drill.workload, 0))
+        self.left_out = self._obstacle(workload)
+        if self.left_out:
+            return
+        if drill.kind in (drills.CRASH, *drills.OF_A_NODE):
+            yield from self._for_single_pods(workload)
+            return
+        yield Round(lag, workload.pods)
+        # The lag would hide a pod that is Ready only a moment before it serves.
+        containers = workload.pods[0]["spec"]["containers"]
+        if drill.kind == drills.ROLLOUT and lag and not all(map(_is_probed, containers)):
+            yield Round(0.0)
+
+    def _obstacle(self, workload: Workload) -> str:
+        kind = self._drill.kind
+        if not workload.pods:
+            return "it has no pods any more"
+        if kind == drills.ROLLOUT:
+            return workload.why_no_rollout()
+        if kind in (drills.EVICT, drills.DRAIN) and workload.kind == "daemonset":
+            return "a drain does not evict the pods of a DaemonSet"
+        if kind in drills.OF_A_NODE and len(self._observer.ready_nodes(schedulable=True)) < 2:
+            return "it needs two schedulable nodes; add some with: podling up --nodes 3"
+        return ""
+
+    def _for_single_pods(self, workload: Workload) -> Iterator[Round]:
+        """Hit one pod, or if they may have roles, each in turn, so that the primary is hit too."""
+        kind = self._drill.kind
+        for name in list(map(meta.name, workload.pods)):
+            pods = [pod for pod in self._observer.pods if meta.name(pod) == name]
+            if not pods:
+                continue
+            node = pod_state.node_name(pods[0]) if kind in drills.OF_A_NODE else ""
+            if node and not self._scenario.allow_disruption:
+                neighbors = self._observer.pods_on(node)
+                if harm := drills.bystander(kind, neighbors, self._scenario.namespace):
+                    self.left_out = f"{node} was not hit, since {harm}; see --allow-disruption"
+                    continue
+            yield Round(self._scenario.lag, pods, node)
+            if not workload.has_roles:
+                self.left_out = ""
+                return
+
+
+def _is_probed(container: Object) -> bool:
+    probe = container.get("readinessProbe") or container.get("startupProbe") or {}
+    return not probe.keys().isdisjoint({"httpGet", "tcpSocket", "grpc"})

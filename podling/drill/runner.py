@@ -1,0 +1,228 @@
+"""Goes through the drills of a namespace, one at a time, and gathers the report."""
+
+import contextlib
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+from podling.aiokit import ids, low_ports
+from podling.cluster.clients.admin_client import AdminClient
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.errors import LauncherError
+from podling.cluster.waiting import Deadline
+from podling.drill import drills, findings, report
+from podling.drill.command_loops import Ledger, Shell
+from podling.drill.drills import Drill
+from podling.drill.findings import Finding
+from podling.drill.observer import Observer, OutOfTime
+from podling.drill.record import Record
+from podling.drill.rehearsal import Rehearsal
+from podling.drill.report import Outcome, Report
+from podling.drill.rounds import Rounds
+from podling.drill.scenario import DrillError, Scenario
+from podling.drill.stage import Equipment
+from podling.judging import commands, known_secrets
+from podling.kube import kinds
+from podling.kube.objects import meta, pod_state
+from podling.kube.objects.errors import ApiError
+from podling.kube.objects.meta import Object
+from podling.launcher.chaos.drill_faults import DrillFaults
+from podling.launcher.chaos.injector import Injector
+from podling.launcher.local_cluster import LocalCluster
+from podling.preview.secrecy import Secrecy
+from podling.ui.export_of_test import Recording
+
+RECOVERY_SECONDS = 30.0
+"""The default time to recover with local timings. Other timings add their longer waits."""
+HEALTHY_SECONDS = 30.0
+"""How long an application that was just installed may take to become healthy."""
+REPEATED = "it was repeated, since a request may only have met the closing of an idle connection"
+
+
+class Runner:
+    """Runs once. `report` and `progress` are valid at any time, also after KeyboardInterrupt."""
+
+    def __init__(
+        self,
+        launcher: LocalCluster,
+        scenario: Scenario,
+        repeat: Callable[[str], str],
+        clock: Callable[[], float],
+    ) -> None:
+        """`repeat` returns the command that runs only the drill with the given ID."""
+        self._launcher = launcher
+        self._scenario = scenario
+        self._repeat = repeat
+        self._clock = clock
+        self._secrecy = Secrecy()
+        self._ledger = Ledger(scenario.write, clock())
+        self._charts: list[Object] = []
+        self.report = Report()
+        self.progress = "checking that the application is healthy"
+
+    def run(self) -> Report:
+        start = self._clock()
+        try:
+            observer = self._observe()
+            planned = drills.plan(observer.workloads.values(), self._scenario)
+            self.report.drills = [Outcome(each.id) for each in planned]
+            self._await_health(observer)
+            with self._recorded(observer.api), self._equipped(observer) as equipment:
+                self._run_all(equipment, planned)
+        except OutOfTime:
+            self._give_up("the time budget ran out")
+        except (LauncherError, ApiError) as error:
+            self.report.error = self._secrecy.output(str(error))
+        finally:
+            self.report.seconds = self._clock() - start
+        if self.report and not any(each.result == "passed" for each in self.report.drills):
+            self.report.error = f"no drill was completed: {self.report.drills[0].reason}"
+        return self.report
+
+    def _observe(self) -> Observer:
+        cluster = self._launcher.load()
+        if cluster.in_memory or not cluster.nodes:
+            raise DrillError(
+                "this cluster has only hollow nodes, whose pods run no programs; drills need real "
+                "nodes, as from a plain `podling up` on Linux"
+            )
+        if cluster.machine is not None:
+            raise DrillError("drills need a cluster on one machine, without --advertise")
+        if not self._launcher.running():
+            raise DrillError("the cluster is down; start it with: podling up")
+        # No drill harms a replica, so connections can be kept.
+        api = AdminClient(
+            cluster.api_url, AdminClient.of(self._launcher.layout).tls, one_server=True
+        )
+        api.request("GET", kinds.NAMESPACE.path(name=self._scenario.namespace))
+        self._secrecy.add(known_secrets.read(api))
+        observer = Observer(api, self._scenario.namespace, Deadline(self._scenario.budget))
+        observer.look()
+        return observer
+
+    def _await_health(self, observer: Observer) -> None:
+        hollow = set(self._launcher.load().hollow_node_names)
+
+        def is_healthy() -> bool:
+            observer.look()
+            for pod in observer.pods:
+                if (node := pod_state.node_name(pod)) in hollow:
+                    raise DrillError(f"{meta.name(pod)} runs no program: {node} is a hollow node")
+            return not observer.trouble()
+
+        if not observer.wait(is_healthy, min(HEALTHY_SECONDS, self._scenario.timeout)):
+            raise DrillError(f"the application is unhealthy without a fault: {observer.trouble()}")
+
+    @contextlib.contextmanager
+    def _equipped(self, observer: Observer) -> Iterator[Equipment]:
+        scenario = self._scenario
+        timings = PROFILES[self._launcher.load().timings]
+        longer = findings.eviction_delay(timings) - findings.eviction_delay(PROFILES["local"])
+        with (
+            tempfile.TemporaryDirectory(prefix="podling-drill-") as logs,
+            DrillFaults(self._launcher, scenario.namespace) as faults,
+        ):
+            yield Equipment(
+                scenario=scenario,
+                recovery=scenario.recovery or RECOVERY_SECONDS + longer,
+                observer=observer,
+                faults=faults,
+                injector=Injector(self._launcher, ids.system_rng()),
+                shell=Shell(self._environment(observer), scenario.cwd, Path(logs), self._secrecy),
+                ledger=self._ledger,
+                clock=self._clock,
+            )
+
+    def _environment(self, observer: Observer) -> dict[str, str]:
+        """Commands have no cluster DNS, so they get the variables by which pods find Services."""
+        layout = self._launcher.layout
+        environment = commands.environment_for(layout.kubeconfig, layout.root / "run")
+        for service in observer.items(kinds.SERVICE):
+            prefix = meta.name(service).upper().replace("-", "_")
+            address = service["spec"].get("clusterIP", "None")
+            if address != "None" and prefix != "KUBERNETES":  # Clients would think they are pods.
+                address = self._launcher.load().reachable_address(address)
+                port = low_ports.actual_port(address, service["spec"]["ports"][0]["port"])
+                environment[f"{prefix}_SERVICE_HOST"] = address
+                environment[f"{prefix}_SERVICE_PORT"] = str(port)
+        return environment
+
+    @contextlib.contextmanager
+    def _recorded(self, api: AdminClient) -> Iterator[None]:
+        """Afterwards, write the timeline if it is wanted or there are findings."""
+        with contextlib.closing(Recording(api, self._launcher.layout.kubeconfig)) as recording:
+            try:
+                yield
+            finally:
+                if self._charts and (self.report.findings or self._scenario.timelines):
+                    directory = self._scenario.timelines or tempfile.mkdtemp(
+                        prefix="podling-drill-"
+                    )
+                    self.report.timeline = recording.export(
+                        Path(directory),
+                        f"Drills in {self._scenario.namespace}",
+                        self._secrecy.object,
+                        {"drills": self._charts},
+                    )
+
+    def _run_all(self, equipment: Equipment, planned: Sequence[Drill]) -> None:
+        for number, (drill, outcome) in enumerate(zip(planned, self.report.drills, strict=True), 1):
+            self.progress = f"running drill {number} of {len(planned)}, {drill.id}"
+            if not self._run_drill(equipment, drill, outcome):
+                self._give_up(f"the application did not come back from {drill.id}")
+                return
+
+    def _run_drill(self, equipment: Equipment, drill: Drill, outcome: Outcome) -> bool:
+        """Return whether the application has recovered."""
+        self._await_health(equipment.observer)
+        rounds = Rounds(equipment.observer, self._scenario, drill)
+        for each in rounds:
+            record = Record(drill, each.lag, self._clock(), each.node)
+            rehearsal = Rehearsal(equipment, record, each.pods)
+            rehearsal.run()
+            if outcome.reason != REPEATED and findings.are_doubtful(record, rehearsal.findings):
+                outcome.reason = REPEATED
+                return self._run_drill(equipment, drill, outcome)
+            self._secrecy.add(known_secrets.read(equipment.observer.api))
+            self._count(record, rehearsal.findings, outcome)
+            if not rehearsal.has_recovered:
+                return False
+        outcome.reason = rounds.left_out or outcome.reason
+        if outcome.result != "failed":
+            outcome.result = "passed" if outcome.requests else "skipped"
+        return True
+
+    def _count(self, record: Record, found: list[Finding], outcome: Outcome) -> None:
+        for finding in found:
+            self._add(finding, record)
+            outcome.result = "failed"
+        self._charts.append(report.chart(record, found))
+        outcome.requests += len(record.requests)
+        outcome.failed += len(record.failures())
+        outcome.outage = max(outcome.outage, findings.outage(record))
+        if estimate := findings.upstream_outage(record, PROFILES[self._launcher.load().timings]):
+            outcome.upstream_outage = max(outcome.upstream_outage or 0.0, estimate)
+        if self._scenario.write:
+            lost = sum(len(each.lost) for each in self.report.findings)
+            self.report.values = len(self._ledger.acknowledged) + lost
+
+    def _add(self, finding: Finding, record: Record) -> None:
+        """One cause in one workload is one finding, but each loss of data is its own."""
+        drill = record.drill.id
+        finding.summary = self._secrecy.hide(finding.summary)
+        for earlier in () if finding.lost else self.report.findings:
+            if (earlier.cause, earlier.workload) == (finding.cause, finding.workload):
+                earlier.drills = list(dict.fromkeys([*earlier.drills, drill]))
+                return
+        finding.drills = [drill]
+        finding.fault = record.fault
+        finding.seen = self._secrecy.hide(finding.seen)
+        finding.remedy = findings.remedy(finding.cause, self._scenario.lag)
+        finding.repeat = self._secrecy.command(self._repeat(drill))
+        self.report.findings.append(finding)
+        self.report.findings.sort(key=lambda each: not each.lost)
+
+    def _give_up(self, reason: str) -> None:
+        for outcome in self.report.drills:
+            if outcome.result == "untried":
+                outcome.reason = reason

@@ -1,0 +1,116 @@
+"""What to drill, and the file in which that can be kept."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from podling.cluster.state.faults import ChaosError
+from podling.judging import scenario_files
+from podling.judging.commands import CommandError, refuse_other_clusters
+from podling.kube.objects import names
+
+NUMBER = "{n}"
+URLS_MAX = 8
+LAG_MAX = 60.0
+_LIMITS = ("recovery", "request_timeout", "timeout", "budget")
+
+
+class DrillError(ChaosError):
+    """The application cannot be judged. The message says why."""
+
+
+@dataclass(slots=True, kw_only=True)
+class Scenario:
+    """The options of `podling chaos drill`, with durations in seconds. Raises DrillError.
+
+    A single text may stand for a list of one.
+    """
+
+    namespace: str = "default"
+    url: Sequence[str] = ()
+    check: str = ""
+    write: str = ""
+    read: str = ""
+    command: Sequence[str] = ()
+    only: Sequence[str] = ()
+    client_labels: Mapping[str, str] = field(default_factory=dict)
+    allow_disruption: bool = False
+    lag: float = 2.0
+    recovery: float | None = None
+    request_timeout: float = 5.0
+    timeout: float = 120.0
+    budget: float = 1800.0
+    cwd: Path | None = None
+    timelines: Path | None = None
+
+    def __post_init__(self) -> None:
+        for name in ("url", "command", "only"):
+            if isinstance(value := getattr(self, name), str):
+                setattr(self, name, [value])
+        for name in _LIMITS:
+            if (seconds := getattr(self, name)) is not None and not seconds > 0:
+                raise DrillError(f"--{name.replace('_', '-')} must be longer than zero")
+        if not 0 <= self.lag <= LAG_MAX:
+            raise DrillError(f"--lag must be from 0 to {LAG_MAX:g} seconds")
+        if names.dns_label_errors(self.namespace):
+            raise DrillError(f"{self.namespace!r} is not the name of a namespace")
+        if len(self.url) > URLS_MAX:
+            raise DrillError(f"give at most {URLS_MAX} URLs")
+        for url in self.url:
+            _check_url(url)
+        self._check_commands()
+
+    def _check_commands(self) -> None:
+        if bool(self.write) != bool(self.read):
+            raise DrillError("give both --write and --read, or neither")
+        if not (self.url or self.check or self.write):
+            raise DrillError("say how to use the application: give --url, --check or --write")
+        if self.write and NUMBER not in self.write:
+            raise DrillError(f"--write must contain {NUMBER}, which stands for the value to store")
+        if not all(map(str.strip, self.command)):
+            raise DrillError("--command must not be empty")
+        try:
+            for command in (self.check, self.write, self.read, *self.command):
+                refuse_other_clusters(command)
+        except CommandError as error:
+            raise DrillError(str(error)) from None
+
+
+def _check_url(url: str) -> None:
+    try:
+        parts = urlsplit(url)
+        is_valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid:
+        raise DrillError(f"{url!r} is not a URL such as http://web:8080/; see also --check")
+    if parts.username is not None:
+        raise DrillError("a URL cannot hold credentials; use --check for such requests")
+
+
+class _File(scenario_files.Form):
+    namespace: str = ""
+    url: str | list[str] = ""
+    check: str = ""
+    write: str = ""
+    read: str = ""
+    command: str | list[str] = ""
+    only: str | list[str] = ""
+    client_labels: dict[str, str] | None = None
+    allow_disruption: bool = False
+    lag: str = ""
+    recovery: str = ""
+    request_timeout: str = ""
+    timeout: str = ""
+    budget: str = ""
+
+
+def load(file: Path | None, options: Mapping[str, object]) -> Scenario:
+    """Return the scenario of a file, if any, with some values replaced. Raises DrillError."""
+    try:
+        values = scenario_files.read(file, _File, ("lag", *_LIMITS)) if file else {}
+    except ValueError as error:
+        raise DrillError(f"{file}: {error}") from None
+    values.update(options)
+    return Scenario(**values)
