@@ -95,9 +95,9 @@ class Tracer:
         connected = [each for each in earlier if each.kind == sightings.CONNECTED]
         if during:
             pod = self._pod_at(during[0].address, during[0].time)
-            return pod and Suspect(pod, _FAILURES[during[0].kind], during[0].time)
+            return Suspect(pod, _FAILURES[during[0].kind], during[0].time) if pod else None
         pod = self._pod_at(connected[-1].address if connected else request.peer, request.end)
-        return pod and Suspect(pod, request.failure, request.end)
+        return Suspect(pod, request.failure, request.end) if pod else None
 
     def _pod_at(self, address: str, time: float) -> Life | None:
         """A pod can inherit an address, so choose the last one that the proxies had heard of."""
