@@ -10,6 +10,7 @@ from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.cluster.state.faults import ChaosError
 from podling.cluster.waiting import POLL_SECONDS, Deadline, WaitTimeout
 from podling.kube.objects import conditions, meta
 from podling.launcher import hollow_nodes
@@ -77,7 +78,10 @@ class Startup:
             board.start_process()
             self._start_and_wait(deadline)
             if is_abandoned:
-                self._drill.finish()
+                try:
+                    self._drill.finish()
+                except ChaosError as error:  # Perhaps the pod of a webhook is still starting.
+                    self._say(f"{error}; try again with: podling chaos heal")
 
     def _start_and_wait(self, deadline: Deadline) -> None:
         cluster, waiting_for = self._cluster, "the processes to start"

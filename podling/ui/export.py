@@ -23,7 +23,13 @@ from podling.ui.views.timeline.following import Follower, Shown, explained
 
 PAGE: Final = Path(__file__).with_name("page")
 ENTRY: Final = PAGE / "views/timeline/exported.js"
-STYLES: Final = ("style/tokens.css", "style/base.css", "style/parts.css", "views/timeline/view.css")
+STYLES: Final = (
+    "style/tokens.css",
+    "style/base.css",
+    "style/parts.css",
+    "views/timeline/view.css",
+    "views/timeline/drills.css",
+)
 WRITES_MAX: Final = 5_000
 BYTES_MAX: Final = 20 << 20
 """The most data in a file. Heartbeats and Events are left out first, and then the oldest writes."""
@@ -39,9 +45,11 @@ async def write(
     title: str,
     after: int = 0,
     shown: Shown = dict,
+    drills: Object | None = None,
 ) -> tuple[int, int]:
     """Export the writes after a revision, and return how many are in the file and were left out.
 
+    The list `drills["drills"]` is drawn above the writes: see `Drill` in `drills.js`.
     Raises LauncherError or OSError.
     """
     async with session.opened(config, layout) as opened:
@@ -50,6 +58,8 @@ async def write(
         await _read_writes(follower, clients)
         await asyncio.gather(*(_read_writers(follower, client) for client in clients))
     data = content(follower, title)
+    if drills is not None:
+        data["drills"] = drills["drills"]
     with output_files.writing(path) as file:
         file.write(document(data))
     return len(data["rows"]), data["leftOut"]

@@ -11,6 +11,7 @@ from typing import Final
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 from podling.kube.client import kubeconfig
+from podling.kube.objects.meta import Object
 from podling.ui import export, session
 from podling.ui.views.timeline.following import WRITERS, Shown
 
@@ -39,14 +40,22 @@ class Recording:
                 # The first line says that the recording has begun.
                 self._connections.enter_context(connection.getresponse()).readline()
 
-    def export(self, directory: Path, test: str, shown: Shown = dict) -> Path:
+    def export(
+        self, directory: Path, test: str, shown: Shown = dict, drills: Object | None = None
+    ) -> Path:
         """Write the timeline so far, and return its file. Raises LauncherError or OSError."""
         directory.mkdir(parents=True, exist_ok=True)
         name = re.sub(r"[^A-Za-z0-9_]+", "-", test).strip("-")[-NAME_MAX:]
         digest = hashlib.sha256(test.encode(errors="replace")).hexdigest()[:8]
         path = directory / f"{name}-{digest}.html"
         work = export.write(
-            self._config, self._layout, path, title=test, after=self._after, shown=shown
+            self._config,
+            self._layout,
+            path,
+            title=test,
+            after=self._after,
+            shown=shown,
+            drills=drills,
         )
         with ThreadPoolExecutor(1) as thread:  # This one may have an event loop.
             thread.submit(asyncio.run, work).result()

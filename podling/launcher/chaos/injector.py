@@ -17,8 +17,8 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.errors import LauncherError
 from podling.cluster.state import faults
 from podling.cluster.state.cluster_file import Cluster, member_of, store_of
+from podling.cluster.state.faults import ENDPOINTS, Fault, FaultFile
 from podling.cluster.state.faults import ChaosError as ChaosError
-from podling.cluster.state.faults import Fault, FaultFile
 from podling.compat import old_names
 from podling.launcher.chaos import api_rules, links, signals, targets
 from podling.launcher.chaos.targets import ROLES, Target
@@ -28,7 +28,6 @@ from podling.launcher.local_cluster import LocalCluster
 
 TIMER = "podling.launcher.chaos.timer"
 DELAY_MAX = 60.0
-ENDPOINTS = "endpoints"
 
 
 class Injector:
@@ -343,7 +342,7 @@ def _names(fault: Fault, namespace: str = "") -> set[str]:
         names.add(f"pod/{own}/{name}")
         if namespace in ("", own):
             names.add(f"pod/{name}")
-    return names
+    return names - {faults.DRILL}  # A running drill would pass without its faults.
 
 
 def _check(seconds: float | None, delay: float = 0.0) -> None:

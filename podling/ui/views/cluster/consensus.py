@@ -85,7 +85,7 @@ class Consensus:
                 self.tell("bad", injuries.sentence(fault), now)
         healed = {each.target for each in self._faults if each not in in_force}
         for name in sorted(healed - {each.target for each in in_force}):
-            self.tell("good", f"{name} was healed.", now)
+            self.tell("good", injuries.ending(name), now)
         self._faults = in_force
 
     def note_duties(self, holders: Mapping[str, str], now: float) -> None:

@@ -30,6 +30,12 @@ def sentence(fault: Fault) -> str:
     return f"A fault began: {fault}."
 
 
+def ending(target: str) -> str:
+    """Return how the story tells that the last fault of a target ended."""
+    others = {faults.ENDPOINTS: "Endpoints no longer lag.", faults.DRILL: "The drill has ended."}
+    return others.get(target, f"{target} was healed.")
+
+
 def _label(fault: Fault) -> str:
     is_alone = fault.kind == faults.CUT and fault.peer == faults.EVERYBODY and not fault.one_way
     return CUT_OFF if is_alone else LABELS.get(fault.kind, fault.kind)

@@ -3,6 +3,7 @@
 
 import { frame } from "../../shell/frame.js";
 import { run } from "../../shell/router.js";
+import { drillsView } from "./drills.js";
 import { show } from "./screen.js";
 
 /**
@@ -12,6 +13,7 @@ import { show } from "./screen.js";
  * @property {Record<string, string[]>} differences
  * @property {import("./rows.js").State} state
  * @property {number} leftOut
+ * @property {import("./drills.js").Drill[]} [drills]
  */
 
 /** @type {Content} */
@@ -29,4 +31,6 @@ const mount = (root, parameters) =>
   });
 
 const views = [{ id: "timeline", title: "Timeline", mount }];
-run(views, frame(views));
+const page = frame(views);
+run(views, page);
+if (content.drills?.length) page.main.prepend(drillsView(content.drills));

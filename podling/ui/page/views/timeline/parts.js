@@ -13,7 +13,7 @@ const ACTIONS = {
   updated: { sign: "~", tone: "busy" },
   deleted: { sign: "−", tone: "bad" },
 };
-const CLOCK = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
+export const CLOCK = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
 
 /** @param {Row} row */
 export function sign(row) {

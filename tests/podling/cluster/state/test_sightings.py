@@ -1,0 +1,35 @@
+"""The journals of a drill."""
+
+import contextlib
+
+import pytest
+
+from podling.cluster.state.sightings import BYTES_MAX, REFUSED, Reader, Sighting, append
+
+
+@pytest.fixture
+def reader(tmp_path):
+    with contextlib.closing(Reader(tmp_path / "journal")) as reader:
+        yield reader
+
+
+def test_a_journal_stays_bounded_and_its_reader_misses_nothing(tmp_path, reader):
+    assert reader.read() == []
+    for turn in range(5):
+        written = [Sighting(turn, REFUSED, letter * (BYTES_MAX // 5)) for letter in "ab"]
+        for sighting in written:
+            append(tmp_path / "journal", sighting)
+        assert reader.read() == written
+        assert sum(file.stat().st_size for file in tmp_path.iterdir()) < BYTES_MAX
+
+
+def test_an_unfinished_line_is_awaited_and_a_torn_one_skipped(tmp_path, reader):
+    with (tmp_path / "journal").open("wb", buffering=0) as file:
+        file.write(b'[0, "ref[1, "refused"]\n[2, "ref')
+        assert reader.read() == []
+        file.write(b'used"]\n')
+    assert reader.read() == [Sighting(2, REFUSED)]
+
+
+def test_a_journal_that_cannot_be_written_fails_no_request(tmp_path):
+    append(tmp_path / "missing" / "journal", Sighting(0, REFUSED))
