@@ -25,6 +25,8 @@ UNKNOWN = "unknown"
 
 SLACK = 0.75
 """How far the time at which a change of a pod was seen here may be from that at the proxies."""
+TICK = 0.005
+"""The precision of the times in the proxies' journals."""
 _FAILURES = {sightings.REFUSED: REFUSED, sightings.BROKEN: BROKEN, sightings.ERROR: ERROR}
 
 
@@ -52,9 +54,10 @@ class Tracer:
         self._gaps = {name: record.gaps(name) for name in serving}
         self._by_client: dict[str, list[Sighting]] = defaultdict(list)
         self._failed: list[Sighting] = []
+        """The failed calls of all but the client pod, which can be told apart only by time."""
         for each in sorted(record.traffic):
             self._by_client[each.client].append(each)
-            if each.kind in _FAILURES:
+            if each.kind in _FAILURES and not each.client.startswith(f"{record.client_address}:"):
                 self._failed.append(each)
 
     def blame(self, request: Request) -> Blame:
@@ -81,7 +84,7 @@ class Tracer:
         # A pod that responds with an error, or not at all, may only be waiting for another.
         if own is None or own.failure not in (REFUSED, BROKEN):
             for each in self._failed:
-                is_meanwhile = request.start <= each.time <= request.end
+                is_meanwhile = request.start - TICK <= each.time <= request.end + TICK
                 if is_meanwhile and (pod := self._pod_at(each.address, each.time)):
                     yield Suspect(pod, _FAILURES[each.kind], each.time)
         if own is not None:
@@ -90,8 +93,8 @@ class Tracer:
     def _endpoint(self, request: Request) -> Suspect | None:
         """Return the pod to which the request's own connection led, and how it fared there."""
         seen = self._by_client.get(f"{self._record.client_address}:{request.port}", ())
-        earlier = [each for each in seen if each.time <= request.end]
-        during = [each for each in earlier if each.time >= request.start and each.kind in _FAILURES]
+        earlier = [each for each in seen if each.time <= request.end + TICK]
+        during = [e for e in earlier if e.time >= request.start - TICK and e.kind in _FAILURES]
         connected = [each for each in earlier if each.kind == sightings.CONNECTED]
         if during:
             pod = self._pod_at(during[0].address, during[0].time)
@@ -112,7 +115,7 @@ class Tracer:
         pod = suspect.pod
         if request.end < pod.signalled:
             return ""
-        is_withdrawn = request.start > pod.deleted + self._record.lag + SLACK
+        is_withdrawn = request.start > pod.leaving + self._record.lag + SLACK
         # The last pod of a Service remains an endpoint, however long it waits.
         if is_withdrawn and self._is_in_gap(request, pod.workload):
             return ""

@@ -83,9 +83,10 @@ class Connection(http.client.HTTPConnection):
         self.sock.settimeout(target.timeout)
         # The name of a headless Service has the addresses of all its pods.
         peer = random.choice(socket.getaddrinfo(target.address, None, socket.AF_INET))[4][0]
-        self._route = {"peer": peer}
-        self.sock.connect((peer, self.port))
-        self._route["port"] = self.sock.getsockname()[1]
+        try:
+            self.sock.connect((peer, self.port))
+        finally:  # A proxy may have accepted and reset it already.
+            self._route = {"peer": peer, "port": self.sock.getsockname()[1]}
         if target.parts.scheme == "https":
             self.sock = target.tls.wrap_socket(self.sock, server_hostname=target.host)
 

@@ -18,6 +18,8 @@ CUT_NODE = "cut-node"
 RESTART_ALL = "restart-all"
 COMMAND = "command"
 OF_A_WORKLOAD = (ROLLOUT, EVICT, DRAIN, CRASH, KILL_NODE, CUT_NODE, RESTART_ALL)
+ABRUPT = (CRASH, KILL_NODE, CUT_NODE)
+"""After these, requests may fail for a time."""
 OF_A_NODE = (DRAIN, KILL_NODE, CUT_NODE)
 
 

@@ -5,7 +5,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from podling.aiokit import durations
 from podling.cluster.config.timings import PROFILES, Timings
 from podling.drill import causes, drills
 from podling.drill.causes import Blame, Suspect
@@ -67,16 +66,18 @@ def remedy(cause: str, lag: float) -> str:
     return REMEDIES.get(cause, "").format(sleep=math.ceil(lag) + 3)
 
 
-def of_failures(record: Record, failures: Sequence[Request]) -> Iterator[Finding]:
+def of_failures(record: Record) -> Iterator[Finding]:
     tracer = causes.Tracer(record)
     groups: dict[tuple[str, str], dict[Request, Blame]] = defaultdict(dict)
-    for request in failures:
+    for request in _forbidden_failures(record):
         blame = tracer.blame(request)
         groups[blame.cause, blame.workload][request] = blame
     for (cause, workload), group in sorted(groups.items(), key=lambda each: -len(each[1])):
         suspects = [each.suspect for each in group.values() if each.suspect]
         seen = errors(list(group))
-        if cause in _GAPS:
+        if cause in _GAPS and record.drill.kind in drills.ABRUPT:
+            summary = f"{workload} had no Ready pod. {_GAPS[cause].format(node=record.node)}"
+        elif cause in _GAPS:
             seconds = sum(end - start for start, end in record.gaps(workload))
             summary = (
                 f"{counted(len(group), 'request')} failed while {workload} had no Ready pod for "
@@ -89,7 +90,19 @@ def of_failures(record: Record, failures: Sequence[Request]) -> Iterator[Finding
             summary = _killed(suspects[0].pod)
         else:
             summary = _at_pods(cause, suspects)
+        if record.drill.kind in drills.ABRUPT:
+            summary = f"Requests did not succeed again within {record.recovery:g} s: {summary}"
         yield Finding(cause, workload, summary, seen)
+
+
+def weakness(record: Record) -> str:
+    """Return why a workload had no Ready pod during an outage that was short enough."""
+    for cause, workload, _ in map(causes.Tracer(record).blame, record.failures()):
+        if cause == causes.ONE_REPLICA:
+            return f"{workload} has only one replica"
+        if cause == causes.ONE_NODE:
+            return f"all replicas of {workload} were on {record.node}"
+    return ""
 
 
 def of_kills(record: Record) -> Iterator[Finding]:
@@ -101,15 +114,9 @@ def of_kills(record: Record) -> Iterator[Finding]:
 
 def of_lost(record: Record, lost: Mapping[int, float]) -> Finding:
     """`lost` has the time at which each value was acknowledged."""
-    first, last = (_relative(record, each(lost.values())) for each in (min, max))
-    summary = (
-        f"{counted(len(lost), 'acknowledged value')} vanished, written from {first} to {last} the "
-        "fault began."
-    )
-    starts = [number for number in sorted(lost) if number - 1 not in lost]
-    ends = [number for number in sorted(lost) if number + 1 not in lost]
-    spans = (str(a) if a == b else f"{a} to {b}" for a, b in zip(starts, ends, strict=True))
-    seen = [f"missing: {', '.join(spans)}", *history(record)]
+    when = _period(record, list(lost.values()))
+    summary = f"The application lost {counted(len(lost), 'value')} that it had acknowledged {when}."
+    seen = [f"the first is {min(lost)}, and the last is {max(lost)}", *history(record)]
     return Finding(causes.LOST_DATA, record.drill.workload, summary, seen, lost=sorted(lost))
 
 
@@ -164,6 +171,17 @@ def eviction_delay(timings: Timings) -> float:
     return timings.node_monitor_grace_period + timings.default_toleration
 
 
+def _forbidden_failures(record: Record) -> list[Request]:
+    kind = record.drill.kind
+    failures = [each for each in record.failures() if each.end < record.judged_until]
+    if kind in drills.ABRUPT:
+        failures = [each for each in failures if each.start > record.began + record.recovery]
+    if kind in (drills.KILL_NODE, drills.CUT_NODE):
+        # The node's return is an event of its own, with the same time to recover.
+        return [e for e in failures if not record.ended <= e.end <= record.ended + record.recovery]
+    return [] if kind == drills.RESTART_ALL else failures
+
+
 def _at_pods(cause: str, suspects: Sequence[Suspect]) -> str:
     """Describe the failures at the first pod, and count those at its siblings."""
     pod = suspects[0].pod
@@ -190,19 +208,21 @@ def _killed(pod: Life) -> str:
     container, time = next(iter(pod.kills.items()))
     return (
         f"The container {container} of {pod.name} still ran "
-        f"{durations.show(round(time - pod.signals[container]))} after its SIGTERM, and was killed."
+        f"{time - pod.signals[container]:.0f} s after its SIGTERM, and was killed."
     )
 
 
 def _unexplained(record: Record, failures: Sequence[Request], suspects: Sequence[Suspect]) -> str:
-    starts = [each.start for each in failures]
     pods = ", ".join(sorted({each.pod.name for each in suspects}))
-    return (
-        f"{counted(len(failures), 'request')} failed{f' at {pods}' if pods else ''}, from "
-        f"{_relative(record, min(starts))} to {_relative(record, max(starts))} the fault began. "
-        "The cause is unknown."
+    where = f" at {pods}" if pods else ""
+    when = _period(record, [each.start for each in failures])
+    return f"{counted(len(failures), 'request')} failed{where} {when}. The cause is unknown."
+
+
+def _period(record: Record, times: Sequence[float]) -> str:
+    first, last = (
+        f"{abs(time - record.began):.1f} s {'before' if time < record.began else 'after'}"
+        for time in (min(times), max(times))
     )
-
-
-def _relative(record: Record, time: float) -> str:
-    return f"{abs(time - record.began):.1f} s {'before' if time < record.began else 'after'}"
+    period = first if first == last else f"from {first} to {last}"
+    return f"{period} the start of the fault"

@@ -58,6 +58,11 @@ class Life:
         return min(self.signals.values(), default=NEVER)
 
     @property
+    def leaving(self) -> float:
+        """The best estimate of its deletion, which a look may find only after the signal."""
+        return min(self.deleted, self.signalled)
+
+    @property
     def first_ready(self) -> float:
         return next((time for time, is_ready in self.readiness if is_ready), NEVER)
 
@@ -68,7 +73,7 @@ class Life:
 
     def phases(self) -> list[tuple[float, str]]:
         middle = [(time, "ready" if is_ready else "unready") for time, is_ready in self.readiness]
-        end = [(self.deleted, "terminating"), (self.signalled, "signalled"), (self.gone, "gone")]
+        end = [(self.leaving, "terminating"), (self.signalled, "signalled"), (self.gone, "gone")]
         return [each for each in ((self.created, "starting"), *middle, *end) if each[0] != NEVER]
 
 
@@ -76,6 +81,8 @@ class Life:
 class Record:
     drill: Drill
     lag: float
+    recovery: float
+    """How long requests may fail after a crash or the loss of a node."""
     start: float
     node: str = ""
     """The node that is hit, if any."""
@@ -121,7 +128,6 @@ class Record:
                 continue  # A failed liveness probe stops containers too.
             elif each.kind == sightings.SIGTERM:
                 life.signals.setdefault(each.container, each.time)
-                life.deleted = min(life.deleted, each.time)
             elif each.kind == sightings.KILLED and each.container in life.signals:
                 life.kills[each.container] = each.time
 
@@ -141,7 +147,8 @@ class Record:
 
     def gaps(self, workload: str) -> list[tuple[float, float]]:
         """Return the spans in which a workload that had Ready pods had none."""
-        changes = {time for life in self.lives.values() for time, _ in life.phases()}
+        changes = {time for life in self.lives.values() for time, _ in life.readiness}
+        changes |= {life.deleted for life in self.lives.values()} - {NEVER}
         edges: list[float] = []
         if self.ready(workload, self.began):
             for time in sorted(each for each in changes if each > self.began):

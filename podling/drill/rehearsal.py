@@ -6,7 +6,7 @@ from http import HTTPStatus
 
 from podling.drill import causes, drills, findings, workloads
 from podling.drill.findings import Finding
-from podling.drill.record import NEVER, Record, Request
+from podling.drill.record import NEVER, Record
 from podling.drill.scenario import DrillError
 from podling.drill.stage import CATCH_UP_SECONDS, Equipment, Stage
 from podling.kube import kinds
@@ -50,7 +50,7 @@ class Rehearsal:
             self._equipment.faults.restore()
             record.ended = self._equipment.clock()
             self.has_recovered = self._recover()
-            explained = list(findings.of_failures(record, self._forbidden_failures()))
+            explained = list(findings.of_failures(record))
             if self.findings:  # What has kept it from recovering explains the rest.
                 explained = [each for each in explained if each.cause != causes.UNKNOWN]
             self.findings += [*explained, *findings.of_kills(record)]
@@ -146,7 +146,7 @@ class Rehearsal:
     def _lose_node(self) -> None:
         """Keep the node away until the application works without it, or its time is up."""
         record = self._record
-        recovery = self._equipment.recovery
+        limit = record.began + record.recovery
         if record.drill.kind == drills.KILL_NODE:
             record.fault = f"the death of {record.node}"
             self._equipment.faults.kill(record.node)
@@ -158,14 +158,14 @@ class Rehearsal:
         has_roles = self._observer.workloads[record.drill.workload].has_roles
 
         def is_over() -> bool:
-            if record.failures(record.began + recovery):
+            if record.failures(limit):
                 return True
             is_noticed = all(each.ready_since(record.now) == NEVER for each in lives)
             # A primary that is cut off serves on until it is deposed, and only then loses data.
             is_early = has_roles and record.drill.kind == drills.CUT_NODE and not record.failures()
             if is_noticed and not is_early and self._stage.is_calm():
                 return True
-            return self._stage.has_been_calm(record.began + recovery)
+            return self._stage.has_been_calm(limit)
 
         self._stage.wait(is_over, NEVER)
 
@@ -199,7 +199,7 @@ class Rehearsal:
             own = self._observer.workloads
             return not any(own[name].trouble() for name in self._hit() & own.keys())
 
-        patience = timeout if record.drill.kind == drills.RESTART_ALL else self._equipment.recovery
+        patience = timeout if record.drill.kind == drills.RESTART_ALL else record.recovery
         while self._stage.wait_while_moving(are_back):
             if self._becomes_well(patience):
                 return True
@@ -255,7 +255,7 @@ class Rehearsal:
                         f"Requests still failed {seconds:.0f} s after {' and '.join(servers)} had "
                         f"come back, and succeeded once the pods of {workload.name} were restarted."
                     )
-                    seen = findings.errors(recent)
+                    seen = findings.errors(record.failures())
                     self.findings.append(Finding(causes.NO_RECONNECT, workload.name, summary, seen))
                     return True
         return False
@@ -266,16 +266,6 @@ class Rehearsal:
         summary = f"{what} in {record.now - record.began:.0f} s: {reason}."
         seen = [*seen, *findings.history(record)]
         self.findings.append(Finding(causes.STUCK, record.drill.workload, summary, seen))
-
-    def _forbidden_failures(self) -> list[Request]:
-        record = self._record
-        recovery = self._equipment.recovery
-        failures = [each for each in record.failures() if each.end < record.judged_until]
-        late = [each for each in failures if each.start > record.began + recovery]
-        if record.drill.kind in (drills.KILL_NODE, drills.CUT_NODE):
-            # The node's return is an event of its own, with the same time to recover.
-            return [e for e in late if not record.ended <= e.end <= record.ended + recovery]
-        return {drills.CRASH: late, drills.RESTART_ALL: []}.get(record.drill.kind, failures)
 
 
 def _path(pod: Object) -> str:

@@ -21,7 +21,7 @@ class Outcome:
     result: str = "untried"
     """One of passed, failed, skipped and untried."""
     reason: str = ""
-    """Why all or a part of it was left out or repeated."""
+    """Why it was left out or repeated, or why an outage that has passed was total."""
     requests: int = 0
     failed: int = 0
     outage: float = 0.0
@@ -34,7 +34,7 @@ class Outcome:
         if self.requests:
             parts.append(f"{self.failed} of {self.requests} requests failed")
         if self.failed:
-            parts[0] += f", the last after {self.outage:.0f} s"
+            parts[0] += f", the last after {self.outage:.1f} s"
         if self.failed and self.upstream_outage:
             estimate = durations.show(round(self.upstream_outage))
             bound = "about" if self.result == "passed" else "at least"

@@ -116,15 +116,12 @@ class Runner:
     @contextlib.contextmanager
     def _equipped(self, observer: Observer) -> Iterator[Equipment]:
         scenario = self._scenario
-        timings = PROFILES[self._launcher.load().timings]
-        longer = findings.eviction_delay(timings) - findings.eviction_delay(PROFILES["local"])
         with (
             tempfile.TemporaryDirectory(prefix="podling-drill-") as logs,
             DrillFaults(self._launcher, scenario.namespace) as faults,
         ):
             yield Equipment(
                 scenario=scenario,
-                recovery=scenario.recovery or RECOVERY_SECONDS + longer,
                 observer=observer,
                 faults=faults,
                 injector=Injector(self._launcher, ids.system_rng()),
@@ -172,17 +169,22 @@ class Runner:
                 self._give_up(f"the application did not come back from {drill.id}")
                 return
 
-    def _run_drill(self, equipment: Equipment, drill: Drill, outcome: Outcome) -> bool:
+    def _run_drill(
+        self, equipment: Equipment, drill: Drill, outcome: Outcome, *, is_repeat: bool = False
+    ) -> bool:
         """Return whether the application has recovered."""
         self._await_health(equipment.observer)
+        timings = PROFILES[self._launcher.load().timings]
+        longer = findings.eviction_delay(timings) - findings.eviction_delay(PROFILES["local"])
+        recovery = self._scenario.recovery or RECOVERY_SECONDS + longer
         rounds = Rounds(equipment.observer, self._scenario, drill)
         for each in rounds:
-            record = Record(drill, each.lag, self._clock(), each.node)
+            record = Record(drill, each.lag, recovery, self._clock(), each.node)
             rehearsal = Rehearsal(equipment, record, each.pods)
             rehearsal.run()
-            if outcome.reason != REPEATED and findings.are_doubtful(record, rehearsal.findings):
+            if not is_repeat and findings.are_doubtful(record, rehearsal.findings):
                 outcome.reason = REPEATED
-                return self._run_drill(equipment, drill, outcome)
+                return self._run_drill(equipment, drill, outcome, is_repeat=True)
             self._secrecy.add(known_secrets.read(equipment.observer.api))
             self._count(record, rehearsal.findings, outcome)
             if not rehearsal.has_recovered:
@@ -196,7 +198,10 @@ class Runner:
         for finding in found:
             self._add(finding, record)
             outcome.result = "failed"
+            outcome.reason = ""
         self._charts.append(report.chart(record, found))
+        if not found and record.drill.kind in drills.ABRUPT:
+            outcome.reason = findings.weakness(record) or outcome.reason
         outcome.requests += len(record.requests)
         outcome.failed += len(record.failures())
         outcome.outage = max(outcome.outage, findings.outage(record))

@@ -27,7 +27,6 @@ class Equipment:
     """What lasts from the first drill to the last."""
 
     scenario: Scenario
-    recovery: float
     observer: Observer
     faults: DrillFaults
     injector: Injector
