@@ -36,6 +36,8 @@ nav:
       - docs/guide/preview.md
       - docs/guide/ci.md
       - docs/guide/chaos.md
+      - docs/reference/drills.md
+      - docs/reference/faults.md
       - docs/reference/strict.md
       - docs/reference/in-memory.md
       - docs/reference/clock.md

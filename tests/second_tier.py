@@ -31,6 +31,14 @@ e2e/test_encrypted_etcd.py
 e2e/test_store_under_kube_apiserver.py
 node/kubelet/csi/test_beside_kubernetes.py
 
+# Drills, which mostly wait
+e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[no-reconnect]
+e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[one-node]
+e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[budget-blocks]
+e2e/test_drill_findings.py::values_in_an_empty_dir
+e2e/test_drill_command.py::a_user_s_command
+e2e/test_drill_command.py::nodes_with_a_pod
+
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
 machines/test_etcd_partition.py
@@ -126,6 +134,7 @@ e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 # The guides
 docs/test_guides.py::testing_an_operator
 docs/test_guides.py::chaos
+docs/test_guides.py::fault_injection
 docs/test_guides.py::learning
 
 # The API server on a real cluster

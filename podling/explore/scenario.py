@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import msgspec
+
 from podling.explore.errors import ExploreError
 from podling.explore.ignoring import Ignored
 from podling.judging import scenario_files
@@ -73,10 +75,10 @@ class Scenario:
 
 class _File(scenario_files.Form):
     operator: str | list[str] = ""
-    steps: list[str] | None = None
-    setup: list[str] | None = None
-    ignore: list[str] | None = None
-    env: dict[str, str] | None = None
+    steps: list[str] = msgspec.field(default_factory=list)
+    setup: list[str] = msgspec.field(default_factory=list)
+    ignore: list[str] = msgspec.field(default_factory=list)
+    env: dict[str, str] = msgspec.field(default_factory=dict)
     service_account: str = ""
     webhook_port: str = ""
     parallel: int | None = None

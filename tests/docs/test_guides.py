@@ -72,8 +72,14 @@ def test_exploring(reader, tmp_path):
 
 
 @pytest.mark.slow
-def test_chaos(reader):
+def test_chaos(reader, tmp_path):
+    (tmp_path / "examples").symlink_to(GUIDES.parents[1] / "examples")
     reader.follow(guide("chaos"))
+
+
+@pytest.mark.slow
+def test_fault_injection(reader):
+    reader.follow(guide("../reference/faults"))
 
 
 @pytest.mark.slow

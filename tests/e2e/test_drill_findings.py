@@ -1,0 +1,64 @@
+"""Each flaw of examples/flawed-shop gets its own finding, and the correct shop gets none."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.slow,
+    pytest.mark.podling(fresh=True, replicas=1, nodes=3),
+]
+
+SHOP = Path(__file__).parents[2] / "examples/flawed-shop"
+URL = "http://web:8080/"
+FLAWS = {
+    "no-prestop": ("rollout", "after its SIGTERM, while it was still an endpoint"),
+    "cut-off-by-sigterm": ("rollout", "cut off by web-"),
+    "sigterm-ignored": ("rollout", "after its SIGTERM, and was killed"),
+    "ready-too-soon": ("rollout", "after it had become Ready"),
+    "one-replica": ("evict", "It has only one replica"),
+    "recreate": ("rollout", "stopped all old pods"),
+    "one-node": ("kill-node", "All its replicas were on node-1"),
+    "no-budget": ("evict", "No disruption budget"),
+    "budget-blocks": ("drain", "The disruption budget web needs 2 healthy pods"),
+    "no-reconnect": ("statefulset/database:crash", "after statefulset/database had come back"),
+}
+
+
+def install(cluster, variant):
+    cluster.kubectl("apply", "-k", str(SHOP / variant))
+    cluster.kubectl("rollout", "status", "deployments,statefulsets", "--timeout=80s")
+
+
+def test_a_correct_application_passes_all_drills(podling_cluster):
+    install(podling_cluster, "correct")
+    report = podling_cluster.chaos.drill(url=URL)
+    assert report, str(report)
+    assert [each.result for each in report.drills] == ["passed"] * 7
+    # The proxy has not hidden the lost nodes.
+    assert all(each.failed for each in report.drills if each.id.endswith("-node"))
+    assert not podling_cluster.chaos.list()
+
+
+@pytest.mark.parametrize("flaw", FLAWS)
+def test_a_flaw_gets_its_own_finding(podling_cluster, tmp_path, flaw):
+    drill, words = FLAWS[flaw]
+    install(podling_cluster, flaw)
+    report = podling_cluster.chaos.drill(url=URL, only=drill, recovery=12, timelines=tmp_path)
+    assert [(f.cause, f.workload) for f in report.findings] == [(flaw, "deployment/web")], str(
+        report
+    )
+    assert words in str(report)
+    assert report.findings[0].remedy
+
+
+@pytest.mark.skipif(not shutil.which("curl"), reason="the example's commands need curl")
+def test_values_in_an_empty_dir_outlast_a_crash_but_not_the_pod(podling_cluster, tmp_path):
+    install(podling_cluster, "lost-data")
+    report = podling_cluster.chaos.drill(file=SHOP / "lost-data/drill.yaml", timelines=tmp_path)
+    assert [each.result for each in report.drills] == ["passed", "failed"], str(report)
+    (finding,) = report.findings
+    assert finding.cause == "lost-data"
+    assert 0 < len(finding.lost) < report.values

@@ -1,0 +1,182 @@
+"""From what was observed in a round to its findings. The fault begins at time 10."""
+
+import pytest
+
+from podling.cluster.config.timings import PROFILES
+from podling.cluster.state import sightings
+from podling.cluster.state.sightings import Sighting
+from podling.drill import findings
+from podling.drill.drills import Drill
+from podling.drill.record import Life, Record, Request
+
+WEB = "deployment/web"
+
+
+def life(name, ready=0.0, workload=WEB, node="node-1", **later):
+    return Life(name, workload, ready, node, f"ip-{name}", readiness=[(ready, True)], **later)
+
+
+def leaving(name, deleted=10.1, pre_stop=0.0, **rest):
+    return life(name, deleted=deleted, signals={"main": deleted + pre_stop}, **rest)
+
+
+def round_of(kind, *lives, node="", ended=10.0):
+    record = Record(Drill("id", kind, WEB), 2.0, 30.0, 0.0, node, began=10.0, ended=ended, now=99.0)
+    record.lives = {each.name: each for each in lives}
+    record.serving = {each.workload for each in lives}
+    record.client_address = "client"
+    return record
+
+
+def request(record, start, failure, at="", seen=sightings.CONNECTED, seconds=0.01, **rest):
+    port = len(record.requests) + 1
+    record.requests.append(
+        Request("url", start, start + seconds, start, failure, failure, port=port, **rest)
+    )
+    if at:  # A proxy's clock is coarse.
+        record.traffic.append(Sighting(start - 0.001, seen, f"ip-{at}", f"client:{port}"))
+
+
+def found(record):
+    return [(each.cause, each.workload) for each in findings.of_failures(record)]
+
+
+def test_refusals_after_sigterm_are_counted_at_their_pod():
+    record = round_of("rollout", leaving("a"), leaving("b", 13), life("c", 10.1))
+    for start, pod in ((10.5, "a"), (12.1, "a"), (13.5, "b")):
+        request(record, start, "broken", pod, sightings.REFUSED)
+    (finding,) = findings.of_failures(record)
+    assert finding.summary == (
+        "2 requests were refused by a in the 2.0 s after its SIGTERM, while it was still an "
+        "endpoint. Another 1 failed alike at other pods."
+    )
+
+
+def test_an_error_is_traced_to_the_backend_that_refused_meanwhile():
+    api = "deployment/api"
+    record = round_of("drain", life("a"), leaving("b", workload=api), life("c", workload=api))
+    request(record, 11, "error", "a")
+    record.traffic.append(Sighting(11.005, sightings.REFUSED, "ip-b", "ip-a:7"))
+    request(record, 11.5, "error", "a")
+    assert found(record) == [("no-prestop", api), ("unknown", WEB)]
+
+
+def test_a_refusal_of_one_request_does_not_explain_another():
+    record = round_of("rollout", life("a"), leaving("b"))
+    request(record, 11, "error", "a", seconds=1)
+    request(record, 11.5, "broken", "b", sightings.REFUSED)
+    assert found(record) == [("unknown", WEB), ("no-prestop", WEB)]
+
+
+@pytest.mark.parametrize(
+    ("pod", "start", "cause"),
+    [
+        (leaving("a"), 9.9, "cut-off-by-sigterm"),
+        (leaving("a"), 11, "no-prestop"),
+        (leaving("a", pre_stop=5), 16, "cut-off-by-sigterm"),
+        (leaving("a", pre_stop=5), 11, "unknown"),
+        (leaving("a", kills={"main": 40.1}), 39.6, "sigterm-ignored"),
+    ],
+)
+def test_the_cause_of_a_lost_connection_depends_on_how_far_its_pod_had_stopped(pod, start, cause):
+    record = round_of("rollout", pod, life("b"))
+    request(record, start, "broken", "a", seconds=0.5)
+    assert found(record) == [(cause, WEB)]
+
+
+def test_a_kill_is_a_finding_without_a_failed_request():
+    record = round_of("rollout", leaving("a", kills={"main": 40.1}), leaving("b"))
+    (finding,) = findings.of_kills(record)
+    assert "main of a still ran 30 s after its SIGTERM" in finding.summary
+
+
+@pytest.mark.parametrize(("success", "cause"), [(20, "ready-too-soon"), (13, "unknown")])
+def test_errors_of_a_new_pod_are_a_late_start_only_if_it_had_not_served_yet(success, cause):
+    record = round_of("rollout", life("a"), life("new", 11))
+    request(record, success, "", "new")
+    request(record, 15, "error", "new")
+    assert found(record) == [(cause, WEB)]
+
+
+def test_a_pod_that_inherits_an_address_is_blamed_only_when_the_proxies_know_it():
+    heir = life("heir", 11.5)
+    heir.address = "ip-a"
+    record = round_of("rollout", leaving("a"), life("b"), heir)
+    request(record, 11.8, "broken", "a", sightings.REFUSED)
+    request(record, 14, "broken", "a", sightings.REFUSED)
+    assert found(record) == [("no-prestop", WEB), ("ready-too-soon", WEB)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "node", "nodes", "cause"),
+    [
+        ("rollout", "", ["node-1"], "recreate"),
+        ("evict", "", ["node-1"], "one-replica"),
+        ("evict", "", ["node-1", "node-2"], "no-budget"),
+        ("drain", "node-1", ["node-1", "node-1"], "one-node"),
+    ],
+)
+def test_a_time_without_pods_is_explained_by_how_they_went(kind, node, nodes, cause):
+    old = [leaving(f"old{n}", pre_stop=5, node=each) for n, each in enumerate(nodes)]
+    record = round_of(kind, *old, life("new", 20), node=node)
+    request(record, 15.5, "broken", "old0", sightings.REFUSED)
+    request(record, 21.9, "refused")
+    request(record, 30, "refused")
+    assert found(record) == [(cause, WEB), ("unknown", WEB)]
+
+
+def test_a_workload_behind_no_service_is_not_blamed():
+    record = round_of("drain", life("a"), leaving("b", workload="deployment/worker"))
+    record.serving = {WEB}
+    request(record, 15, "error", "a")
+    (finding,) = findings.of_failures(record)
+    assert finding.summary.endswith("5.0 s after the start of the fault. The cause is unknown.")
+    assert "at 0.1 s, b got SIGTERM" in finding.seen
+
+
+@pytest.mark.parametrize(
+    ("kind", "start", "is_allowed"),
+    [
+        ("command", 11, False),
+        ("crash", 39, True),
+        ("crash", 46, False),
+        ("cut-node", 39, True),
+        ("cut-node", 41, False),
+        ("kill-node", 46, True),
+        ("kill-node", 76, False),
+        ("restart-all", 90, True),
+    ],
+)
+def test_when_a_request_may_fail(kind, start, is_allowed):
+    record = round_of(kind, life("a"), ended=45)
+    request(record, start, "refused")
+    assert (not found(record)) == is_allowed
+
+
+@pytest.mark.parametrize(
+    ("survivors", "last", "estimate"), [([], 22, 353), ([life("b")], 16, 52), ([life("b")], 11, 1)]
+)
+def test_upstream_s_outage_has_the_waits_that_the_application_needed(survivors, last, estimate):
+    lost = life("a", node="node-2")
+    lost.readiness.append((14, False))
+    record = round_of("kill-node", lost, life("new", 20), *survivors, node="node-2", ended=25)
+    request(record, last, "refused")
+    assert findings.upstream_outage(record, PROFILES["local"]) == estimate
+    assert bool(findings.weakness(record)) == (not survivors)
+
+
+def test_only_requests_that_may_have_met_a_closing_connection_are_doubted():
+    record = round_of("rollout", leaving("a", pre_stop=5), life("b"))
+    request(record, 15.1, "broken", "a", may_have_crossed=True)
+    assert findings.are_doubtful(record, list(findings.of_failures(record)))
+    assert not findings.are_doubtful(record, [findings.of_lost(record, {1: 12.0})])
+    request(record, 15.1, "broken", "a")
+    assert not findings.are_doubtful(record, list(findings.of_failures(record)))
+
+
+def test_calm_lasts_from_the_last_failure_until_the_oldest_request_in_flight():
+    record = round_of("crash")
+    request(record, 12, "refused")
+    record.requests.append(Request("url", start=20, end=20.1, settled=15))
+    assert record.calm(["url"], since=10) == 3
+    assert record.calm(["url", "silent"], since=10) < 0
