@@ -60,6 +60,7 @@ async def write(
     data = content(follower, title)
     if drills is not None:
         data["drills"] = drills["drills"]
+        data["state"]["busy"] = []  # That a drill keeps changing objects is no warning.
     with output_files.writing(path) as file:
         file.write(document(data))
     return len(data["rows"]), data["leftOut"]

@@ -53,14 +53,14 @@ def test_the_first_failed_drill_shows_its_failures_under_their_cause(page):
     expect(page.locator(".view-drills h2")).to_have_text(FAILED["id"])
     expect(page.get_by_role("alert")).to_contain_text(MARKUP)
     expect(page.get_by_text("web-earlier")).to_have_count(0)
-    expect(page.get_by_label("0.0 to 8.0 s · web-old: Ready")).to_be_visible()
+    expect(page.get_by_label("-1.0 to 7.0 s · web-old: Ready")).to_be_visible()
     failures = page.locator(".plot.tone-bad b")
     expect(failures).to_have_count(10)
     signalled = page.get_by_label("web-old: After SIGTERM").bounding_box()
     assert failures.first.bounding_box()["x"] == pytest.approx(signalled["x"], abs=1)
     failures.first.hover()
     details = page.locator(".view-drills output")
-    expect(details).to_contain_text("10.0 to 10.2 s · 10 of 10 requests failed")
+    expect(details).to_contain_text("9.0 to 9.2 s · 10 of 10 requests failed")
     expect(details).to_contain_text(MARKUP)
     assert serious_violations(page) == []
 

@@ -63,26 +63,32 @@ class Chart {
   constructor(drill) {
     this.drill = drill;
     this.seconds = Math.max(drill.end - drill.start, 1);
+    // Findings count their times from the fault too.
+    this.zero = Math.max((drill.faults[0]?.start ?? 0) - drill.start, 0);
   }
 
   draw() {
     const { id, start, faults, pods, requests } = this.drill;
     const step = tickStep(this.seconds);
-    const ticks = Array.from({ length: this.seconds / step + 1 }, (_, index) =>
-      h("span", { style: `left: calc(${index} * var(--step))` }, `${index * step} s`),
-    );
+    const first = this.zero % step;
+    const ticks = Array.from({ length: (this.seconds - first) / step + 1 }, (_, index) => {
+      const at = first + index * step;
+      const style = `left: ${(100 * at) / this.seconds}%`;
+      return h("span", { style }, `${Math.round(at - this.zero)} s`);
+    });
+    const style = `--step: ${step / this.seconds}; --first: ${first / this.seconds}`;
     const legend = Object.entries({ fault: "Fault", ...PHASES }).map(([kind, name]) =>
       h("span", {}, h("i", { class: kind }), name),
     );
     return h(
       "div",
-      { class: "card small", style: `--step: ${(100 * step) / this.seconds}%`, onpointerover },
+      { class: "card small", style, onpointerover },
       h("div", { class: "heading" }, h("h2", {}, id), h("p", { class: "legend" }, legend)),
       h("p", { class: "muted" }, outcome(requests)),
       faults.map(({ label, start, end }) => lane(label, [this.bar("fault", label, start, end)])),
       pods.map((pod) => this.life(pod)),
       this.traffic(),
-      lane(`Time since ${CLOCK.format(start * 1000)}`, ticks, "axis"),
+      lane(`Time since ${CLOCK.format((start + this.zero) * 1000)}`, ticks, "axis"),
       h("output", {}, HINT),
     );
   }
@@ -128,7 +134,7 @@ class Chart {
     const right = Math.min(to - this.drill.start, this.seconds);
     const percent = 100 / this.seconds;
     const style = `left: ${left * percent}%; width: ${(right - left) * percent}%`;
-    const label = `${left.toFixed(1)} to ${right.toFixed(1)} s · ${text}`;
+    const label = `${(left - this.zero).toFixed(1)} to ${(right - this.zero).toFixed(1)} s · ${text}`;
     return left <= right && h("i", { class: kind, style, role: "img", "aria-label": label }, child);
   };
 }
