@@ -19,6 +19,7 @@ from podling.launcher.chaos.drill_faults import CLIENT_LABEL
 
 SCRIPT = Path(__file__).with_name("client_script.py")
 START_SECONDS = 60.0
+QUOTA = "The drill's client pod counts against quotas: make room for it, or use --check."
 _RESTRICTED = {
     "runAsNonRoot": True,
     "runAsUser": 65534,
@@ -103,7 +104,8 @@ class Client:
                 return dict(self._api.request("POST", kinds.POD.path(scenario.namespace), pod))
             except errors.ApiError as error:
                 refusal = error.message
-        raise DrillError(f"the client pod was not admitted: {refusal}")
+        advice = QUOTA if "quota" in refusal else "With --check in place of --url, none is needed."
+        raise DrillError(f"the client pod was not admitted: {refusal}. {advice}")
 
     def _follow(self) -> None:
         last = "it printed no reason"

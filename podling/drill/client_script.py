@@ -1,7 +1,7 @@
 """The program of the client pod. It prints the fields of a `record.Request` for each request.
 
 It needs only the standard library, because the image `python` may be the user's own. Its arguments
-are a JSON object from each URL to the host and address to use, and the timeout of a request.
+are a JSON object from each URL to its host, address and port, and the timeout of a request.
 """
 
 from __future__ import annotations
@@ -11,10 +11,11 @@ import json
 import random
 import socket
 import ssl
+import string
 import sys
 import threading
 import time
-from urllib.parse import urlsplit, urlunsplit
+from urllib.parse import quote, urlsplit, urlunsplit
 
 NEW_PER_SECOND = 20
 KEPT_CONNECTIONS = 6
@@ -34,10 +35,11 @@ _lock = threading.Lock()
 class Target:
     """A URL, and the requests for it that are in flight."""
 
-    def __init__(self, url: str, host: str, address: str, timeout: float) -> None:
+    def __init__(self, url: str, host: str, address: str, port: int, timeout: float) -> None:
         self.url = url
         self.host = host
         self.address = address
+        self.port = port
         self.timeout = timeout
         self.parts = urlsplit(url)
         self.starts: list[float] = []
@@ -71,7 +73,7 @@ class Connection(http.client.HTTPConnection):
 
     def __init__(self, target: Target) -> None:
         self.default_port = 443 if target.parts.scheme == "https" else 80
-        super().__init__(target.host, target.parts.port)
+        super().__init__(target.host, target.port)
         self._target = target
         self._route: dict[str, object] = {}
         self._is_unanswered = False
@@ -123,6 +125,7 @@ class Connection(http.client.HTTPConnection):
         self._is_unanswered = False
         try:
             path = urlunsplit(("", "", parts.path or "/", parts.query, ""))
+            path = quote(path, safe=string.punctuation)
             self.request("GET", path, headers={"User-Agent": "podling-drill", "Accept": "*/*"})
             with self.getresponse() as response:
                 while response.read1(1 << 16):
@@ -144,8 +147,8 @@ class Connection(http.client.HTTPConnection):
 
 def main() -> None:
     threads = []
-    for url, (host, address) in json.loads(sys.argv[1]).items():
-        target = Target(url, host, address, float(sys.argv[2]))
+    for url, (host, address, port) in json.loads(sys.argv[1]).items():
+        target = Target(url, host, address, port, float(sys.argv[2]))
         for _ in range(KEPT_CONNECTIONS):
             threads.append(threading.Thread(target=target.request_on_kept_connection))
         threads.append(threading.Thread(target=target.request_on_new_connections))

@@ -15,37 +15,56 @@ class Destination(NamedTuple):
     """The name that requests carry."""
     address: str
     """The address to connect to, or the DNS name of a headless Service."""
+    port: int
 
 
 def find(
     url: str, namespace: str, services: Sequence[Object], ingresses: Sequence[Object]
 ) -> Destination:
     """Look among the Services of all namespaces and the Ingresses of one. Raises DrillError."""
-    host = (urlsplit(url).hostname or "").removesuffix(".")
+    parts = urlsplit(url)
+    host = (parts.hostname or "").removesuffix(".")
+    usual_port = 443 if parts.scheme == "https" else 80
+    services = [each for each in services if each["spec"].get("clusterIP")]
     for service in services:
-        address = service["spec"].get("clusterIP")
-        qualified = f"{meta.name(service)}.{meta.namespace(service)}"
-        full = f"{qualified}.svc.cluster.local"
-        names = {address, qualified, f"{qualified}.svc", full, *_addresses(service)}
-        if address and (host in names or f"{host}.{namespace}" == qualified):
-            return Destination(host, f"{full}." if address == "None" else address)
+        if found := _of_service(service, host, parts.port or usual_port, namespace):
+            return found
     for ingress in ingresses:
-        hosts = [rule["host"] for rule in ingress["spec"].get("rules", ()) if rule.get("host")]
-        is_served = any(fnmatchcase(host, each) for each in (*hosts, *_addresses(ingress)))
-        if is_served or host == meta.name(ingress):
-            if not _addresses(ingress):
-                raise DrillError(
-                    f"the Ingress {meta.name(ingress)} has no IP address in its status"
-                )
-            named = host if is_served or not hosts else hosts[0].replace("*", "drill")
-            return Destination(named, _addresses(ingress)[0])
-    known = [
-        meta.name(each) for each in (*services, *ingresses) if meta.namespace(each) == namespace
-    ]
+        # Another port is the one at which the machine reaches the Ingress, but pods do not.
+        if found := _of_ingress(ingress, host, usual_port):
+            return found
+    known = {meta.name(e) for e in (*services, *ingresses) if meta.namespace(e) == namespace}
     raise DrillError(
-        f"{url} names no Service or Ingress; the namespace {namespace} has: "
-        f"{', '.join(dict.fromkeys(known)) or 'none'}"
+        f"{url} names no Service or Ingress that leads to pods; the namespace {namespace} has: "
+        f"{', '.join(sorted(known)) or 'none'}"
     )
+
+
+def _of_service(service: Object, host: str, port: int, namespace: str) -> Destination | None:
+    address = service["spec"]["clusterIP"]
+    qualified = f"{meta.name(service)}.{meta.namespace(service)}"
+    full = f"{qualified}.svc.cluster.local"
+    names = {address, qualified, f"{qualified}.svc", full, *_addresses(service)}
+    if host not in names and f"{host}.{namespace}" != qualified:
+        return None
+    if address == "None":
+        return Destination(host, f"{full}.", port)
+    ports = [str(each["port"]) for each in service["spec"]["ports"]]
+    if str(port) not in ports:
+        raise DrillError(f"the Service {qualified} has no port {port}, only {', '.join(ports)}")
+    return Destination(host, address, port)
+
+
+def _of_ingress(ingress: Object, host: str, port: int) -> Destination | None:
+    hosts = [rule.get("host") or "localhost" for rule in ingress["spec"].get("rules") or [{}]]
+    addresses = _addresses(ingress)
+    if host == meta.name(ingress) and host not in hosts:
+        host = hosts[0].replace("*", "drill")
+    if not any(fnmatchcase(host, each) for each in (*hosts, *addresses)):
+        return None
+    if not addresses:
+        raise DrillError(f"the Ingress {meta.name(ingress)} has no IP address in its status")
+    return Destination(host, addresses[0], port)
 
 
 def _addresses(obj: Object) -> list[str]:

@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import Sequence
 from http import HTTPStatus
 
-from podling.drill import causes, drills, findings, workloads
+from podling.drill import causes, client, drills, findings, workloads
 from podling.drill.findings import Finding
 from podling.drill.record import NEVER, Record
 from podling.drill.scenario import DrillError
@@ -148,12 +148,11 @@ class Rehearsal:
         record = self._record
         limit = record.began + record.recovery
         if record.drill.kind == drills.KILL_NODE:
-            record.fault = f"the death of {record.node}"
+            record.fault = f"the death of {record.node} with {meta.name(self._pods[0])}"
             self._equipment.faults.kill(record.node)
         else:
-            record.fault = f"a cut between {record.node} and everybody"
+            record.fault = f"a cut of {record.node} with {meta.name(self._pods[0])}"
             self._equipment.faults.cut(record.node)
-        record.fault += f", which ran {meta.name(self._pods[0])}"
         lives = [each for each in record.lives.values() if each.node == record.node]
         has_roles = self._observer.workloads[record.drill.workload].has_roles
 
@@ -263,6 +262,8 @@ class Rehearsal:
     def _find_stuck(self, what: str, seen: list[str]) -> None:
         record = self._record
         reason = self._observer.trouble() or "requests fail although all pods are Ready"
+        if "exceeded quota" in reason and self._equipment.scenario.url:
+            raise DrillError(f"{reason}. {client.QUOTA}")
         summary = f"{what} in {record.now - record.began:.0f} s: {reason}."
         seen = [*seen, *findings.history(record)]
         self.findings.append(Finding(causes.STUCK, record.drill.workload, summary, seen))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from podling.aiokit import durations
 from podling.drill.findings import Finding
-from podling.drill.record import Record
+from podling.drill.record import NEVER, Record
 from podling.judging import junit, report_text
 from podling.judging.report_text import counted
 from podling.kube.objects.meta import Object
@@ -119,13 +119,16 @@ class Report:
 
 def chart(record: Record, found: list[Finding]) -> Object:
     """Return a round as the timeline page draws it."""
+    end = record.ended
+    if not record.node:  # A rollout or a deletion goes on until the last old pod is gone.
+        end = max([end, *(each.gone for each in record.lives.values() if each.gone != NEVER)])
     return {
         "id": record.drill.id,
         "result": "failed" if found else "passed",
-        "start": record.start,
+        "start": min(each.created for each in record.lives.values()),
         "end": record.now,
         "findings": [each.summary for each in found],
-        "faults": [{"label": record.fault, "start": record.began, "end": record.ended}],
+        "faults": [{"label": record.fault, "start": record.began, "end": end}],
         "pods": [
             {"name": each.name, "node": each.node, "phases": each.phases()}
             for each in record.lives.values()

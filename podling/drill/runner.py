@@ -117,7 +117,9 @@ class Runner:
     def _equipped(self, observer: Observer) -> Iterator[Equipment]:
         scenario = self._scenario
         with (
-            tempfile.TemporaryDirectory(prefix="podling-drill-") as logs,
+            tempfile.TemporaryDirectory(
+                prefix="drill-", dir=self._launcher.layout.root / "run"
+            ) as logs,
             DrillFaults(self._launcher, scenario.namespace) as faults,
         ):
             yield Equipment(

@@ -57,7 +57,8 @@ def test_a_user_s_command_is_judged_through_an_ingress(shop, tmp_path):
 @pytest.mark.parametrize(
     ("options", "cause"),
     [
-        ({"url": "http://web:8081/"}, "requests fail without any fault: http://web:8081/"),
+        ({"url": "http://web:8081/"}, "has no port 8081, only 8080"),
+        ({"url": "https://web:8080/"}, "requests fail without any fault: https://web:8080/"),
         ({"check": "sleep 1000", "request_timeout": 1}, "--check: it did not end in time"),
         ({"write": "true {n}", "read": "echo 1"}, "--read does not print all"),
         ({"url": URL, "command": "sleep 1000", "only": "command", "timeout": 2}, "--command hangs"),
@@ -65,7 +66,7 @@ def test_a_user_s_command_is_judged_through_an_ingress(shop, tmp_path):
         ({"url": URL, "client_labels": {"app": "web"}}, "selects the client's labels"),
         ({"url": URL, "budget": 0.5}, "the time budget ran out"),
     ],
-    ids=["url", "check", "read", "hanging", "failing", "labels", "budget"],
+    ids=["port", "url", "check", "read", "hanging", "failing", "labels", "budget"],
 )
 def test_what_cannot_be_judged_ends_with_status_2_and_harms_no_pod(shop, options, cause):
     before = shop.kubectl("get", "pods", "-o", "name")

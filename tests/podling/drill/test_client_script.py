@@ -26,8 +26,8 @@ def requests(capsys):
 
         with socket.create_server(("127.0.0.1", 0)) as listener:
             threading.Thread(target=serve, daemon=True).start()
-            url = f"http://web:{listener.getsockname()[1]}/"
-            target = client_script.Target(url, "web", "127.0.0.1", 30 if connections else 0.05)
+            timeout = 30 if connections else 0.05
+            target = client_script.Target("http://web/ä b", "web", *listener.getsockname(), timeout)
             connection = client_script.Connection(target)
             for _ in range(count):
                 connection.get()

@@ -12,7 +12,7 @@ from podling.drill.workloads import Workload
 
 FILE = Path(__file__).parents[2] / "releases/formats/drill-scenario-1.yaml"
 SERVICES = [
-    {"metadata": {"namespace": namespace, "name": name}, "spec": spec}
+    {"metadata": {"namespace": namespace, "name": name}, "spec": spec | {"ports": [{"port": 80}]}}
     for namespace, name, spec in [
         ("other", "web", {"clusterIP": "10.0.0.1"}),
         ("shop", "web", {"clusterIP": "10.0.0.2"}),
@@ -74,11 +74,12 @@ def test_bad_options_are_refused(options, message):
         ("web.other.svc", ("web.other.svc", "10.0.0.1")),
         ("peers", ("peers", "peers.shop.svc.cluster.local.")),
         ("a.shop.example", ("a.shop.example", "10.0.0.9")),
+        ("shop.example:28017", ("shop.example", "10.0.0.9")),
         ("front", ("shop.example", "10.0.0.9")),
     ],
 )
 def test_a_url_names_a_service_or_an_ingress(host, expected):
-    assert destinations.find(f"http://{host}/x", "shop", SERVICES, [INGRESS]) == expected
+    assert destinations.find(f"http://{host}/x", "shop", SERVICES, [INGRESS]) == (*expected, 80)
 
 
 @pytest.mark.parametrize("host", ["example.com", "outside", "localhost", "192.0.2.1"])
