@@ -68,12 +68,17 @@ _REPLACED = ("--only", "--patience", "--junit")
     metavar="SCHEDULE",
     help="Try only the schedules with this ID or pattern, such as '*:crash:*'. Repeatable.",
 )
-@click.option("--parallel", type=int, metavar="N", help="Most runs at a time (default: 16).")
+@click.option(
+    "--parallel",
+    type=int,
+    metavar="N",
+    help="Most runs at a time (default: as many as memory allows).",
+)
 @click.option(
     "--budget",
     type=duration,
     metavar="DURATION",
-    help="Time limit, which only the repeats of findings may exceed (default: 10m).",
+    help="Time limit of the whole exploration (default: 10m).",
 )
 @click.option(
     "--settle",

@@ -26,6 +26,7 @@ class Match(TypedDict, total=False):
     namespace: str
     name: str
     only_changes: bool
+    only_cached: bool
     nth: int
     times: int
     probability: float

@@ -1,1 +1,6 @@
-"""Finds an operator's bugs by trying a fault at each of its writes. See docs/guide/explore.md."""
+"""The search for an operator's bugs.
+
+The `explorer` runs a `scenario` without faults, and learns a `baseline` from that. The `search`
+makes one of the `trials` for each of the `schedules`, and has `confirmation` repeat those that
+differed. Each `run` has a `journal`, from which come its `states` and its `history`.
+"""

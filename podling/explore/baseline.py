@@ -6,9 +6,10 @@ from typing import NamedTuple
 
 from podling.explore import schedules, states
 from podling.explore.fields import Key
+from podling.explore.history import History
 from podling.explore.journal import Request
 from podling.explore.schedules import Write
-from podling.explore.states import Difference, Place, RandomNames, Snapshot, State
+from podling.explore.states import IDENTITY, PODS, Difference, Place, RandomNames, Snapshot, State
 
 
 class Observation(NamedTuple):
@@ -19,6 +20,7 @@ class Observation(NamedTuple):
     touched: set[Key]
     seconds: float
     """How long the step's own command took."""
+    history: History = History()
 
 
 class Baseline:
@@ -34,6 +36,9 @@ class Baseline:
         self.writes: list[list[Write]] = []
         self.seconds: list[float] = []
         self.touched: list[set[Key]] = []
+        self.always_replaced: list[set[Place]] = []
+        self.ever_replaced: list[set[Place]] = []
+        """What each step has replaced in all runs, and in any."""
         self._expected: list[State] = []
         self._random: set[tuple[int, Place]] = set()
         self._varying: set[tuple[int, Place]] = set()
@@ -44,6 +49,28 @@ class Baseline:
             self.touched.append({m.key(key) for each, m in maskings for key in each.touched})
             self.seconds.append(max(each.seconds for each in seen))
             self._learn(step, [self.names.state(each.snapshot) for each in seen])
+            replaced = [self.replaced(step, each.snapshot, each.history) for each in seen]
+            self.always_replaced.append(set.intersection(*replaced))
+            self.ever_replaced.append(set.union(*replaced))
+
+    def existing(self, step: int) -> set[Key]:
+        return {key for key, values in self._expected[step].now.items() if values is not None}
+
+    def renewed(self, step: int) -> set[Key]:
+        """Return the objects that a step deletes, and that the next one creates again."""
+        before = self.existing(step - 1) if step else set()
+        return (before - self.existing(step)) & self.existing(step + 1)
+
+    def replaced(self, step: int, snapshot: Snapshot, history: History) -> set[Place]:
+        """Return the objects, pods and generated values that a run has replaced since its mark."""
+        # What an operator makes for itself, such as a lock or a certificate, may be new each time.
+        own = self.touched[0]
+        return {
+            place
+            for place in history.replaced(self.names.masking(snapshot))
+            if place.key not in own or place.key.kind == states.CLAIM
+            if self._has_identity(step, place)
+        }
 
     def differences(self, step: int, state: State) -> list[Difference]:
         """Return how a state differs from the one that was expected after a step."""
@@ -81,6 +108,16 @@ class Baseline:
         # If each run has a key in some map that no other run has, then its keys are random.
         self._varying |= {(step, at) for at, runs in holders.items() if len(runs) == len(seen)}
         self.add_races(step, differences)
+
+    def _has_identity(self, step: int, place: Place) -> bool:
+        """Return whether a replacement there is lost on a comparison of states, and matters."""
+        key, path = place
+        values = self._expected[step].now.get(key)
+        if path in (IDENTITY, PODS):
+            return values is not None or path == PODS
+        if values is None or path[0] == "status" or "metadata" in path:
+            return False  # Those hold copies of resource versions and the like.
+        return (step, place) in self._random or "<uid>" in str(values.get(path))
 
     def _varies(self, step: int, place: Place) -> bool:
         key, path = place

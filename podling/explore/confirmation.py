@@ -5,11 +5,12 @@ from collections.abc import Callable
 from functools import partial
 
 from podling.explore.baseline import Baseline
-from podling.explore.errors import Skipped
+from podling.explore.errors import Interrupted, Skipped
+from podling.explore.problems import Problem
 from podling.explore.results import Finding, Report
 from podling.explore.runs import Runs
 from podling.explore.schedules import Schedule
-from podling.explore.trials import Problem, Trial
+from podling.explore.trials import Trial
 
 ROUNDS = 3
 FINDINGS_MAX = 20
@@ -22,11 +23,10 @@ class Confirmation:
     ends in a third way, or whose step no run without a fault has reached, waits for the next round.
     """
 
-    def __init__(self, runs: Runs, baseline: Baseline, report: Report, patience: float) -> None:
+    def __init__(self, runs: Runs, baseline: Baseline, report: Report) -> None:
         self._runs = runs
         self._baseline = baseline
         self._report = report
-        self._patience = patience
         self._controls: dict[int, Problem | None] = {}
 
     def judge(self, suspects: dict[Schedule, Problem]) -> None:
@@ -35,17 +35,20 @@ class Confirmation:
             self._round(suspects)
         while suspects:
             schedule, problem = suspects.popitem()
-            if not problem.is_hasty(self._patience):
+            if self._runs.is_out_of_time() or not problem.needs_longer(self._runs.patience.seconds):
                 self._report.dismiss(schedule, problem)
 
     def _round(self, suspects: dict[Schedule, Problem]) -> None:
         by_cause: dict[object, dict[Schedule, Problem]] = {}
         for each in filter(suspects.__contains__, self._report.schedules):
             by_cause.setdefault(suspects[each].cause(each), {})[each] = suspects[each]
-        groups = list(by_cause.values())[: FINDINGS_MAX - len(self._report.findings)]
+        groups = sorted(
+            by_cause.values(), key=lambda group: not any(p.loses_data for p in group.values())
+        )
+        groups = groups[: FINDINGS_MAX - len(self._report.findings)]
         firsts = [next(iter(group.items())) for group in groups]
         steps = {problem.step for _, problem in firsts} - self._controls.keys()
-        work: list[Callable[[], Finding | Problem | Skipped | None]] = [
+        work: list[Callable[[], Finding | Problem | None]] = [
             *(partial(self._repeat, *first) for first in firsts),
             *(partial(self._control, step) for step in steps),
         ]
@@ -60,29 +63,29 @@ class Confirmation:
                 suspects[schedule] = result
             elif result is None:
                 del suspects[schedule]
-                if problem.is_hasty(self._patience):
+                if problem.needs_longer(self._runs.patience.seconds):
                     self._report.passed.append(schedule)
                 else:
                     self._report.dismiss(schedule, problem)
 
-    def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | Skipped | None:
+    def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | None:
         """Return a finding if the problem occurs again, or else what has happened instead."""
-        with self._runs.new() as run:
-            run.record()
-            trial = Trial(run, self._baseline, self._patience)
-            try:
+        try:
+            with self._runs.new() as run:
+                run.record()
+                trial = Trial(run, self._baseline)
                 again = trial.attempt(schedule)
-            except Skipped as skipped:
-                return skipped
-            if not (shared := again and again.shared_with(first)):
-                return again
-            finding = self._runs.finding(run, shared, schedule.id)
-            finding.extra_writes, finding.omitted_writes = trial.compare_writes()
-            return finding
+                if not (shared := again and again.shared_with(first)):
+                    return again
+                finding = self._runs.finding(run, shared, schedule.id)
+                finding.extra_writes, finding.omitted_writes = trial.compare_writes()
+                return finding
+        except (Skipped, Interrupted):
+            return first
 
     def _control(self, step: int) -> None:
-        with contextlib.suppress(Skipped), self._runs.new() as run:
-            problem = Trial(run, self._baseline, self._patience).control(step)
+        with contextlib.suppress(Skipped, Interrupted), self._runs.new() as run:
+            problem = Trial(run, self._baseline).control(step)
             self._controls[step] = problem
             if problem and (pause := run.pace.longest_pause) > run.scenario.settle:
                 self._report.notes.append(
@@ -91,7 +94,8 @@ class Confirmation:
                 )
 
     def _add(self, finding: Finding) -> None:
-        report, problem = self._report, finding.problem
+        report = self._report
+        problem = finding.problem
         problem.differences = self._baseline.unexplained(problem.step, problem.differences)
         if (control := self._controls.get(problem.step)) and control.stuck:
             problem.stuck = None
@@ -99,7 +103,8 @@ class Confirmation:
             reason = "a run without the fault has the same difference"
             report.skipped |= dict.fromkeys(finding.schedules, reason)
         # A repeat leaves out what differed by chance, which may show that two groups are one.
-        elif known := next((each for each in report.findings if each.cause == finding.cause), None):
+        elif known := next(filter(finding.is_like, report.findings), None):
             known.schedules |= finding.schedules
         else:
             report.findings.append(finding)
+            report.findings.sort(key=lambda each: not each.problem.loses_data)

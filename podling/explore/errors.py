@@ -27,7 +27,7 @@ class Stuck(Exception):
         self.details = details
 
 
-class Restless(Stuck):
+class Looping(Stuck):
     """Objects keep changing."""
 
 

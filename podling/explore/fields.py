@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 
 #: The keys that lead to a field. An item of a list is written as `[0]`, or as `[NAME]`.
@@ -49,11 +50,12 @@ class Key(NamedTuple):
 
     @staticmethod
     def of(obj: Object) -> "Key":
-        group, metadata = obj.get("apiVersion", "").rpartition("/")[0], obj["metadata"]
+        group = obj.get("apiVersion", "").rpartition("/")[0]
+        metadata = obj["metadata"]
         return Key(obj.get("kind", ""), group, metadata.get("namespace", ""), metadata["name"])
 
     def __str__(self) -> str:
-        return f"{self.kind} {self.namespace}{'/' * bool(self.namespace)}{self.name}"
+        return f"{self.kind} {meta.join_key(self.namespace, self.name)}"
 
 
 def is_bookkeeping(obj: Object) -> bool:
@@ -66,7 +68,8 @@ def is_bookkeeping(obj: Object) -> bool:
 
 def is_derived(obj: Object) -> bool:
     """Whether a built-in controller makes the object from others, which are compared instead."""
-    key, metadata = Key.of(obj), obj["metadata"]
+    key = Key.of(obj)
+    metadata = obj["metadata"]
     if not _is_built_in(key.group):
         return False
     if key.kind == "PersistentVolume":
@@ -86,7 +89,8 @@ def is_derived(obj: Object) -> bool:
 
 def of(obj: Object) -> Fields:
     """Return the fields of an object by their paths."""
-    key, metadata = Key.of(obj), obj["metadata"]
+    key = Key.of(obj)
+    metadata = obj["metadata"]
     kept = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind")}
     kept["metadata"] = {name: metadata.get(name) for name in _KEPT_METADATA}
     if key.kind in _KEPT_STATUS and _is_built_in(key.group):

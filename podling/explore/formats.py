@@ -2,18 +2,18 @@
 
 import json
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import zip_longest
 from typing import Any
 
-from podling.explore.fields import Path, dotted
+from podling.explore.fields import dotted
 from podling.explore.journal import DIGEST
+from podling.explore.problems import Problem
 from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
-from podling.explore.states import Difference, Place
-from podling.explore.trials import Problem
+from podling.explore.states import IDENTITY, PODS, Difference, Place
 from podling.judging import junit, report_text
-from podling.judging.report_text import listed
+from podling.judging.report_text import counted, listed
 from podling.kube.objects.meta import Object
 
 VALUE_MAX = 160
@@ -100,26 +100,33 @@ def _results(report: Report) -> Iterator[tuple[str, str, str, str]]:
 def _summary(report: Report) -> str:
     counts = Counter(result for _, _, result, _ in _results(report))
     results = ", ".join(f"{counts[each]} {each}" for each in sorted(counts))
-    findings = {0: "No findings", 1: "1 finding"}.get(len(report.findings))
-    text = f"{findings or f'{len(report.findings)} findings'}. " * (report.status != 2)
-    text += f"The operator makes {report.writes} writes. "
-    text += f"Schedules: {results}, in {report.seconds:.0f} s."
-    text += " Some differences were not confirmed: see above." * bool(report.unconfirmed)
-    return text + " The time budget ran out." * report.is_out_of_time
+    findings = counted(len(report.findings), "finding") if report.findings else "No findings"
+    sentences = [] if report.status == 2 else [f"{findings}."]
+    sentences.append(f"The operator makes {report.writes} writes.")
+    sentences.append(f"Schedules: {results}, in {report.seconds:.0f} s.")
+    if report.unconfirmed:
+        sentences.append("Some differences were not confirmed: see above.")
+    if report.is_out_of_time:
+        sentences.append("The time budget ran out.")
+    return " ".join(sentences)
 
 
 def _describe(finding: Finding, scenario: Scenario) -> str:
-    problem, schedules = finding.problem, list(finding.schedules)
+    problem = finding.problem
+    schedules = list(finding.schedules)
     headline = _headline(problem)
     fault = f"In {scenario.title(schedules[0].step)}, {schedules[0]}." if schedules else ""
-    fault += " The operator never makes it again." * problem.is_unrepeated
-    rest = f", and {problem.seconds_idle:.0f} s without a change" * (problem.seconds_idle >= 1)
+    if problem.is_unrepeated:
+        fault += " The operator never makes it again."
+    rest = (
+        f", and {problem.seconds_idle:.0f} s without a change" if problem.seconds_idle >= 1 else ""
+    )
     details = problem.stuck.details.splitlines() if problem.stuck else []
-    outcome = [*details, *_explained(problem.differences)]
+    outcome = [*details, *_explained(problem)]
     writes = [f"extra: {each}" for each in finding.extra_writes]
     writes += [f"omitted: {each}" for each in finding.omitted_writes]
     others = [
-        schedule.id + f" ({_headline(each)})" * (_headline(each) != headline)
+        schedule.id if _headline(each) == headline else f"{schedule.id} ({_headline(each)})"
         for schedule, each in finding.schedules.items()
     ]
     sections = {
@@ -138,34 +145,26 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
 def _headline(problem: Problem) -> str:
     if problem.stuck:
         return problem.stuck.summary
-    return _explained(problem.differences)[0].partition(" instead of ")[0]
+    return _explained(problem)[0].partition(" instead of ")[0]
 
 
-def _explained(differences: Sequence[Difference]) -> list[str]:
-    """Return a line for each difference but those of owned objects, the most telling first."""
-    whole = {(key.kind, key.name, change) for (key, path), change, *_ in differences if not path}
-    owned, shown = Counter[tuple[str, ...]](), []
-    for each in differences:
-        owners = whole & {(*owner, each.change) for owner in each.owners}
-        owned.update(owners)
-        if not owners:
-            shown.append(each)
-    lines = []
-    for each in sorted(shown or differences, key=lambda each: _rank(each.place.path)):
-        key = each.place.key
-        count = owned[key.kind, key.name, each.change]
-        lines.append(_difference(each) + f", with {count} of its objects" * bool(count))
-    return lines
-
-
-def _rank(path: Path) -> tuple[bool, ...]:
-    return bool(path), path[:1] == ("metadata",), path[:2] == ("metadata", "annotations")
+def _explained(problem: Problem) -> list[str]:
+    return [
+        f"{_difference(each)}, with {owned} of its objects" if owned else _difference(each)
+        for each, owned in problem.ranked()
+    ]
 
 
 def _difference(difference: Difference) -> str:
     key, path = difference.place
     if not path:
         return f"{key} is {difference.change}"
+    if difference.change in ("replaced", "kept"):
+        verbs = {IDENTITY: "deleted and created again", PODS: "restarted"}
+        subjects = {IDENTITY: f"{key} was", PODS: f"the pods of {key} were"}
+        subject = subjects.get(path, f"{key}: the generated value of {dotted(path)} was")
+        negation = "not " if difference.change == "kept" else ""
+        return f"{subject} {negation}{verbs.get(path, 'replaced')}"
     verb = "is still" if difference.is_old else "is"
     if str(difference.actual).startswith(DIGEST) and str(difference.expected).startswith(DIGEST):
         return f"{key}: {dotted(path)} {verb} {'the old' if difference.is_old else 'another'} value"
@@ -173,8 +172,9 @@ def _difference(difference: Difference) -> str:
     # Of long values, show the part in which they begin to differ.
     pairs = enumerate(zip_longest(actual, expected))
     start = max(0, next((at for at, (a, b) in pairs if a != b), 0) - VALUE_MAX // 2)
+    dots = "..." if start else ""
     actual, expected = (
-        text if len(text) <= VALUE_MAX else f"{'...' * bool(start)}{text[start:][:VALUE_MAX]}..."
+        text if len(text) <= VALUE_MAX else f"{dots}{text[start:][:VALUE_MAX]}..."
         for text in (actual, expected)
     )
     return f"{key}: {dotted(path)} {verb} {actual} instead of {expected}"

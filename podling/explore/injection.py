@@ -4,7 +4,7 @@ import contextlib
 
 from podling.cluster.api_faults import FaultRule, Match
 from podling.explore.errors import Skipped
-from podling.explore.run import Run
+from podling.explore.run import Run, StepState
 from podling.explore.schedules import Fault, Schedule, Write
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors
@@ -16,19 +16,37 @@ ABSENT_SECONDS = 1.0
 """How long the cluster must be at rest before an operator that is down or deaf comes back."""
 
 
-def inject(run: Run, schedule: Schedule) -> None:
-    """Begin the schedule's step with its fault, and return when the fault is over.
+def inject(run: Run, schedule: Schedule, revision: int) -> None:
+    """Begin the schedule's step with its fault, unless that comes at rest, and end the fault.
 
-    An outage ends in the next step. Raises Skipped, and what `Run.wait` raises.
+    `revision` is the one that an old view shows. Raises Skipped, and what `Run.wait` raises.
     """
-    if schedule.write:
+    if schedule.is_at_rest:
+        _restart(run, revision)
+    elif schedule.write:
         _at_write(run, schedule, schedule.write)
     elif schedule.fault is Fault.OUTAGE:
         run.has_fault = True
         run.crash()
-        _outage(run, schedule.step)
+        run.begin(schedule.step)
+        _outage(run, schedule)
     else:
         _in_watches(run, schedule)
+
+
+def _restart(run: Run, revision: int) -> None:
+    run.has_fault = True
+    run.crash()
+    if not revision:
+        run.restart()
+        return
+    user = run.operator.username
+    with run.cluster.faults.stale(at=str(revision), user=user, only_cached=True):
+        run.restart()
+        run.wait(lambda: run.is_step_done)
+        # On such a view it may repeat a write without end, so the cluster need not come to rest.
+        run.wait(lambda: run.pace.stalled >= run.scenario.settle)
+    run.pace.begin_again()
 
 
 def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
@@ -43,17 +61,14 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
             run.crash()
         elif fault is Fault.BROKEN_WATCH:
             end = run.pace.elapsed + DISCONNECTED_SECONDS
-            run.wait(lambda: run.pace.elapsed >= end or run.restarts)
+            run.wait(lambda: run.pace.elapsed >= end or run.supervised.exits)
     run.pace.begin_again()
     if fault is Fault.CONFLICT:
         _touch(run, write)
     elif fault is Fault.CRASH:
         run.restart()
     elif fault is Fault.OUTAGE:
-        _wait_for_step(run, 0.2)
-        if not run.is_step_done:
-            raise Skipped("the step does not end without the operator")
-        _outage(run, schedule.step + 1)
+        _outage(run, schedule)
 
 
 def _rule(run: Run, fault: Fault, write: Write) -> FaultRule:
@@ -67,20 +82,26 @@ def _rule(run: Run, fault: Fault, write: Write) -> FaultRule:
     return faults.cut_off(after=write.nth, **match)
 
 
-def _outage(run: Run, step: int) -> None:
-    run.begin(step)
+def _outage(run: Run, schedule: Schedule) -> None:
+    """Keep the operator down until the schedule's last step is over."""
+    if schedule.later_steps:
+        _wait_for_step(run, 0.2)
+        if not run.is_step_done or run.failure:
+            raise Skipped("the step does not end without the operator")
+        run.begin(schedule.last_step)
     _wait_for_step(run, ABSENT_SECONDS)
     run.restart()
 
 
 def _in_watches(run: Run, schedule: Schedule) -> None:
-    faults, user = run.cluster.faults, run.operator.username
+    faults = run.cluster.faults
+    user = run.operator.username
     lag = min(LAG_SECONDS, run.scenario.settle / 2) if schedule.resource else None
     run.has_fault = True
     with faults.stale(lag=lag, user=user, verb="watch", resource=schedule.resource) as rule:
         run.begin(schedule.step)
         if lag:
-            run.wait(lambda: run.is_step_done or run.is_step_running)  # It has started.
+            run.wait(lambda: not run.supervised.is_coming_up)
             _wait_for_step(run, 2 * lag)
         else:
             _wait_for_step(run, ABSENT_SECONDS)
@@ -93,7 +114,7 @@ def _in_watches(run: Run, schedule: Schedule) -> None:
 def _wait_for_step(run: Run, rest: float) -> None:
     """Wait for the step's end and some rest, unless it is blocked, as `kubectl delete` may be."""
     blocked = run.scenario.settle + run.usual_seconds[run.step]
-    run.wait(lambda: run.pace.idle >= (blocked if run.is_step_running else rest))
+    run.wait(lambda: run.pace.idle >= (blocked if run.step_state is StepState.RUNNING else rest))
 
 
 def _touch(run: Run, write: Write) -> None:
@@ -112,5 +133,6 @@ def _touch(run: Run, write: Write) -> None:
             value = entry | {"apiVersion": api_version, "fieldsV1": entry_fields}
             patch = [{"op": "add", "path": "/metadata/managedFields/-", "value": value}]
             with contextlib.suppress(errors.ApiError):  # It is gone, or is of another kind.
-                path, media_type = kind.path(key.namespace, key.name), "application/json-patch+json"
+                path = kind.path(key.namespace, key.name)
+                media_type = "application/json-patch+json"
                 run.cluster.api.request("PATCH", path, patch, content_type=media_type)

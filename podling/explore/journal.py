@@ -11,6 +11,7 @@ from podling.aiokit import ids
 from podling.cluster.clients.admin_client import AdminClient
 from podling.explore import fields
 from podling.explore.fields import Fields, Key
+from podling.explore.history import History
 from podling.explore.ignoring import Ignored
 from podling.explore.states import Masking, Snapshot
 from podling.kube import kinds
@@ -32,6 +33,7 @@ class Request(NamedTuple):
     resource: str
     """As a fault rule names it: `PLURAL[.GROUP][/SUBRESOURCE]`."""
     key: Key
+    revision: int = 0
 
 
 class Journal:
@@ -40,6 +42,7 @@ class Journal:
     def __init__(self, api: AdminClient, parent: AdminClient, ignored: Ignored) -> None:
         """`parent` is the cluster from which that of `api` was forked."""
         self.snapshot = Snapshot()
+        self.history = History()
         self.versions: dict[Key, str] = {}
         """The `apiVersion` of each object in the snapshot."""
         self._api = api
@@ -49,6 +52,9 @@ class Journal:
             api.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"]
         )
         self._step_began = self._revision
+        self._step = 0
+        self._own: set[Key] = set()
+        """The objects that changed during the operator's start."""
         self._keys: dict[int, Key] = {}
         """The object that each revision of this step has changed."""
         self._changed: dict[Key, Counter[str]] = {}
@@ -59,14 +65,16 @@ class Journal:
         """The objects that have changed in this step."""
         return set(self._changed)
 
-    def begin_step(self) -> None:
+    def begin_step(self, step: int) -> None:
+        self._step = step
         self._step_began = self._revision
         self._keys.clear()
         self._changed.clear()
 
     def poll(self) -> tuple[int, bool]:
         """Return how many new writes count, and whether one is an object's first in this step."""
-        count, known = 0, len(self._changed)
+        count = 0
+        known = len(self._changed)
         for record in self._trace("writes", self._revision):
             if record["type"] == "write":
                 count += self._take(record)
@@ -82,21 +90,24 @@ class Journal:
             if key and record.get("user") == user and "verb" in record:
                 resource = f"{record['resource']}/{record.get('subresource', '')}".rstrip("/")
                 # One request may take several revisions, which all have the time of its arrival.
-                found.setdefault((record["time"], resource), Request(record["verb"], resource, key))
+                request = Request(record["verb"], resource, key, record["revision"])
+                found.setdefault((record["time"], resource), request)
         return list(found.values())
 
-    def busiest(self) -> dict[Key, tuple[int, list[str]]]:
-        """Return the objects that changed most often in this step: how often, and which fields."""
+    def busiest(self) -> list[str]:
+        """Describe the objects that changed most often in this step."""
         totals: dict[Key, Counter[str]] = {}
         for key, counts in self._changed.items():
             name = self.snapshot.aliases.get(key.name, key.name)
             totals.setdefault(key._replace(name=name), Counter()).update(counts)
         ranked = sorted(totals.items(), key=lambda each: -each[1][""])[:SHOWN_MAX]
-        return {
-            key: (counts[""], [at for at, n in counts.most_common(SHOWN_MAX + 1) if at and n > 1])
-            for key, counts in ranked
-            if counts[""] * 4 > ranked[0][1][""]
-        }
+        lines = []
+        for key, counts in ranked:
+            if counts[""] * 4 > ranked[0][1][""]:
+                paths = [at for at, count in counts.most_common(SHOWN_MAX + 1) if at and count > 1]
+                text = f"{key} changed {counts['']} times"
+                lines.append(f"{text}: {', '.join(paths)}" if paths else text)
+        return lines
 
     def _trace(self, name: str, after: int) -> list[Object]:
         text = self._api.control("GET", f"{name}?after={after}")
@@ -104,26 +115,33 @@ class Journal:
 
     def _take(self, record: Object) -> bool:
         """Note one write, and return whether it shows that the cluster is not at rest."""
-        old, new = record["old"], record["new"]
+        old = record["old"]
+        new = record["new"]
         obj = new or old
-        key, snapshot = Key.of(obj), self.snapshot
+        key = Key.of(obj)
         if fields.is_bookkeeping(obj) or self._ignored.has_object(key):
             return False
         self._note_aliases(obj, is_new=old is None)
-        self._keys[record["revision"]] = key
         self.versions[key] = obj.get("apiVersion", "")
-        changed = [""]
+        if not self._step:
+            self._own.add(key)
+        before = after = None
         if not fields.is_derived(obj):
+            snapshot = self.snapshot
             if key not in snapshot.before:
                 snapshot.before[key] = snapshot.now[key] = old and self._fields(old, self._parent)
             before = snapshot.now[key]
             after = snapshot.now[key] = new and self._fields(new, self._api)
-            if before == after:
+        self.history.note(old, new, after)
+        paths = []
+        if before is not None and after is not None:
+            paths = [at for at in {**before, **after} if before.get(at) != after.get(at)]
+            if key in self._own and paths and _is_heartbeat(key, before, after):
                 return False
-            if before and after:
-                paths = (at for at in {**before, **after} if before.get(at) != after.get(at))
-                changed += map(fields.dotted, paths)
-        self._changed.setdefault(key, Counter()).update(changed)
+        self._keys[record["revision"]] = key
+        if before is not None and before == after:
+            return False
+        self._changed.setdefault(key, Counter()).update(["", *map(fields.dotted, paths)])
         return True
 
     def _fields(self, obj: Object, source: AdminClient) -> Fields:
@@ -136,16 +154,24 @@ class Journal:
         return self._ignored.kept(key, fields.of(obj))
 
     def _note_aliases(self, obj: Object, *, is_new: bool) -> None:
-        metadata, aliases = obj["metadata"], self.snapshot.aliases
+        metadata = obj["metadata"]
+        aliases = self.snapshot.aliases
         prefix = metadata.get("generateName")
         # The pods of a StatefulSet have that field too, although their names are not random.
         if is_new and prefix and not metadata["name"].removeprefix(prefix).isdigit():
             aliases[metadata["name"]] = f"{aliases.get(prefix[:-1], prefix[:-1])}{prefix[-1]}*"
         if obj.get("apiVersion") == "v1":
-            status, spec = obj.get("status") or {}, obj.get("spec") or {}
+            status = obj.get("status") or {}
+            spec = obj.get("spec") or {}
             for address in (status.get("podIP"), spec.get("clusterIP")):
                 if address and address != "None":
                     aliases[address] = "<address>"
+
+
+def _is_heartbeat(key: Key, before: Fields, after: Fields) -> bool:
+    """Return whether a write only renews the times in an object of a kind that serves as a lock."""
+    is_lock = key.kind in ("ConfigMap", "Endpoints") or key.kind.endswith(("Peering", "Lock"))
+    return is_lock and _MASKING.objects({key: before}) == _MASKING.objects({key: after})
 
 
 def _with_digests(secret: Object) -> Object:

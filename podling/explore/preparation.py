@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.explore import actions
-from podling.explore.errors import ExploreError, Stuck
+from podling.explore.errors import ExploreError, Skipped, Stuck
 from podling.explore.run import SHOWN_LINES, Run
 from podling.explore.scenario import Scenario, Step
 from podling.judging import known_secrets
@@ -41,7 +41,7 @@ def prepared(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork
         yield parent
 
 
-def explain(run: Run, stuck: Stuck) -> str:
+def explain(run: Run, stuck: Stuck | Skipped) -> str:
     """Return the message for a run that does not work even without faults."""
     text = f"without any fault, at {run.scenario.title(run.step)}, {stuck}"
     if log := run.log():

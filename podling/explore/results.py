@@ -3,10 +3,10 @@
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from podling.explore.problems import Problem
 from podling.explore.scenario import Scenario
 from podling.explore.schedules import Schedule
 from podling.explore.states import Difference
-from podling.explore.trials import Problem
 
 
 @dataclass(slots=True)
@@ -29,6 +29,12 @@ class Finding:
     @property
     def cause(self) -> object:
         return self.problem.cause(next(iter(self.schedules)))
+
+    def is_like(self, other: "Finding") -> bool:
+        """Return whether two findings with faults probably have one cause."""
+        if not other.schedules:
+            return False
+        return self.cause == other.cause or self.problem.title == other.problem.title
 
 
 @dataclass(slots=True)

@@ -1,6 +1,7 @@
 """One run of a scenario: a fork of the cluster, with an operator of its own."""
 
 import contextlib
+import enum
 import tempfile
 import threading
 from collections.abc import Callable, Sequence
@@ -8,40 +9,54 @@ from typing import Self
 
 from podling.explore import actions
 from podling.explore.actions import Action
-from podling.explore.errors import Exited, Interrupted, Restless, Skipped, Stuck
+from podling.explore.errors import Interrupted, Looping, Skipped, Stuck
 from podling.explore.ignoring import Ignored
-from podling.explore.journal import Journal
+from podling.explore.journal import Journal, Request
 from podling.explore.pace import Pace
+from podling.explore.patience import TAKEOVER_MAX, Patience
 from podling.explore.scenario import Scenario
 from podling.explore.states import Masking
+from podling.explore.supervised import OperatorState, Supervised
 from podling.judging import commands, known_secrets
 from podling.testing.handle import ClusterHandle
 from podling.testing.operators import Operator
 from podling.ui.export_of_test import Recording
 
 CHANGES_MAX = 20_000
-RESTARTS_MAX = 3
 SHOWN_LINES = 20
+
+
+class StepState(enum.Enum):
+    RUNNING = enum.auto()
+    AWAITING_OPERATOR = enum.auto()
+    """Its command has failed for lack of the operator, and runs again when that is back."""
+    ENDED = enum.auto()
 
 
 class Run:
     """Carries out steps, and waits while it looks after the operator and the step.
 
-    The operator is down, starting or up. Step 0 is its first start. A step is done when its
-    command has ended and the operator is not starting. Every wait raises Stuck if the run
-    cannot go on, and Interrupted once `stop` is set.
+    Step 0 is the operator's first start. A step is done when its state is ENDED and the operator is
+    not coming up. After a fault, a step that fails gets a second attempt. Every wait raises Stuck
+    if the run cannot go on, Skipped if that is not the operator's fault, and Interrupted once
+    `stop` is set.
     """
 
-    def __init__(self, parent: ClusterHandle, scenario: Scenario, stop: threading.Event) -> None:
+    def __init__(
+        self, parent: ClusterHandle, scenario: Scenario, patience: Patience, stop: threading.Event
+    ) -> None:
         self.scenario = scenario
+        self.patience = patience
         self.step = 0
+        self.step_state = StepState.ENDED
+        self.is_computing = True
+        """Whether it has needed a CPU at the latest poll."""
         self.pace = Pace()
         self.step_seconds = 0.0
         self.seconds_max = scenario.timeout + scenario.settle
         """How long a step and the wait for rest may take together."""
         self.has_fault = False
         """Once there was a fault, an operator that exits is restarted, as its pod would be."""
-        self.restarts = 0
         self.usual_seconds: Sequence[float] = ()
         """How long the command of each step takes without faults, if that is known."""
         self.failure: Stuck | None = None
@@ -49,10 +64,7 @@ class Run:
         self._changes_at_failure = 0
         self._stop = stop
         self._action: Action | None = None
-        self._is_down = True
-        self._is_starting = False
-        self._is_repeated = False
-        self._is_repeat_due = False
+        self._attempts = 0
         self._recording: Recording | None = None
         with contextlib.ExitStack() as stack:
             self.cluster = stack.enter_context(parent.fork())
@@ -66,6 +78,7 @@ class Run:
                 env={"TMPDIR": files, **scenario.env},
                 cwd=scenario.cwd,
             )
+            self.supervised = Supervised(self.operator, patience)
             stack.callback(self.operator.kill)
             stack.callback(self._end_action)
             self.journal = Journal(self.cluster.api, parent.api, Ignored(scenario.ignore))
@@ -83,12 +96,12 @@ class Run:
         return self._shown(commands.ending(self.operator.log_file), lines)
 
     @property
-    def is_step_running(self) -> bool:
-        return self._action is not None
-
-    @property
     def is_step_done(self) -> bool:
-        return not (self._action or self._is_starting or self._is_repeat_due)
+        return self.step_state is StepState.ENDED and not self.supervised.is_coming_up
+
+    def requests(self) -> list[Request]:
+        """Return the operator's writes in this step, since `record` was called."""
+        return self.journal.requests_of(self.operator.username)
 
     def record(self) -> Recording:
         """From now on, have the cluster record who writes. That costs a little for each write."""
@@ -99,31 +112,32 @@ class Run:
 
     def begin(self, step: int) -> None:
         """Begin a step, and do not wait for it."""
-        self.step, self.pace = step, Pace()
-        self.failure, self._is_repeated = None, False
-        self.journal.begin_step()
+        self.step = step
+        self.pace = Pace()
+        self.failure = None
+        self._attempts = 0
+        self.journal.begin_step(step)
         if step:
             self._begin_action()
         else:
             self.restart()
 
-    def repeat_failed_step(self) -> bool:
+    def retry_failed_step(self) -> bool:
         """Begin the step again if it has failed, and the operator has made progress since."""
-        if not self.failure or self._is_repeated or self.pace.changes == self._changes_at_failure:
+        if not self.failure or self._attempts > 1 or self.pace.changes == self._changes_at_failure:
             return False
-        self._is_repeated, self.pace.elapsed = True, 0
+        self.pace.elapsed = 0
         self.pace.begin_again()
         self._begin_action()
         return True
 
     def crash(self) -> None:
-        self.operator.kill()
-        self._is_down, self._is_starting = True, False
+        self.supervised.crash()
 
     def restart(self) -> None:
-        self.operator.release_leases()
-        self.operator.spawn()
-        self._is_down, self._is_starting = False, True
+        if self.has_fault:
+            self.seconds_max += TAKEOVER_MAX
+        self.supervised.start()
         self.pace.begin_again()
 
     def is_resting(self, seconds: float) -> bool:
@@ -131,15 +145,7 @@ class Run:
 
     def wait(self, is_over: Callable[[], object]) -> None:
         while not is_over():
-            if self._stop.wait(self.pace.interval):
-                raise Interrupted
-            is_busy = self.operator.is_busy() or bool(self._action and self._action.is_busy())
-            # This order makes the poll see all that a step or a start has done once it is over.
-            has_ended = self._check_operator() | self._check_action()
-            changes, is_progress = self.journal.poll()
-            self.pace.advance(changes, is_progress=is_progress, is_busy=is_busy)
-            if has_ended:
-                self.pace.begin_again()
+            self._poll()
             self._check_limits()
 
     def hanging(self) -> Stuck:
@@ -147,7 +153,8 @@ class Run:
         if self._action:
             return Stuck("the step does not end", self._shown(self._action.output()))
         wanted = "lists or watches anything (does it read $KUBECONFIG?)"
-        wanted += ", or never opens its webhook port" * bool(self.scenario.webhook_port)
+        if self.scenario.webhook_port:
+            wanted += ", or never opens its webhook port"
         return Stuck(f"the operator never {wanted}")
 
     def _shown(self, output: str, lines: int = SHOWN_LINES) -> str:
@@ -164,49 +171,53 @@ class Run:
     def _begin_action(self) -> None:
         step = self.scenario.steps[self.step - 1]
         self._action = actions.begin(step, self.cluster, self.scenario.cwd)
+        self._attempts += 1
+        self.step_state = StepState.RUNNING
 
     def _end_action(self) -> None:
         if self._action:
             self._action.kill()
             self._action = None
 
-    def _check_operator(self) -> bool:
-        """Return whether the operator has just finished starting."""
-        if not self._is_down and (status := self.operator.status) is not None:
-            self.restarts += 1
-            if not self.has_fault or self.restarts > RESTARTS_MAX:
-                again = " again and again" * self.has_fault
-                raise Exited(f"the operator exits{again} with status {status}")
-            self.crash()
-            self.restart()
-        was_starting = self._is_starting
-        self._is_starting = was_starting and not self.operator.has_started()
-        return was_starting and not self._is_starting
+    def _poll(self) -> None:
+        if self._stop.wait(self.pace.interval):
+            raise Interrupted
+        is_busy = self.operator.is_busy() or bool(self._action and self._action.is_busy())
+        # This order makes the poll see all that a step or a start has done once it is over.
+        has_new_state = self.supervised.check(self.pace.interval, may_exit=self.has_fault)
+        has_ended = self._check_action()
+        changes, is_progress = self.journal.poll()
+        self.pace.advance(changes, is_progress=is_progress, is_busy=is_busy)
+        self.is_computing = is_busy or changes > 0
+        if has_new_state or has_ended:
+            self.pace.begin_again()
 
     def _check_action(self) -> bool:
         """Return whether the step's command has just ended."""
-        is_up = not (self._is_down or self._is_starting)
-        if self._is_repeat_due and is_up and self.pace.idle >= self.scenario.settle:
-            self._is_repeat_due = False
+        is_up = self.supervised.state is OperatorState.UP
+        is_back = is_up and self.pace.idle >= self.scenario.settle
+        if self.step_state is StepState.AWAITING_OPERATOR and is_back:
             self._begin_action()
         if self._action is None or (status := self._action.status) is None:
             return False
-        output = self._shown(self._action.output()) if status else ""
+        earlier = self.failure
+        self.failure = (
+            Stuck("the step fails", self._shown(self._action.output())) if status else None
+        )
         self.step_seconds = self.pace.elapsed
+        self.step_state = StepState.ENDED
         self._end_action()
-        earlier, self.failure = self.failure, Stuck("the step fails", output) if status else None
         if not self.failure:
             return True
         if not self.has_fault:
             raise self.failure
-        if self._is_repeated and str(earlier) != str(self.failure):
+        if self._attempts > 1 and str(earlier) != str(self.failure):
             raise Skipped(
                 "the step fails before the operator has recovered, and cannot be repeated"
             )
         self._changes_at_failure = self.pace.changes
-        if not self._is_repeated and ("webhook" in output or not is_up):
-            # A user would try again once the operator is back.
-            self._is_repeated = self._is_repeat_due = True
+        if self._attempts == 1 and ("webhook" in self.failure.details or not is_up):
+            self.step_state = StepState.AWAITING_OPERATOR
         return True
 
     def _check_limits(self) -> None:
@@ -216,11 +227,17 @@ class Run:
             raise self.hanging()
         is_hot = pace.is_hot(self.scenario.timeout / 4)
         if is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
-            busiest = self.journal.busiest()
-            details = [
-                f"{key} changed {count} times{': ' * bool(paths)}{', '.join(paths)}"
-                for key, (count, paths) in busiest.items()
-            ]
             self._learn_secrets()
-            shown = self.scenario.secrecy.hide(details)
-            raise Restless("the cluster never comes to rest", "\n".join(shown))
+            busiest = self.scenario.secrecy.hide(self.journal.busiest())
+            if self._goes_on_alone():
+                raise Skipped(f"the cluster keeps changing even without the operator: {busiest[0]}")
+            raise Looping("the cluster never comes to rest", "\n".join(busiest))
+
+    def _goes_on_alone(self) -> bool:
+        """Stop the operator, and return whether the changes outlast what it had set in motion."""
+        self.crash()
+        rest = max(self.scenario.settle, 1.5 * self.pace.longest_pause)
+        end = self.pace.elapsed + 3 * rest
+        while self.pace.idle < rest and self.pace.elapsed < end:
+            self._poll()
+        return self.pace.idle < rest

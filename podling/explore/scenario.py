@@ -16,7 +16,7 @@ from podling.testing.handle import ClusterFork
 #: A shell command, or a function that is called with the cluster of one run.
 Step = str | Callable[[ClusterFork], object]
 
-PARALLEL_MAX = 64
+PARALLEL_MAX = 100
 _DURATIONS = ("settle", "patience", "timeout", "budget")
 
 
@@ -36,7 +36,7 @@ class Scenario:
     webhook_port: int | str | None = None
     cwd: Path | None = None
     only: Sequence[str] = ()
-    parallel: int = 16
+    parallel: int | None = None
     settle: float = 3.0
     patience: float | None = None
     timeout: float = 60.0
@@ -51,7 +51,7 @@ class Scenario:
         for name in _DURATIONS:
             if (seconds := getattr(self, name)) is not None and not seconds > 0:
                 raise ExploreError(f"{name} must be longer than zero")
-        if not 1 <= self.parallel <= PARALLEL_MAX:
+        if self.parallel is not None and not 1 <= self.parallel <= PARALLEL_MAX:
             raise ExploreError(f"parallel must be between 1 and {PARALLEL_MAX}")
         Ignored(self.ignore)
         for command in (self.operator, *self.setup, *self.steps):

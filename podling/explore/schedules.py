@@ -3,7 +3,7 @@
 import enum
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import NamedTuple
@@ -18,6 +18,7 @@ class Fault(enum.StrEnum):
     """They are tried in this order, which begins with those that find the most."""
 
     CRASH = "crash"
+    OLD_VIEW = "old-view"
     ERROR = "error"
     LOST_RESPONSE = "lost-response"
     OUTAGE = "outage"
@@ -62,6 +63,7 @@ _AT_WRITE = {
     Fault.BROKEN_WATCH: "the operator's watches and requests fail briefly after the write `{}`",
 }
 _IN_STEP = {
+    Fault.CRASH: "the operator restarts when the cluster has come to rest",
     Fault.OUTAGE: "the operator is down, and restarts afterwards",
     Fault.BROKEN_WATCH: "the operator's watches deliver nothing, and then end with 410 Gone",
     Fault.STALE_WATCH: "the operator's watch of {} lags behind",
@@ -77,11 +79,26 @@ class Schedule:
     write: Write | None = None
     resource: str = ""
     """The resource whose watch is stale."""
+    later_steps: int = 0
+    """Over how many further steps an outage lasts, or after how many an old view is shown."""
+
+    @property
+    def last_step(self) -> int:
+        return self.step + self.later_steps
+
+    @property
+    def is_at_rest(self) -> bool:
+        """Whether the fault comes only when its last step is over."""
+        return self.fault is Fault.OLD_VIEW or (self.fault is Fault.CRASH and not self.write)
+
+    @property
+    def misses_two_steps(self) -> bool:
+        return self.fault is Fault.OUTAGE and not self.write and self.later_steps == 1
 
     @property
     def id(self) -> str:
         write = self.write
-        whole = (self.resource or "step",)
+        whole = (self.resource or ("two-steps" if self.misses_two_steps else "step"),)
         at = (write.verb, write.resource, write.target, write.nth) if write else whole
         return ":".join(map(str, (self.step, self.fault, *at)))
 
@@ -91,6 +108,13 @@ class Schedule:
         return self.fault is Fault.OUTAGE or (self.fault is Fault.BROKEN_WATCH and not self.write)
 
     def __str__(self) -> str:
+        if self.fault is Fault.OLD_VIEW:
+            return (
+                f"the operator makes the write `{self.write}`. After step {self.last_step} it "
+                "restarts, and a lagging API server shows it the cluster from before that write"
+            )
+        if self.misses_two_steps:
+            return "the operator is down, and restarts only after the next step"
         if self.write:
             return _AT_WRITE[self.fault].format(self.write)
         return _IN_STEP[self.fault].format(self.resource)
@@ -98,7 +122,8 @@ class Schedule:
 
 def writes(requests: Sequence[Request], masking: Masking) -> list[Write]:
     """Name the requests of one step, so that a fault rule finds each of them in another run."""
-    named, counts = [], Counter[Write]()
+    named = []
+    counts: Counter[Write] = Counter()
     patterns: set[Write] = set()
     for number, request in enumerate(requests):
         key = masking.key(request.key)
@@ -114,15 +139,16 @@ def writes(requests: Sequence[Request], masking: Masking) -> list[Write]:
     return named
 
 
-def plan(steps: Sequence[Sequence[Write]]) -> list[Schedule]:
-    """Return all schedules for the writes of each step.
+def plan(steps: Sequence[Sequence[Write]], existing: Sequence[Set[Key]] = ()) -> list[Schedule]:
+    """Return all schedules for the writes of each step, and the objects that exist after each.
 
     Writes of each kind take turns, so that a budget that ends early has covered every kind.
     """
     turns: Counter[object] = Counter()
     ranked: list[tuple[int, int, int, Schedule]] = []
     for step, made in enumerate(steps):
-        for schedule in _of_step(step, made, is_last=step == len(steps) - 1):
+        own = _of_step(step, made, is_last=step == len(steps) - 1)
+        for schedule in (*own, *_old_views(step, made, existing[step:])):
             kind = step, schedule.fault, schedule.write[:2] if schedule.write else schedule.resource
             ranked.append((turns[kind], list(Fault).index(schedule.fault), len(ranked), schedule))
             turns[kind] += 1
@@ -135,13 +161,35 @@ def _of_step(step: int, made: Sequence[Write], *, is_last: bool) -> Iterator[Sch
             # A patch has a conflict only if it names a resource version, which few do.
             if fault is Fault.CONFLICT and write.verb != "update":
                 continue
-            if not (fault is Fault.OUTAGE and is_last):
+            if fault is not Fault.OUTAGE:
                 yield Schedule(step, fault, write)
+            elif not is_last:
+                yield Schedule(step, fault, write, later_steps=1)
     for resource in dict.fromkeys(write.resource.partition("/")[0] for write in made):
         yield Schedule(step, Fault.STALE_WATCH, resource=resource)
     if step:
         yield Schedule(step, Fault.OUTAGE)
         yield Schedule(step, Fault.BROKEN_WATCH)
+        yield Schedule(step, Fault.CRASH)
+    if step and not is_last:
+        yield Schedule(step, Fault.OUTAGE, later_steps=1)
+
+
+def _old_views(
+    step: int, made: Sequence[Write], existing: Sequence[Set[Key]]
+) -> Iterator[Schedule]:
+    """An old view does harm if it has the operator delete the successor of what it once deleted."""
+    for write in made:
+        if write.verb.startswith("delete"):
+            for later, keys in enumerate(existing):
+                if any(write.is_about(key) and _is_kind_of(write, key) for key in keys):
+                    yield Schedule(step, Fault.OLD_VIEW, write, later_steps=later)
+                    break
+
+
+def _is_kind_of(write: Write, key: Key) -> bool:
+    """A plural may change the last letter of its kind."""
+    return write.resource.startswith(key.kind.lower()[:-1])
 
 
 def chosen(schedules: list[Schedule], patterns: Sequence[str]) -> list[Schedule]:

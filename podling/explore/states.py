@@ -11,6 +11,13 @@ from podling.explore.fields import Fields, Key, Path
 #: Objects by their keys. None stands for one that does not exist.
 Objects = dict[Key, Fields | None]
 
+IDENTITY: Path = ("metadata", "uid")
+PODS: Path = ("<pods>",)
+"""The paths at which an object as a whole, and the pods of a workload, count as replaced."""
+CLAIM = "PersistentVolumeClaim"
+STORES = (CLAIM, "Secret")
+"""The kinds whose content cannot be made again."""
+
 _MASKS = {
     "uid": r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
     "time": r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[-+]\d\d:\d\d)?"
@@ -137,13 +144,22 @@ class Difference(NamedTuple):
     """Where a run differs from one without faults. A field that is absent has the value None."""
 
     place: Place
-    change: Literal["missing", "left over", "different"]
+    change: Literal["missing", "left over", "different", "replaced", "kept"]
+    """The last two mean that only this run has replaced it, or that only this one has not."""
     expected: Any = None
     actual: Any = None
     is_old: bool = False
     """Whether the field still has the value that it had after the step before."""
     owners: frozenset[tuple[str, str]] = frozenset()
     """The kind and name of each owner of an object that is missing or left over."""
+    has_existed: bool = False
+    """Whether an object that is missing was there earlier in the run."""
+
+    @property
+    def loses_data(self) -> bool:
+        is_doomed = self.place.path == ("metadata", "deletionTimestamp") and self.expected is None
+        is_gone = self.change == "replaced" or self.has_existed
+        return self.place.key.kind in STORES and (is_gone or is_doomed)
 
 
 def compare(expected: State, actual: State) -> Iterator[Difference]:
@@ -153,11 +169,12 @@ def compare(expected: State, actual: State) -> Iterator[Difference]:
         found = actual.now.get(key, expected.before.get(key))
         if wanted == found:
             continue
-        if wanted is None or found is None:
-            owners = _owners(wanted or found or {})
-            yield Difference(
-                Place(key, ()), "missing" if found is None else "left over", owners=owners
-            )
+        if found is None:
+            missing = Difference(Place(key, ()), "missing", owners=_owners(wanted or {}))
+            yield missing._replace(has_existed=key in actual.now or key in actual.created)
+            continue
+        if wanted is None:
+            yield Difference(Place(key, ()), "left over", owners=_owners(found))
             continue
         for path in {**wanted, **found}:
             if wanted.get(path) != found.get(path):

@@ -1,206 +1,230 @@
-"""The three kinds of run: to observe the operator, to try a fault, and to control a finding."""
+"""The kinds of run: to observe the operator, to time its lock, to try a fault, and to control."""
 
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable
 
 from podling.explore import injection, schedules
 from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import Exited, Skipped, Stuck
-from podling.explore.fields import Key
-from podling.explore.run import Run
-from podling.explore.schedules import Fault, Schedule
+from podling.explore.expectations import Expectations
+from podling.explore.patience import MARGIN, PATIENCE_MAX, TAKEOVER_MAX
+from podling.explore.problems import Problem
+from podling.explore.run import Run, StepState
+from podling.explore.schedules import Fault, Schedule, Write
 from podling.explore.states import Difference
+from podling.explore.supervised import OperatorState
 
 BRIEF_SECONDS, AFTERMATH_SECONDS = 0.3, 1.0
 """How long the expected state must last in the steps before the fault, and in those after it."""
-PATIENCE_MIN, PATIENCE_MAX = 10.0, 90.0
-
-
-@dataclass(slots=True)
-class Problem:
-    """How a step has ended, if not as it does without faults."""
-
-    step: int
-    differences: list[Difference] = field(default_factory=list)
-    stuck: Stuck | None = None
-    seconds_idle: float = 0.0
-    is_unrepeated: bool = False
-    """Whether the fault failed a write, and the operator has not made it again."""
-    patience: float = PATIENCE_MAX
-
-    def is_hasty(self, patience: float) -> bool:
-        """Whether the run has had much less patience than is now known to be needed."""
-        return 1.25 * self.patience < patience
-
-    def cause(self, schedule: Schedule) -> object:
-        """Return a value that is equal for problems which probably have one cause."""
-        kinds = {(key.kind, path, change) for (key, path), change, *_ in self.differences}
-        symptom = frozenset(kinds) or (self.stuck and self.stuck.summary)
-        return symptom, self.is_unrepeated, schedule.misses_step
-
-    def shared_with(self, other: "Problem") -> "Problem | None":
-        """Return the part of this problem that another run has too."""
-        places = {each.place for each in other.differences}
-        differences = [each for each in self.differences if each.place in places]
-        is_stuck = self.stuck and other.stuck and self.stuck.summary == other.stuck.summary
-        if self.step != other.step or not (differences or is_stuck):
-            return None
-        return replace(self, differences=differences, stuck=self.stuck if is_stuck else None)
 
 
 def observe(run: Run, shift: int) -> list[Observation]:
     """Run all steps without faults. Raises what `Run.wait` raises."""
     seen = []
+    journal = run.journal
     run.record()
     for step in range(len(run.scenario.steps) + 1):
         # Rules take revisions too. An operator that copies resource versions must not find the
         # same ones in each of these runs, or they would be expected under a fault.
         for _ in range(shift):
             run.cluster.faults.drop_watch(user="nobody").remove()
+        journal.history.mark()
         run.begin(step)
         run.wait(lambda: run.is_resting(run.scenario.settle))
-        journal = run.journal
-        requests = journal.requests_of(run.operator.username)
+        snapshot = journal.snapshot.copy()
+        history = journal.history.copy()
         seen.append(
-            Observation(journal.snapshot.copy(), requests, journal.touched, run.step_seconds)
+            Observation(snapshot, run.requests(), journal.touched, run.step_seconds, history)
         )
     return seen
 
 
 class Trial:
-    """Judges one run against the baseline.
+    """Judges one run against the baseline. Call one of its first three methods, once."""
 
-    `patience` is how long a cluster may be at rest in a wrong state, as an operator backs off.
-    """
-
-    def __init__(self, run: Run, baseline: Baseline, patience: float) -> None:
-        self.back_off = 0.0
-        """How long the operator has taken to repeat a write that failed."""
+    def __init__(self, run: Run, baseline: Baseline) -> None:
         self._run = run
         self._baseline = baseline
-        self._patience = patience
-        self._failed: Schedule | None = None
-        """The schedule whose write the operator has yet to repeat."""
-        self._excused: set[Key] = set()
+        self._expectations = Expectations(baseline)
+        self._failed: Write | None = None
+        """The write that a fault has failed, until the operator repeats it."""
         self._compared: tuple[tuple[int, int], list[Difference]] | None = None
         run.usual_seconds = baseline.seconds
         run.seconds_max += 2 * (run.scenario.patience or PATIENCE_MAX)
 
     def attempt(self, schedule: Schedule) -> Problem | None:
         """Try a schedule. Raises Skipped, also if the run goes wrong before the fault."""
-        run, scenario = self._run, self._run.scenario
-        self._reach(schedule.step)
+        run = self._run
+        revision = self._reach_fault(schedule)
+        self._expectations = Expectations(self._baseline, schedule)
+        self._compared = None
         if schedule.fault in (Fault.ERROR, Fault.CONFLICT):
-            self._failed = schedule
+            self._failed = schedule.write
             run.record()
         try:
-            injection.inject(run, schedule)
+            injection.inject(run, schedule, revision)
+            problem = self._judge(run.scenario.settle)
         except Stuck as stuck:
             return self._problem(stuck)
-        if run.step > schedule.step:
-            self._excuse_uncreated(schedule.step)
-        problem = self._judge(scenario.settle)
+        finally:
+            run.patience.awaited.pop(self, None)
         self._failed = None
-        while not problem and run.step < len(scenario.steps):
+        last = run.step if schedule.misses_two_steps else len(run.scenario.steps)
+        while not problem and run.step < last:
             run.begin(run.step + 1)
-            problem = self._judge(min(AFTERMATH_SECONDS, scenario.settle))
+            problem = self._judge(min(AFTERMATH_SECONDS, run.scenario.settle))
         return problem
 
     def control(self, step: int) -> Problem | None:
         """Run without a fault, but wait at a step as long as for a finding. Raises Skipped."""
-        self._reach(step)
         run = self._run
+        self._pass(range(step))
         run.begin(step)
         try:
             # A heartbeat may keep the cluster from ever being idle for that long.
-            run.wait(lambda: run.is_step_done and run.pace.stalled >= self._patience)
+            run.wait(lambda: run.is_step_done and run.pace.stalled >= run.patience.seconds)
         except Stuck as stuck:
             return self._problem(stuck)
         if problem := self._judge(BRIEF_SECONDS):
             self._baseline.add_races(step, problem.differences)
         return problem
 
+    def time_takeover(self, clock: Callable[[], float]) -> float | None:
+        """Return how long a restarted operator ignores a step, or None if it does so for good.
+
+        That reveals a lock of any kind, also one outside the cluster. Raises Skipped and Stuck.
+        """
+        run = self._run
+        own, *later = self._baseline.writes
+        locks = {write._replace(nth=0) for write in own}
+        work = [[each for each in made if each._replace(nth=0) not in locks] for made in later]
+        step = next((number for number, made in enumerate(work, 1) if made), 0)
+        if not step:
+            return 0.0
+        self._pass(range(step))
+        run.record()
+        run.has_fault = True
+        run.crash()
+        run.restart()
+        run.wait(lambda: run.supervised.state is not OperatorState.STARTING)
+        run.supervised.state = OperatorState.UP
+        began = clock()
+
+        def has_reacted() -> bool:
+            return any(write.matches(each) for each in run.requests() for write in work[step - 1])
+
+        run.wait(lambda: run.is_resting(BRIEF_SECONDS))
+        run.begin(step)
+        run.wait(lambda: has_reacted() or run.pace.elapsed > TAKEOVER_MAX)
+        if not has_reacted():
+            return None
+        is_prompt = run.pace.elapsed < run.usual_seconds[step] + run.scenario.settle
+        return 0.0 if is_prompt else clock() - began + run.scenario.settle
+
     def compare_writes(self) -> tuple[list[str], list[str]]:
         """Return the writes of this step that only this run has made, and those that it has not."""
-        run, baseline = self._run, self._baseline
-        requests = run.journal.requests_of(run.operator.username)
-        made = schedules.writes(requests, baseline.names.masking(run.journal.snapshot))
         actual, usual = (
             dict.fromkeys(str(write._replace(nth=1)) for write in each)
-            for each in (made, baseline.writes[run.step])
+            for each in (self._writes(), self._baseline.writes[self._run.step])
         )
         extra = [each for each in actual if each not in usual]
         return extra, [each for each in usual if each not in actual]
 
-    def _reach(self, step: int) -> None:
-        for earlier in range(step):
-            self._run.begin(earlier)
+    def _writes(self) -> dict[Write, int]:
+        """Return the operator's writes in this step, each with its revision."""
+        requests = self._run.requests()
+        masking = self._baseline.names.masking(self._run.journal.snapshot)
+        made = schedules.writes(requests, masking)
+        return {write: each.revision for write, each in zip(made, requests, strict=True)}
+
+    def _reach_fault(self, schedule: Schedule) -> int:
+        """Run up to the fault. For an old view, return the revision that it is to show."""
+        run = self._run
+        revision = 0
+        if schedule.fault is Fault.OLD_VIEW and schedule.write:
+            run.record()
+            self._pass(range(schedule.step + 1))
+            if schedule.write not in (made := self._writes()):
+                raise Skipped("the operator did not make the write in this run", is_chance=True)
+            revision = made[schedule.write] - 1
+            self._pass(range(schedule.step + 1, schedule.last_step + 1))
+        else:
+            self._pass(range(schedule.step + 1 if schedule.is_at_rest else schedule.step))
+        return revision
+
+    def _pass(self, steps: range) -> None:
+        """Run steps that have no fault."""
+        for step in steps:
+            self._run.begin(step)
             if problem := self._judge(BRIEF_SECONDS):
                 if not problem.stuck:  # What a run that broke off lacks must still be compared.
-                    self._baseline.add_races(earlier, problem.differences)
+                    self._baseline.add_races(step, problem.differences)
                 what = problem.stuck.summary if problem.stuck else "the run differs"
                 is_exit = isinstance(problem.stuck, Exited)
                 log = f" (its log ends with: {self._run.log(1)[:200]})" if is_exit else ""
                 raise Skipped(f"{what} before the fault{log}", is_chance=True)
-
-    def _excuse_uncreated(self, step: int) -> None:
-        """What a missed step leaves alone may be left from the one before, as a volume is."""
-        touched = self._baseline.touched
-        self._excused = touched[step] - touched[step + 1]
 
     def _judge(self, seconds: float) -> Problem | None:
         """Wait until the expected state has lasted for `seconds`, or patience is at an end."""
         run = self._run
 
         def is_over() -> bool:
-            return (run.is_resting(seconds) and not self._differences()) or self._gives_up()
+            self._time_back_off()
+            return (run.is_resting(seconds) and self._is_final()) or self._gives_up()
 
         try:
             run.wait(is_over)
-            if self._differences() and run.repeat_failed_step():
+            if not self._is_final() and run.retry_failed_step():
                 run.wait(is_over)
         except Stuck as stuck:
             return self._problem(stuck)
         if not run.is_step_done:
             return self._problem(run.hanging())
-        if self._failed and not self._is_unrepeated():
-            self.back_off = run.pace.longest_pause
-        return self._problem(run.failure) if self._differences() else None
+        if self._differences():
+            return self._problem(run.failure)
+        run.journal.history.mark()
+        return None
+
+    def _is_final(self) -> bool:
+        """Return whether the state is right. No wait brings back what was replaced on the way."""
+        return all(each.change == "replaced" for each in self._differences())
+
+    def _time_back_off(self) -> None:
+        run = self._run
+        if self._failed is None:
+            return
+        is_news = not run.pace.idle or self not in run.patience.awaited
+        if is_news and sum(map(self._failed.matches, run.requests())) >= self._failed.nth:
+            run.patience.back_offs.append(run.pace.longest_pause)
+            run.patience.awaited.pop(self, None)
+            self._failed = None
+        else:
+            run.patience.awaited[self] = run.pace.idle
 
     def _gives_up(self) -> bool:
-        run, pace = self._run, self._run.pace
-        patience = run.scenario.patience or max(self._patience, 1.5 * pace.longest_pause)
+        run = self._run
+        pace = run.pace
+        if not (run.is_step_done or run.step_state is StepState.RUNNING):
+            return False
+        if run.supervised.is_coming_up:
+            return False  # It has until the step's timeout.
+        patience = run.patience.seconds
+        if run.scenario.patience is None:
+            patience = max(patience, PATIENCE_MAX if self._failed else MARGIN * pace.longest_pause)
         if not run.is_step_done:
             patience += 2 * run.usual_seconds[run.step]
-        if pace.idle < patience and (pace.stalled < 2 * patience or not self._differences()):
-            return False
-        if not (run.is_step_done or run.is_step_running):
-            return False  # An operator that is starting has until the step's timeout.
-        if run.scenario.patience is None and self._is_unrepeated():
-            return pace.idle >= PATIENCE_MAX or pace.stalled >= 2 * PATIENCE_MAX
-        return True
-
-    def _is_unrepeated(self) -> bool:
-        if not (write := self._failed and self._failed.write):
-            return False
-        requests = self._run.journal.requests_of(self._run.operator.username)
-        return sum(map(write.matches, requests)) < write.nth
+        return pace.idle >= patience or (pace.stalled >= 2 * patience and not self._is_final())
 
     def _problem(self, stuck: Stuck | None) -> Problem:
         run = self._run
-        is_unrepeated = self._is_unrepeated()
-        patience = max(self._patience, run.pace.idle)
-        return Problem(run.step, self._differences(), stuck, run.pace.idle, is_unrepeated, patience)
+        problem = Problem(run.step, self._differences(), stuck, run.pace.idle, bool(self._failed))
+        if stuck or not self._is_final():
+            problem.patience = max(run.patience.seconds, run.pace.idle)
+        return problem
 
     def _differences(self) -> list[Difference]:
-        run, baseline = self._run, self._baseline
+        run = self._run
         version = run.step, run.pace.changes
         if self._compared is None or self._compared[0] != version:
-            state = baseline.names.state(run.journal.snapshot)
-            excused = self._excused - state.created
-            found = [
-                each
-                for each in baseline.differences(run.step, state)
-                if each.change != "missing" or each.place.key not in excused
-            ]
+            found = self._expectations.unmet(run.step, run.journal.snapshot, run.journal.history)
             self._compared = version, found
         return self._compared[1]

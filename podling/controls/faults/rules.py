@@ -56,6 +56,8 @@ class Call(Struct, frozen=True):
     namespace: str | None
     """None stands for all namespaces, and "" for a cluster-scoped resource."""
     name: str
+    is_cached: bool = False
+    """Whether it names a resource version, so that a server which is behind may answer it."""
 
     @staticmethod
     def of(request: ApiRequest, route: Route, *, namespaced: bool) -> "Call":
@@ -68,6 +70,7 @@ class Call(Struct, frozen=True):
             route.subresource,
             (route.namespace or None) if namespaced else "",
             route.name or route.selected_name,
+            bool(request.query.get("resourceVersion")),
         )
 
 
@@ -87,6 +90,7 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
     namespace: Text = ""
     name: Text = ""
     only_changes: bool = False
+    only_cached: bool = False
     nth: Count | None = None
     times: Count | None = None
     probability: Annotated[float, Meta(gt=0, le=1)] | None = None
@@ -100,6 +104,8 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
                 raise ValueError(f"{option.replace('_', ' ')} is only for {' and '.join(actions)}")
         if self.only_changes and self.action not in ("fail", "lose-response", "cut-off"):
             raise ValueError("only changes is only for fail, lose-response and cut-off")
+        if self.only_cached and self.action != "stale":
+            raise ValueError("only cached is only for stale")
         if self.action == "fail" and self.code is None:
             raise ValueError("fail needs a code")
         if self.action in ("delay", "delay-events") and self.seconds is None:
@@ -130,6 +136,8 @@ class Rule(Struct, frozen=True, rename="camel", forbid_unknown_fields=True, omit
         """Match the client, verb and resource, but not the object."""
         verbs = self.verbs or VERBS.get(self.action)
         if (verbs and call.verb not in verbs) or not self.matches_client(call):
+            return False
+        if self.only_cached and not call.is_cached:
             return False
         if not self.resource:
             return self.action != "cut-off" or call.resource not in BOOKKEEPING

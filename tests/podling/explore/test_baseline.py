@@ -120,7 +120,7 @@ def test_each_kind_of_write_is_tried_before_one_of_thousands_has_its_second_turn
     many = [schedules.Write("create", "pods", "default", f"p{n}", 1) for n in range(3000)]
     plan = schedules.plan([[], [*many, schedules.Write("update", "sites", "default", "shop", 1)]])
     assert {each.write.name for each in plan[:13] if each.write} == {"p0", "shop"}
-    assert len({each.id for each in plan}) == len(plan) == 4 * 3000 + 5 + 2 + 2
+    assert len({each.id for each in plan}) == len(plan) == 4 * 3000 + 5 + 2 + 3
     assert [each.id for each in schedules.chosen(plan, ["*:conflict:*"])] == [
         "1:conflict:update:sites:default/shop:1"
     ]

@@ -5,11 +5,11 @@ from xml.etree import ElementTree
 
 from podling.explore import formats
 from podling.explore.fields import Key
+from podling.explore.problems import Problem
 from podling.explore.results import Finding, Report
 from podling.explore.scenario import Scenario
 from podling.explore.schedules import Fault, Schedule, Write
 from podling.explore.states import Difference, Place
-from podling.explore.trials import Problem
 
 OUTAGE, BROKEN = Schedule(1, Fault.OUTAGE), Schedule(1, Fault.BROKEN_WATCH)
 
