@@ -1,56 +1,10 @@
 """Explorations of variants of examples/buggy-operator, through the pytest fixture."""
 
-import sys
-import textwrap
-from pathlib import Path
-
 import pytest
 
+from tests.podling.explore.variants import create, failure_of, move
+
 pytestmark = pytest.mark.slow
-
-EXAMPLE = Path(__file__).parents[3] / "examples/buggy-operator"
-QUICK = {"settle": 1, "patience": 3, "service_account": "default/site-operator"}
-
-
-def install(cluster):
-    cluster.apply(EXAMPLE / "manifests.yaml")
-
-
-@pytest.fixture(scope="session")
-def podling_prepare():
-    return install
-
-
-def create(cluster):
-    cluster.apply(EXAMPLE / "site.yaml")
-
-
-def move(cluster):
-    cluster.patch("site/shop", {"spec": {"host": "store.example.com"}})
-
-
-async def delete(cluster):
-    cluster.delete("site/shop")
-
-
-@pytest.fixture
-def explore(podling_explore, tmp_path, request, monkeypatch):
-    """A function that explores a program which has `sites` and the corrected `reconcile`."""
-    monkeypatch.setattr(request.config.option, "podling_timeline", str(tmp_path))
-
-    def run(program, steps=(create, delete), **options):
-        head = "import json, os, random, sys, time\nimport sites\nfrom fixed import reconcile\n"
-        (file := tmp_path / "main.py").write_text(head + textwrap.dedent(program))
-        environment = {"PYTHONPATH": str(EXAMPLE)}
-        return podling_explore([sys.executable, file], steps, env=environment, **QUICK | options)
-
-    return run
-
-
-def failure_of(explore, *arguments, **options):
-    with pytest.raises(pytest.fail.Exception) as caught:
-        explore(*arguments, **options)
-    return str(caught.value)
 
 
 def test_a_correct_operator_passes_every_kind_of_fault_despite_its_random_names(explore):
