@@ -1,9 +1,9 @@
 """Reduces an object to the fields for which an operator is responsible. Pure."""
 
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
-from podling.kube.objects import meta
+from podling.kube.objects import comparison, meta
 from podling.kube.objects.meta import Object
 
 #: The keys that lead to a field. An item of a list is written as `[0]`, or as `[NAME]`.
@@ -104,8 +104,8 @@ def of(obj: Object) -> Fields:
     return fields
 
 
-def dotted(path: Path) -> str:
-    return "".join(part if part.startswith("[") else f".{part}" for part in path).lstrip(".")
+def changed(old: Fields, new: Fields) -> list[Path]:
+    return [cast(Path, each.path[0]) for each in comparison.changes(old, new)]
 
 
 def _is_built_in(group: str) -> bool:
@@ -117,18 +117,10 @@ def _leaves(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
         for name, child in value.items():
             yield from _leaves(child, (*path, name))
     elif isinstance(value, list) and any(isinstance(each, dict | list) for each in value):
-        for name, child in zip(_item_names(value), value, strict=True):
-            yield from _leaves(child, (*path, f"[{name}]"))
+        # Conditions and containers are the same in any order.
+        items = comparison.named(value) or comparison.named(value, "type")
+        yield from _leaves(items or {f"[{n}]": each for n, each in enumerate(value)}, path)
     elif isinstance(value, list) and value:
         yield path, value if path[-1] in _ORDERED else sorted(value, key=str)
     elif value not in (None, []):
         yield path, value
-
-
-def _item_names(items: list[Any]) -> list[Any]:
-    """Conditions and containers are the same in any order."""
-    for field in ("name", "type"):
-        names = [each.get(field) if isinstance(each, dict) else None for each in items]
-        if all(isinstance(name, str) for name in names) and len(set(names)) == len(names):
-            return names
-    return list(range(len(items)))

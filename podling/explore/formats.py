@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from itertools import zip_longest
 from typing import Any
 
-from podling.explore.fields import dotted
 from podling.explore.journal import DIGEST
 from podling.explore.problems import Problem
 from podling.explore.results import Finding, Report
@@ -14,6 +13,7 @@ from podling.explore.scenario import Scenario
 from podling.explore.states import IDENTITY, PODS, Difference, Place
 from podling.judging import junit, report_text
 from podling.judging.report_text import counted, listed
+from podling.kube.objects.comparison import dotted
 from podling.kube.objects.meta import Object
 
 VALUE_MAX = 160

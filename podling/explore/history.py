@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from podling.explore import fields
 from podling.explore.fields import Fields, Key
 from podling.explore.states import IDENTITY, PODS, STORES, Masking, Place
 from podling.kube.objects import meta, pod_state
@@ -60,7 +61,7 @@ class History:
         found = masked(self._marked_uids, self._uids) & masked(self._uids, self._marked_uids)
         for key, before in self._marked_values.items():
             after = self._values.get(key, before)
-            changed = (path for path, value in before.items() if after.get(path, value) != value)
+            changed = before.keys() & after.keys() & set(fields.changed(before, after))
             found |= {Place(masking.key(key), path) for path in changed}
         return found
 

@@ -4,7 +4,8 @@ import re
 from collections.abc import Sequence
 
 from podling.explore.errors import ExploreError
-from podling.explore.fields import Fields, Key, dotted
+from podling.explore.fields import Fields, Key
+from podling.kube.objects.comparison import dotted
 
 _RULE = re.compile(r"(?P<kind>[\w*]+)(/(?P<name>[^:/\s]+))?(:(?P<field>\S+))?")
 

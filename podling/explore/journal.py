@@ -15,7 +15,7 @@ from podling.explore.history import History
 from podling.explore.ignoring import Ignored
 from podling.explore.states import Masking, Snapshot
 from podling.kube import kinds
-from podling.kube.objects import errors
+from podling.kube.objects import comparison, errors
 from podling.kube.objects.meta import Object
 from podling.preview import secrecy
 
@@ -135,13 +135,13 @@ class Journal:
         self.history.note(old, new, after)
         paths = []
         if before is not None and after is not None:
-            paths = [at for at in {**before, **after} if before.get(at) != after.get(at)]
+            paths = fields.changed(before, after)
             if key in self._own and paths and _is_heartbeat(key, before, after):
                 return False
         self._keys[record["revision"]] = key
         if before is not None and before == after:
             return False
-        self._changed.setdefault(key, Counter()).update(["", *map(fields.dotted, paths)])
+        self._changed.setdefault(key, Counter()).update(["", *map(comparison.dotted, paths)])
         return True
 
     def _fields(self, obj: Object, source: AdminClient) -> Fields:

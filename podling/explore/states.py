@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
-from podling.explore.fields import Fields, Key, Path
+from podling.explore.fields import Fields, Key, Path, changed
 
 #: Objects by their keys. None stands for one that does not exist.
 Objects = dict[Key, Fields | None]
@@ -176,9 +176,8 @@ def compare(expected: State, actual: State) -> Iterator[Difference]:
         if wanted is None:
             yield Difference(Place(key, ()), "left over", owners=_owners(found))
             continue
-        for path in {**wanted, **found}:
-            if wanted.get(path) != found.get(path):
-                yield Difference(Place(key, path), "different", wanted.get(path), found.get(path))
+        for path in changed(wanted, found):
+            yield Difference(Place(key, path), "different", wanted.get(path), found.get(path))
 
 
 def _owners(fields: Fields) -> frozenset[tuple[str, str]]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from podling.kube.objects.meta import Object
+from podling.kube.objects import comparison
 
 VALUE_MAX = 200
 LINES_MAX = 20
@@ -33,32 +33,10 @@ class Field:
 
 def compare(old: Any, new: Any, path: str = "") -> Iterator[Field]:
     """Yield the differences. Items that have names, such as containers, are matched by name."""
-    if old == new:
-        return
-    before, after = _by_name(old), _by_name(new)
-    if isinstance(old, dict | None) and isinstance(new, dict | None) and (old or new):
-        old, new = old or {}, new or {}
-        for key in {**old, **new}:
-            yield from compare(old.get(key), new.get(key), f"{path}.{key}" if path else key)
-    elif before is not None and after is not None:
-        for name in {**before, **after}:
-            if name in before and name in after:
-                yield from compare(before[name], after[name], f"{path}[{name}]")
-            else:
-                yield Field(f"{path}[{name}]", before.get(name), after.get(name))
-        # Another order of the same variables is enough to replace a pod.
-        if [name for name in before if name in after] != [name for name in after if name in before]:
-            yield Field(f"{path}[*].name", list(before), list(after))
-    else:
-        yield Field(path, old, new)
-
-
-def _by_name(items: Any) -> dict[str, Object] | None:
-    """Return the items of a list by their names, or None unless each has a name of its own."""
-    if not isinstance(items, list):
-        return {} if items is None else None
-    named = {str(each["name"]): each for each in items if isinstance(each, dict) and "name" in each}
-    return named if len(named) == len(items) else None
+    for at, before, after in comparison.changes(
+        old, new, comparison.by_name, (path,) if path else ()
+    ):
+        yield Field(comparison.dotted(at), before, after)
 
 
 def _shown(value: Any) -> str:

@@ -7,16 +7,15 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from podling.kube.kinds import LEASE, NODE, Kind
+from podling.kube.objects import comparison
+from podling.kube.objects.comparison import Path, dotted
 from podling.kube.objects.meta import Object
 
 OBJECTS_MAX = 1000
 """The most objects in a tally. Beyond them, the one that changed longest ago is dropped."""
 FIELDS_MAX = 100
 SHOWN_MAX = 5
-_DERIVED = {("metadata", name) for name in ("resourceVersion", "managedFields", "generation")}
-
-#: The keys and list positions that lead to a field.
-Path = tuple[str | int, ...]
+_DERIVED = dict.fromkeys(("resourceVersion", "managedFields", "generation"))
 
 
 @dataclass(slots=True)
@@ -92,29 +91,18 @@ def describe(busy: Object) -> str:
     return text
 
 
-def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Path]:
+def differences(old: Object, new: Object) -> Iterator[Path]:
     """Yield the fields that differ, without those that the server derives from others."""
-    if old == new or path in _DERIVED:
-        return
-    if isinstance(old or {}, dict) and isinstance(new or {}, dict) and (old or new):
-        old, new = old or {}, new or {}
-        for key in {**old, **new}:
-            yield from differences(old.get(key), new.get(key), (*path, key))
-    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        for index, (before, after) in enumerate(zip(old, new, strict=True)):
-            yield from differences(before, after, (*path, index))
-    else:
-        yield path
+    for change in comparison.changes(
+        _without_derived(old), _without_derived(new), comparison.by_position
+    ):
+        yield change.path
 
 
 def is_heartbeat(api_version: str, kind: str, path: Path) -> bool:
     if (api_version, kind) == (LEASE.api_version, LEASE.kind):
         return path == ("spec", "renewTime")
     return (api_version, kind) == (NODE.api_version, NODE.kind) and path[-1] == "lastHeartbeatTime"
-
-
-def dotted(path: Path) -> str:
-    return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in path)[1:]
 
 
 def managers_of(old: Object | None, new: Object | None, paths: Sequence[Path]) -> set[str]:
@@ -124,6 +112,10 @@ def managers_of(old: Object | None, new: Object | None, paths: Sequence[Path]) -
     )
     owners = [each for each in after if any(_owns(each.get("fieldsV1"), path) for path in paths)]
     return {each.get("manager", "") for each in owners or after if owners or each not in before}
+
+
+def _without_derived(obj: Object) -> Object:
+    return obj | {"metadata": obj.get("metadata", {}) | _DERIVED}
 
 
 def _owns(fields: Any, path: Path) -> bool:

@@ -3,10 +3,11 @@ import pytest
 from podling.explore import fields, schedules
 from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import ExploreError
-from podling.explore.fields import Key, dotted
+from podling.explore.fields import Key
 from podling.explore.ignoring import Ignored
 from podling.explore.journal import Request
 from podling.explore.states import Masking, Snapshot
+from podling.kube.objects.comparison import dotted
 
 
 def site(name="shop", **content):

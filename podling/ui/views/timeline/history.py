@@ -10,9 +10,9 @@ from typing import Final
 import orjson
 
 from podling.controls.activity import changes
-from podling.controls.activity.changes import Path
 from podling.kube.encoding import kept_json
 from podling.kube.objects import timestamps
+from podling.kube.objects.comparison import Path
 from podling.kube.objects.meta import Object
 from podling.ui.redaction import redacted
 from podling.ui.views.timeline import inference, summaries

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from podling.controls.activity.changes import Path
+from podling.kube.objects.comparison import Path
 from podling.kube.objects.meta import Object
 from podling.ui.views.timeline.summaries import at
 

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 import orjson
 
-from podling.controls.activity.changes import Path
 from podling.kube.encoding import yaml_writer
+from podling.kube.objects.comparison import Path
 from podling.kube.objects.meta import Object
 
 FIELDS_SHOWN: Final = 3
