@@ -55,9 +55,9 @@ class HollowRuntime(MemoryRuntime):
         self._followers[container_id] = changed
         return Health(started=True, ready=container_id not in self._unready, failed="")
 
-    def rule(self, namespace: str, pod: str, container: str) -> PodRule:
+    def rule(self, namespace: str, pod: str, container: str, command: str | None = None) -> PodRule:
         found = self._pods.view(meta.join_key(namespace, pod))
-        return RUN if found is None else self._rules.of(found, container)
+        return RUN if found is None else self._rules.of(found, container, command)
 
     async def StartContainer(
         self, request: cri.StartContainerRequest, context: Context

@@ -16,7 +16,7 @@ Pattern = Annotated[str, Meta(max_length=253)]
 class PodRule(Struct, frozen=True, forbid_unknown_fields=True, rename="camel"):
     """An outcome for the pods that match all the other fields, now or later."""
 
-    outcome: Literal["run", "unready", "finish", "fail"]
+    outcome: Literal["run", "unready", "finish", "fail", "answer"]
     name: Pattern = "*"
     """A pod name, which may have the wildcards `*` and `?`."""
     namespace: Pattern = ""
@@ -28,6 +28,15 @@ class PodRule(Struct, frozen=True, forbid_unknown_fields=True, rename="camel"):
     """The exit code of the outcome `fail`."""
     logs: Annotated[str, Meta(max_length=1 << 16)] = ""
     """The text that the containers' logs have."""
+    command: Annotated[str, Meta(max_length=4096)] = "*"
+    output: Annotated[str, Meta(max_length=1 << 16)] = ""
+    exec_code: Annotated[int, Meta(ge=0, le=255)] = 0
+    """With the outcome `answer`, an `exec` whose words match the pattern ends with these two."""
+
+    def is_for(self, command: str | None) -> bool:
+        if self.outcome == "answer":
+            return command is not None and fnmatchcase(command, self.command)
+        return command is None
 
 
 RUN: Final = PodRule("run")
@@ -56,13 +65,17 @@ class PodRules:
     def by_id(self) -> dict[str, PodRule]:
         return {identifier: rule for identifier, (rule, _) in self._rules.items()}
 
-    def of(self, pod: Object, container: str) -> PodRule:
-        """Return the rule for a container. Without one, it finishes if it is meant to."""
+    def of(self, pod: Object, container: str, command: str | None = None) -> PodRule:
+        """Return the rule for a container, or for an `exec` in it.
+
+        Without one, the container finishes if it is meant to.
+        """
         spec = pod["spec"]
         init = next((c for c in spec.get("initContainers") or () if c["name"] == container), None)
         for rule, selector in reversed(self._rules.values()):
             if (
                 (rule.container == container if rule.container else init is None)
+                and rule.is_for(command)
                 and rule.namespace in ("", meta.namespace(pod))
                 and fnmatchcase(meta.name(pod), rule.name)
                 and selector.matches(meta.labels(pod))

@@ -44,6 +44,23 @@ _REPLACED = ("--only", "--patience", "--junit")
     help="Shell command that the operator is to react to. Repeatable; steps run in order.",
 )
 @click.option(
+    "--sample",
+    metavar="FILE",
+    help="Custom object from which to make the steps. Each field of its spec is also changed.",
+)
+@click.option(
+    "--beside",
+    multiple=True,
+    metavar="COMMAND",
+    help="Program to run beside the operator, such as a fake database. Repeatable.",
+)
+@click.option(
+    "--exec",
+    multiple=True,
+    metavar="PATTERN[=OUTPUT]",
+    help="Let `exec` in pods succeed for the commands that match, such as 'psql *'. Repeatable.",
+)
+@click.option(
     "--ignore",
     multiple=True,
     metavar="KIND[/NAME][:FIELD]",
@@ -146,9 +163,13 @@ def _scenario(file: Path | None, options: dict[str, Any]) -> scenario.Scenario:
         raise ExploreError(f"--env takes NAME=VALUE, but got {wrong[0]!r}")
     given["env"] = {**base.env, **dict(each.split("=", 1) for each in options["env"])}
     given["ignore"] = [*base.ignore, *options["ignore"]]
+    if options["exec"]:
+        given["exec"] = [scenario.Answer(*each.split("=", 1)) for each in options["exec"]]
     chosen = dataclasses.replace(base, **given)
-    if not chosen.operator or not chosen.steps:
-        raise ExploreError("give at least one --step, and the operator's command after `--`")
+    if not chosen.operator or not (chosen.steps or chosen.sample):
+        raise ExploreError(
+            "give at least one --step or a --sample, and the operator's command after `--`"
+        )
     return chosen
 
 

@@ -4,10 +4,12 @@ import contextlib
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
+from urllib.parse import parse_qs, urlsplit
 
 import msgspec
 
 from podling.aiokit.http_upgrade import Upgrade, UpgradeError
+from podling.aiokit.tasks import TaskSet, contain
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, json_response
 from podling.controlplane.apiserver.rest import controls
 from podling.controlplane.apiserver.rest.handlers.logs import LogStream, NodeAddress
@@ -25,6 +27,7 @@ class SimulatedPods(KubeletClient):
     def __init__(self) -> None:
         super().__init__(None)
         self.rules = PodRules()
+        self._answers = TaskSet("simulated-exec", contain)
         self.runtimes: Mapping[str, HollowRuntime] = {}
 
     async def handle(self, request: ApiRequest, identifier: str) -> ApiResponse:
@@ -58,6 +61,16 @@ class SimulatedPods(KubeletClient):
     async def upgrade(
         self, method: str, address: NodeAddress, target: str, headers: Mapping[str, str]
     ) -> Upgrade:
+        url = urlsplit(target)
+        match url.path.split("/"):
+            case ["", "exec", namespace, pod, container] if address.node in self.runtimes:
+                query = parse_qs(url.query, keep_blank_values=True)
+                command = " ".join(query["command"])
+                rule = self.runtimes[address.node].rule(namespace, pod, container, command)
+                if rule.outcome == "answer":
+                    from podling.controls import simulated_exec
+
+                    return await simulated_exec.answer(rule, query, method, headers, self._answers)
         raise UpgradeError(NO_PROCESS)
 
 

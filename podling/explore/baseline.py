@@ -1,5 +1,6 @@
 """What the runs without faults have in common, and where they differ. Pure."""
 
+import copy
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
@@ -10,6 +11,9 @@ from podling.explore.history import History
 from podling.explore.journal import Request
 from podling.explore.schedules import Write
 from podling.explore.states import IDENTITY, PODS, Difference, Place, RandomNames, Snapshot, State
+
+REFERENCES = 3
+"""Runs without faults. Two could not tell a random value from a race."""
 
 
 class Observation(NamedTuple):
@@ -39,7 +43,9 @@ class Baseline:
         self.always_replaced: list[set[Place]] = []
         self.ever_replaced: list[set[Place]] = []
         """What each step has replaced in all runs, and in any."""
-        self._expected: list[State] = []
+        self.complaints: set[str] = set()
+        """The trouble that the operator has even without faults."""
+        self.expected: list[State] = []
         self._random: set[tuple[int, Place]] = set()
         self._varying: set[tuple[int, Place]] = set()
         for step, seen in enumerate(zip(*runs, strict=True)):
@@ -53,8 +59,14 @@ class Baseline:
             self.always_replaced.append(set.intersection(*replaced))
             self.ever_replaced.append(set.union(*replaced))
 
+    def expecting(self, run: Sequence[Observation]) -> "Baseline":
+        """Return a baseline with the states of a single run, and this one's random values."""
+        other = copy.copy(self)
+        other.expected = [self.names.state(each.snapshot) for each in run]
+        return other
+
     def existing(self, step: int) -> set[Key]:
-        return {key for key, values in self._expected[step].now.items() if values is not None}
+        return {key for key, values in self.expected[step].now.items() if values is not None}
 
     def renewed(self, step: int) -> set[Key]:
         """Return the objects that a step deletes, and that the next one creates again."""
@@ -74,9 +86,9 @@ class Baseline:
 
     def differences(self, step: int, state: State) -> list[Difference]:
         """Return how a state differs from the one that was expected after a step."""
-        earlier = self._expected[step].before | (self._expected[step - 1].now if step else {})
+        earlier = self.expected[step].before | (self.expected[step - 1].now if step else {})
         found = []
-        for each in self.unexplained(step, states.compare(self._expected[step], state)):
+        for each in self.unexplained(step, states.compare(self.expected[step], state)):
             old = (earlier.get(each.place.key) or {}).get(each.place.path)
             found.append(each._replace(is_old=old is not None and old == each.actual))
         return found
@@ -96,7 +108,7 @@ class Baseline:
             self._varying.add((step, each.place))
 
     def _learn(self, step: int, seen: list[State]) -> None:
-        self._expected.append(seen[0])
+        self.expected.append(seen[0])
         differences = [each for state in seen[1:] for each in states.compare(seen[0], state)]
         holders: dict[Place, set[int]] = {}
         for key, path in {each.place for each in differences if each.place.path}:
@@ -112,7 +124,7 @@ class Baseline:
     def _has_identity(self, step: int, place: Place) -> bool:
         """Return whether a replacement there is lost on a comparison of states, and matters."""
         key, path = place
-        values = self._expected[step].now.get(key)
+        values = self.expected[step].now.get(key)
         if path in (IDENTITY, PODS):
             return values is not None or path == PODS
         if values is None or path[0] == "status" or "metadata" in path:

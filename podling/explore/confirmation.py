@@ -10,6 +10,7 @@ from podling.explore.problems import Problem
 from podling.explore.results import Finding, Report
 from podling.explore.runs import Runs
 from podling.explore.schedules import Schedule
+from podling.explore.transitions import Transitions
 from podling.explore.trials import Trial
 
 ROUNDS = 3
@@ -23,9 +24,12 @@ class Confirmation:
     ends in a third way, or whose step no run without a fault has reached, waits for the next round.
     """
 
-    def __init__(self, runs: Runs, baseline: Baseline, report: Report) -> None:
+    def __init__(
+        self, runs: Runs, baseline: Baseline, transitions: Transitions | None, report: Report
+    ) -> None:
         self._runs = runs
         self._baseline = baseline
+        self._transitions = transitions
         self._report = report
         self._controls: dict[int, Problem | None] = {}
 
@@ -47,23 +51,24 @@ class Confirmation:
         )
         groups = groups[: FINDINGS_MAX - len(self._report.findings)]
         firsts = [next(iter(group.items())) for group in groups]
-        steps = {problem.step for _, problem in firsts} - self._controls.keys()
+        steps = {it.step for each, it in firsts if not each.change} - self._controls.keys()
         work: list[Callable[[], Finding | Problem | None]] = [
             *(partial(self._repeat, *first) for first in firsts),
             *(partial(self._control, step) for step in steps),
         ]
         results = self._runs.each(lambda each: each(), work)
         for group, (schedule, problem), result in zip(groups, firsts, results, strict=False):
-            if isinstance(result, Finding) and problem.step in self._controls:
+            if isinstance(result, Finding) and (schedule.change or problem.step in self._controls):
                 result.schedules = group
-                self._add(result)
+                if schedule.change or self._needs_fault(result):
+                    self._add(result)
                 for each in group:
                     del suspects[each]
             elif isinstance(result, Problem):
                 suspects[schedule] = result
             elif result is None:
                 del suspects[schedule]
-                if problem.needs_longer(self._runs.patience.seconds):
+                if schedule.change or problem.needs_longer(self._runs.patience.seconds):
                     self._report.passed.append(schedule)
                 else:
                     self._report.dismiss(schedule, problem)
@@ -71,6 +76,10 @@ class Confirmation:
     def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | None:
         """Return a finding if the problem occurs again, or else what has happened instead."""
         try:
+            if schedule.change and self._transitions:
+                with self._transitions.attempt(schedule, is_repeat=True) as (run, again):
+                    shared = again and again.shared_with(first)
+                    return self._runs.finding(run, shared, schedule.id) if shared else again
             with self._runs.new() as run:
                 run.record()
                 trial = Trial(run, self._baseline)
@@ -93,17 +102,22 @@ class Confirmation:
                     f"{run.scenario.title(step)}. Set `settle` to more than that."
                 )
 
-    def _add(self, finding: Finding) -> None:
-        report = self._report
+    def _needs_fault(self, finding: Finding) -> bool:
+        """Take out what a control has shown too, and return whether anything is left."""
         problem = finding.problem
         problem.differences = self._baseline.unexplained(problem.step, problem.differences)
         if (control := self._controls.get(problem.step)) and control.stuck:
             problem.stuck = None
         if not (problem.differences or problem.stuck):
             reason = "a run without the fault has the same difference"
-            report.skipped |= dict.fromkeys(finding.schedules, reason)
+            self._report.skipped |= dict.fromkeys(finding.schedules, reason)
+            return False
+        return True
+
+    def _add(self, finding: Finding) -> None:
+        report = self._report
         # A repeat leaves out what differed by chance, which may show that two groups are one.
-        elif known := next(filter(finding.is_like, report.findings), None):
+        if known := next(filter(finding.is_like, report.findings), None):
             known.schedules |= finding.schedules
         else:
             report.findings.append(finding)

@@ -1,5 +1,6 @@
 """Runs an exploration: the runs without faults, each schedule, and the repeats of what differed."""
 
+import dataclasses
 import threading
 from collections.abc import Callable
 from functools import partial
@@ -7,20 +8,22 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
-from podling.explore import hiding, preparation, trials
-from podling.explore.baseline import Baseline, Observation
+from podling.explore import complaints, hiding, preparation, trials
+from podling.explore.baseline import REFERENCES, Baseline, Observation
 from podling.explore.errors import Exited, ExploreError, Interrupted, Looping, Skipped, Stuck
+from podling.explore.patience import PATIENCE_MAX
 from podling.explore.problems import Problem
-from podling.explore.results import Report
+from podling.explore.results import Finding, Report
 from podling.explore.runs import Runs
-from podling.explore.scenario import Scenario
+from podling.explore.sample import Sample
+from podling.explore.scenario import Scenario, dump
 from podling.explore.search import Search
+from podling.explore.transitions import Transitions
 from podling.kube.objects.errors import ApiError
-from podling.testing.handle import ClusterHandle
+from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import OperatorError
 
-REFERENCES = 3
-"""Runs without faults. Two could not tell a random value from a race."""
+WARNINGS_MAX = 5
 
 #: Returns the command that repeats the schedule with an ID, with this patience.
 Repeat = Callable[[str, float], str]
@@ -41,6 +44,7 @@ class Explorer:
         self._activity = "setting up"
         self._runs: Runs | None = None
         self._search: Search | None = None
+        self._complaints: set[str] = set()
         self._lock = threading.Lock()
 
     @property
@@ -57,10 +61,7 @@ class Explorer:
         report = self.report
         try:
             with preparation.prepared(cluster, self._scenario) as parent:
-                self._runs = runs = Runs(parent, self._scenario, self._timelines)
-                runs.is_out_of_time = lambda: self._elapsed >= self._scenario.budget
-                self._search = Search(runs, self._learn(runs), report, lambda: self._elapsed)
-                self._search.run()
+                self._explore_in(parent)
         except Interrupted:
             report.error = "the budget ended during the runs without faults"
         except Looping:
@@ -73,14 +74,35 @@ class Explorer:
         finally:
             report.seconds = self._elapsed
             for finding in report.findings:
-                if self._runs and (first := next(iter(finding.schedules), None)):
-                    finding.repeat = self._repeat(first.id, self._runs.patience.seconds)
+                self._add_repeat(finding)
             hiding.hide_secrets(report)
         return report
 
     @property
     def _elapsed(self) -> float:
         return self._clock() - self._began
+
+    def _explore_in(self, parent: ClusterFork) -> None:
+        report = self.report
+        sample = Sample(parent, self._scenario) if self._scenario.sample else None
+        if sample:
+            report.scenario = dataclasses.replace(self._scenario, sample=None, steps=sample.life())
+        self._runs = runs = Runs(parent, report.scenario, self._timelines)
+        runs.is_out_of_time = lambda: self._elapsed >= self._scenario.budget
+        baseline = self._learn(runs)
+        baseline.complaints = self._complaints
+        transitions = Transitions(runs, baseline, sample) if sample else None
+        self._search = Search(runs, baseline, transitions, report, lambda: self._elapsed)
+        self._search.run()
+
+    def _add_repeat(self, finding: Finding) -> None:
+        only = [each.id for each in finding.schedules][:1]
+        patience = round(self._runs.patience.seconds, 1) if self._runs else PATIENCE_MAX
+        if only:
+            finding.repeat = self._repeat(only[0], patience)
+        if self._scenario.sample:
+            text = dump(dataclasses.replace(self._scenario, only=only, patience=patience))
+            finding.scenario = self._scenario.secrecy.command(text)
 
     def _learn(self, runs: Runs) -> Baseline:
         """Run without faults. Raises Looping if that is enough for a finding."""
@@ -91,7 +113,6 @@ class Explorer:
             if runs.parallel == 1 or not isinstance(error.__cause__, Exited):
                 raise
         runs.parallel = 1
-        self.report.notes = []
         baseline = self._learn(runs)
         self.report.notes.append(
             "The operator exits beside another copy of itself, so the runs took turns. If it "
@@ -113,6 +134,13 @@ class Explorer:
                 raise
             except (Stuck, Skipped) as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
-            if not number:
-                self.report.notes += preparation.refusals(runs.parent, run.cluster)
+            errors = {text for each in seen for text in complaints.in_statuses(each.snapshot)}
+            errors |= complaints.refused(run)
+            with self._lock:
+                self.report.notes += [
+                    f"Warning: without any fault, {text}. If that is not intended, the steps do "
+                    "not reach all that the operator does."
+                    for text in sorted(errors - self._complaints)[:WARNINGS_MAX]
+                ]
+                self._complaints |= errors | complaints.to_user(run)
             return seen

@@ -9,6 +9,7 @@ from typing import Any
 from podling.explore.journal import DIGEST
 from podling.explore.problems import Problem
 from podling.explore.results import Finding, Report
+from podling.explore.sample import CHANGED, CHANGED_BACK
 from podling.explore.scenario import Scenario
 from podling.explore.states import IDENTITY, PODS, Difference, Place
 from podling.judging import junit, report_text
@@ -18,6 +19,10 @@ from podling.kube.objects.meta import Object
 
 VALUE_MAX = 160
 LINE_MAX = 300
+_MOMENTS = {
+    CHANGED: "the change, compared with creating it that way",
+    CHANGED_BACK: "changing it back, compared with its creation",
+}
 
 
 def as_text(report: Report) -> str:
@@ -63,6 +68,7 @@ def as_json(report: Report) -> Object:
                 "extraWrites": each.extra_writes,
                 "omittedWrites": each.omitted_writes,
                 "repeat": each.repeat or None,
+                "scenario": each.scenario or None,
                 "timeline": str(each.timeline),
             }
             for each in report.findings
@@ -121,6 +127,10 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     rest = (
         f", and {problem.seconds_idle:.0f} s without a change" if problem.seconds_idle >= 1 else ""
     )
+    moment = scenario.title(problem.step)
+    if schedules and schedules[0].change:
+        fault = f"None, but {schedules[0]}."
+        moment = _MOMENTS[problem.step]
     details = problem.stuck.details.splitlines() if problem.stuck else []
     outcome = [*details, *_explained(problem)]
     writes = [f"extra: {each}" for each in finding.extra_writes]
@@ -131,11 +141,12 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     ]
     sections = {
         "Fault": fault or "None is needed.",
-        "Result": f"After {scenario.title(problem.step)}{rest}:\n{listed(outcome or [headline])}",
+        "Result": f"After {moment}{rest}:\n{listed(outcome or [headline])}",
         "Writes": listed(writes, indent=""),
         "Also by": listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
         report_text.REPEAT: finding.repeat,
+        "Scenario": finding.scenario,
         "Full log": str(finding.log_file) if finding.log else "",
         "Timeline": str(finding.timeline),
     }

@@ -1,15 +1,15 @@
 """Makes the cluster from which all runs are forked, and explains a scenario that does not work."""
 
 import contextlib
-import re
-from collections import Counter
 from collections.abc import Iterator
+
+import msgspec
 
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.explore import actions
 from podling.explore.errors import ExploreError, Skipped, Stuck
 from podling.explore.run import SHOWN_LINES, Run
-from podling.explore.scenario import Scenario, Step
+from podling.explore.scenario import Answer, Scenario, Step
 from podling.judging import known_secrets
 from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
@@ -17,10 +17,6 @@ from podling.kube.objects import errors
 from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import ADVICE
 
-_REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
-_VERBS = {"POST": "create", "PUT": "update", "APPLY": "patch"}
-"""The verbs of RBAC, where the metric has another."""
-_REFUSALS = ("400", "403", "422")
 _HINTS = ADVICE | {
     "failed calling webhook": "To have webhooks call the operator, name its webhook port.",
     "forbidden": "The operator's ServiceAccount may lack a right.",
@@ -30,10 +26,13 @@ _HINTS = ADVICE | {
 @contextlib.contextmanager
 def prepared(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork]:
     """Yield a fork in which the setup has run. Raises ExploreError."""
-    if not scenario.operator or not scenario.steps:
-        raise ExploreError("a scenario needs an operator and at least one step")
+    if not scenario.operator or not (scenario.steps or scenario.sample):
+        raise ExploreError("a scenario needs an operator and at least one step, or a sample")
     with cluster.fork() as parent:
         scenario.secrecy.add(known_secrets.read(parent.api))
+        for each in reversed(scenario.exec):  # The newest rule wins.
+            answer = msgspec.convert(each, Answer)
+            parent.pods.answer(answer.command, answer.output, answer.exit_code, name=answer.pod)
         for step in scenario.setup:
             _set_up(parent, step, scenario)
         parent.clock.wait_until_idle()
@@ -47,26 +46,6 @@ def explain(run: Run, stuck: Stuck | Skipped) -> str:
     if log := run.log():
         text += f"\n\nThe operator's log ends with:\n{log}"
     return "\n\n".join((text, *(hint for sign, hint in _HINTS.items() if sign in text)))
-
-
-def refusals(parent: ClusterFork, cluster: ClusterFork) -> list[str]:
-    """Warn of requests that a run without faults was refused, since it may have done too little."""
-    counts = _refused(cluster) - _refused(parent)
-    return [
-        f"Warning: without any fault, `{verb} {resource}` was refused with status {code}. "
-        "If that is not intended, the steps do not reach all that the operator does."
-        for verb, resource, code in sorted(counts)
-    ]
-
-
-def _refused(cluster: ClusterFork) -> Counter[tuple[str, str, str]]:
-    counts: Counter[tuple[str, str, str]] = Counter()
-    for labels, count in _REQUESTS.findall(cluster.api.request("GET", "/metrics")):
-        label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
-        if label["code"] in _REFUSALS and label["resource"]:
-            verb = _VERBS.get(label["verb"], label["verb"].lower())
-            counts[verb, label["resource"], label["code"]] += int(float(count))
-    return counts
 
 
 def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:

@@ -40,7 +40,7 @@ class Problem:
         symptom = frozenset(kinds) or (self.stuck and self.stuck.summary)
         # Each step's deletions come from other code.
         view = schedule.step if schedule.fault is Fault.OLD_VIEW else None
-        return symptom, self.is_unrepeated, schedule.misses_step, view
+        return symptom, self.is_unrepeated, schedule.misses_step, view, bool(schedule.change)
 
     def shared_with(self, other: "Problem") -> "Problem | None":
         """Return the part of this problem that another run has too."""

@@ -25,6 +25,8 @@ class Finding:
     extra_writes: list[str] = field(default_factory=list)
     """What the operator has written in the problem's step, but does not write without the fault."""
     omitted_writes: list[str] = field(default_factory=list)
+    scenario: str = ""
+    """The text of a file that repeats it, if the steps were made from a sample."""
 
     @property
     def cause(self) -> object:

@@ -9,6 +9,7 @@ from typing import Self
 
 from podling.explore import actions
 from podling.explore.actions import Action
+from podling.explore.companions import Companions
 from podling.explore.errors import Interrupted, Looping, Skipped, Stuck
 from podling.explore.ignoring import Ignored
 from podling.explore.journal import Journal, Request
@@ -46,6 +47,7 @@ class Run:
         self, parent: ClusterHandle, scenario: Scenario, patience: Patience, stop: threading.Event
     ) -> None:
         self.scenario = scenario
+        self.parent = parent
         self.patience = patience
         self.step = 0
         self.step_state = StepState.ENDED
@@ -79,6 +81,8 @@ class Run:
                 cwd=scenario.cwd,
             )
             self.supervised = Supervised(self.operator, patience)
+            self._companions = Companions(self.cluster, scenario, self.operator)
+            stack.callback(self._companions.kill)
             stack.callback(self.operator.kill)
             stack.callback(self._end_action)
             self.journal = Journal(self.cluster.api, parent.api, Ignored(scenario.ignore))
@@ -119,8 +123,13 @@ class Run:
         self.journal.begin_step(step)
         if step:
             self._begin_action()
-        else:
-            self.restart()
+            return
+        self._companions.start()
+        while not self._companions.are_listening():
+            if self.pace.elapsed > self.scenario.timeout:
+                raise Skipped("a program beside the operator does not listen on its port")
+            self._poll()
+        self.restart()
 
     def retry_failed_step(self) -> bool:
         """Begin the step again if it has failed, and the operator has made progress since."""
@@ -182,7 +191,16 @@ class Run:
     def _poll(self) -> None:
         if self._stop.wait(self.pace.interval):
             raise Interrupted
-        is_busy = self.operator.is_busy() or bool(self._action and self._action.is_busy())
+        for each in self._companions.programs:
+            if each.status is not None:
+                log = self._shown(commands.ending(each.log_file), 3)
+                raise Skipped(f"a program beside the operator exits with {each.status}: {log}")
+        programs: list[Operator | Action | None] = [
+            self.operator,
+            self._action,
+            *self._companions.programs,
+        ]
+        is_busy = any(each.is_busy() for each in programs if each is not None)
         # This order makes the poll see all that a step or a start has done once it is over.
         has_new_state = self.supervised.check(self.pace.interval, may_exit=self.has_fault)
         has_ended = self._check_action()

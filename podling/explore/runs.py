@@ -49,7 +49,7 @@ class Runs:
         """The counts of the latest call of `each`."""
         self.is_out_of_time: Callable[[], bool] = bool
         """Once this returns true, the runs of that call raise Interrupted."""
-        self._scenario = scenario
+        self.scenario = scenario
         self._timelines = timelines
         self._stop = threading.Event()
         self._lock = threading.Lock()
@@ -60,7 +60,7 @@ class Runs:
         """Yield a run, by default of the exploration's own scenario. Raises Interrupted."""
         if self._stop.is_set():
             raise Interrupted
-        with Run(self.parent, scenario or self._scenario, self.patience, self._stop) as run:
+        with Run(self.parent, scenario or self.scenario, self.patience, self._stop) as run:
             self._running.append(run)
             try:
                 yield run
@@ -102,7 +102,7 @@ class Runs:
         """End the operator of a run, and save its log and the timeline."""
         run.crash()  # Or else a hot loop would go on while the timeline is written.
         log = run.log(LOG_LINES)
-        secrecy = self._scenario.secrecy
+        secrecy = self.scenario.secrecy
         with self._lock:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
         timeline = run.record().export(self._timelines, name, secrecy.object)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import msgspec
+import yaml
 
 from podling.explore.errors import ExploreError
 from podling.explore.ignoring import Ignored
@@ -20,11 +21,20 @@ PARALLEL_MAX = 100
 _DURATIONS = ("settle", "patience", "timeout", "budget")
 
 
+class Answer(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):
+    """What `exec` returns in the simulated pods. The command and the pod are patterns."""
+
+    command: str
+    output: str = ""
+    exit_code: int = 0
+    pod: str = "*"
+
+
 @dataclass(frozen=True, slots=True)
 class Scenario:
     """An operator, what its user does, and how to judge it. Durations are in seconds.
 
-    docs/guide/explore.md describes the fields. Raises ExploreError if one is invalid.
+    docs/reference/explore.md describes the fields. Raises ExploreError if one is invalid.
     """
 
     operator: str | Sequence[str] = ()
@@ -41,11 +51,14 @@ class Scenario:
     patience: float | None = None
     timeout: float = 60.0
     budget: float = 600.0
-    secrecy: Secrecy = field(default_factory=Secrecy, init=False, repr=False, compare=False)
+    sample: str | Path | None = None
+    beside: Sequence[str] = ()
+    exec: Sequence[Answer | Mapping[str, object]] = ()
+    secrecy: Secrecy = field(default_factory=Secrecy, kw_only=True, repr=False, compare=False)
     """Learns the values of Secrets from all runs of this scenario."""
 
     def __post_init__(self) -> None:
-        for name in ("steps", "setup", "ignore", "only"):
+        for name in ("steps", "setup", "ignore", "only", "beside", "exec"):
             if isinstance(getattr(self, name), str) or callable(getattr(self, name)):
                 raise ExploreError(f"{name} must be a list")
         for name in _DURATIONS:
@@ -53,8 +66,14 @@ class Scenario:
                 raise ExploreError(f"{name} must be longer than zero")
         if self.parallel is not None and not 1 <= self.parallel <= PARALLEL_MAX:
             raise ExploreError(f"parallel must be between 1 and {PARALLEL_MAX}")
+        if self.sample and self.steps:
+            raise ExploreError("give either steps, or a sample from which they are made")
+        try:
+            msgspec.convert(self.exec, list[Answer])
+        except msgspec.ValidationError as error:
+            raise ExploreError(f"exec: {error}") from None
         Ignored(self.ignore)
-        for command in (self.operator, *self.setup, *self.steps):
+        for command in (self.operator, *self.setup, *self.steps, *self.beside):
             try:
                 if not callable(command):
                     refuse_other_clusters(command)
@@ -79,6 +98,10 @@ class _File(scenario_files.Form):
     setup: list[str] = msgspec.field(default_factory=list)
     ignore: list[str] = msgspec.field(default_factory=list)
     env: dict[str, str] = msgspec.field(default_factory=dict)
+    sample: str = ""
+    beside: list[str] = msgspec.field(default_factory=list)
+    exec: list[Answer] = msgspec.field(default_factory=list)
+    only: list[str] = msgspec.field(default_factory=list)
     service_account: str = ""
     webhook_port: str = ""
     parallel: int | None = None
@@ -94,3 +117,16 @@ def load(path: Path) -> Scenario:
         return Scenario(**scenario_files.read(path, _File, _DURATIONS))
     except (ValueError, ExploreError) as error:
         raise ExploreError(f"{path}: {error}") from None
+
+
+def dump(scenario: Scenario) -> str:
+    """Return the text of the scenario's file, or nothing if it has functions as steps."""
+    if any(map(callable, (*scenario.setup, *scenario.steps))):
+        return ""
+    content: dict[str, object] = {"version": int(scenario_files.VERSION)}
+    for key in msgspec.structs.fields(_File)[1:]:
+        value = getattr(scenario, key.name)
+        if value and value != getattr(Scenario(), key.name):
+            plain = msgspec.to_builtins(value, enc_hook=str)
+            content[key.encode_name] = f"{value:g}s" if key.name in _DURATIONS else plain
+    return yaml.safe_dump(content, sort_keys=False, width=1000).rstrip()

@@ -18,6 +18,7 @@ class Fault(enum.StrEnum):
     """They are tried in this order, which begins with those that find the most."""
 
     CRASH = "crash"
+    RESTART = "restart"
     OLD_VIEW = "old-view"
     ERROR = "error"
     LOST_RESPONSE = "lost-response"
@@ -25,6 +26,7 @@ class Fault(enum.StrEnum):
     CONFLICT = "conflict"
     STALE_WATCH = "stale-watch"
     BROKEN_WATCH = "broken-watch"
+    CHANGE = "change"
 
 
 class Write(NamedTuple):
@@ -63,7 +65,7 @@ _AT_WRITE = {
     Fault.BROKEN_WATCH: "the operator's watches and requests fail briefly after the write `{}`",
 }
 _IN_STEP = {
-    Fault.CRASH: "the operator restarts when the cluster has come to rest",
+    Fault.RESTART: "the operator restarts when the cluster has come to rest",
     Fault.OUTAGE: "the operator is down, and restarts afterwards",
     Fault.BROKEN_WATCH: "the operator's watches deliver nothing, and then end with 410 Gone",
     Fault.STALE_WATCH: "the operator's watch of {} lags behind",
@@ -81,6 +83,8 @@ class Schedule:
     """The resource whose watch is stale."""
     later_steps: int = 0
     """Over how many further steps an outage lasts, or after how many an old view is shown."""
+    change: str = ""
+    """The field of the sample that gets another value, and that value."""
 
     @property
     def last_step(self) -> int:
@@ -89,7 +93,7 @@ class Schedule:
     @property
     def is_at_rest(self) -> bool:
         """Whether the fault comes only when its last step is over."""
-        return self.fault is Fault.OLD_VIEW or (self.fault is Fault.CRASH and not self.write)
+        return self.fault in (Fault.RESTART, Fault.OLD_VIEW)
 
     @property
     def misses_two_steps(self) -> bool:
@@ -98,7 +102,8 @@ class Schedule:
     @property
     def id(self) -> str:
         write = self.write
-        whole = (self.resource or ("two-steps" if self.misses_two_steps else "step"),)
+        steps = "two-steps" if self.misses_two_steps else "step"
+        whole = (self.resource or self.change or steps,)
         at = (write.verb, write.resource, write.target, write.nth) if write else whole
         return ":".join(map(str, (self.step, self.fault, *at)))
 
@@ -108,6 +113,8 @@ class Schedule:
         return self.fault is Fault.OUTAGE or (self.fault is Fault.BROKEN_WATCH and not self.write)
 
     def __str__(self) -> str:
+        if self.change:
+            return f"the sample is created, changed to `{self.change}`, and changed back"
         if self.fault is Fault.OLD_VIEW:
             return (
                 f"the operator makes the write `{self.write}`. After step {self.last_step} it "
@@ -170,7 +177,7 @@ def _of_step(step: int, made: Sequence[Write], *, is_last: bool) -> Iterator[Sch
     if step:
         yield Schedule(step, Fault.OUTAGE)
         yield Schedule(step, Fault.BROKEN_WATCH)
-        yield Schedule(step, Fault.CRASH)
+        yield Schedule(step, Fault.RESTART)
     if step and not is_last:
         yield Schedule(step, Fault.OUTAGE, later_steps=1)
 

@@ -3,6 +3,7 @@
 import contextlib
 from collections.abc import Callable
 from functools import partial
+from itertools import zip_longest
 
 from podling.explore import schedules
 from podling.explore.baseline import Baseline
@@ -13,20 +14,29 @@ from podling.explore.problems import Problem
 from podling.explore.results import Report
 from podling.explore.runs import Runs
 from podling.explore.schedules import Fault, Schedule
+from podling.explore.transitions import Transitions
 from podling.explore.trials import Trial
+
+_RESTARTS = (Fault.CRASH, Fault.RESTART, Fault.OUTAGE, Fault.OLD_VIEW)
 
 
 class Search:
     """Fills the report. `elapsed` returns how much of the budget has been used."""
 
     def __init__(
-        self, runs: Runs, baseline: Baseline, report: Report, elapsed: Callable[[], float]
+        self,
+        runs: Runs,
+        baseline: Baseline,
+        transitions: Transitions | None,
+        report: Report,
+        elapsed: Callable[[], float],
     ) -> None:
         self.activity = "trying faults"
         self.suspects: dict[Schedule, Problem] = {}
         """The schedules that have differed, until they are confirmed or dismissed."""
         self._runs = runs
         self._baseline = baseline
+        self._transitions = transitions
         self._report = report
         self._elapsed = elapsed
         self._budget = report.scenario.budget
@@ -36,6 +46,9 @@ class Search:
         """The schedules that were skipped because their runs went differently each time."""
         existing = [baseline.existing(step) for step in range(len(baseline.writes))]
         self._plan = schedules.plan(baseline.writes, existing)
+        if transitions:  # They take turns, so that a short budget has some of each.
+            pairs = zip_longest(transitions.sample.schedules(), self._plan)
+            self._plan = [each for pair in pairs for each in pair if each is not None]
 
     def run(self) -> None:
         """Raises ExploreError."""
@@ -46,7 +59,7 @@ class Search:
             self._try_all()
             self.activity = "confirming"
             self._runs.is_out_of_time = lambda: self._elapsed() >= self._budget
-            Confirmation(self._runs, self._baseline, report).judge(self.suspects)
+            Confirmation(self._runs, self._baseline, self._transitions, report).judge(self.suspects)
             report.is_out_of_time |= self._runs.is_out_of_time()
         finally:
             for schedule, problem in self.suspects.items():  # They were left by an early end.
@@ -63,10 +76,12 @@ class Search:
         report = self._report
         runs = self._runs
         runs.is_out_of_time = lambda: self._elapsed() + self._reserve() >= self._budget
-        # Restarted operators wait until the first of these has found out how long they need.
-        runs.patience.takeover = TAKEOVER_MAX
         work: list[Callable[[], None]] = [partial(self._try, each) for each in report.schedules]
-        runs.each(lambda each: each(), [self._time_takeover, *work])
+        if any(each.fault in _RESTARTS for each in report.schedules):
+            # Restarted operators wait until this has found out how long they need.
+            runs.patience.takeover = TAKEOVER_MAX
+            work.insert(0, self._time_takeover)
+        runs.each(lambda each: each(), work)
         self.activity = "trying again with more patience"
         seconds = runs.patience.seconds
         runs.each(
@@ -102,11 +117,17 @@ class Search:
                 "An exploration is quicker without that."
             )
 
+    def _attempt(self, schedule: Schedule) -> Problem | None:
+        if schedule.change and self._transitions:
+            with self._transitions.attempt(schedule, is_repeat=False) as (_, problem):
+                return problem
+        with self._runs.new() as run:
+            return Trial(run, self._baseline).attempt(schedule)
+
     def _try(self, schedule: Schedule, *, is_last: bool = False) -> None:
         report = self._report
         try:
-            with self._runs.new() as run:
-                problem = Trial(run, self._baseline).attempt(schedule)
+            problem = self._attempt(schedule)
         except Interrupted:
             report.is_out_of_time |= self._runs.is_out_of_time()
         except Skipped as skipped:

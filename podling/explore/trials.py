@@ -39,7 +39,7 @@ def observe(run: Run, shift: int) -> list[Observation]:
 
 
 class Trial:
-    """Judges one run against the baseline. Call one of its first three methods, once."""
+    """Judges one run against the baseline."""
 
     def __init__(self, run: Run, baseline: Baseline) -> None:
         self._run = run
@@ -77,7 +77,7 @@ class Trial:
     def control(self, step: int) -> Problem | None:
         """Run without a fault, but wait at a step as long as for a finding. Raises Skipped."""
         run = self._run
-        self._pass(range(step))
+        self.pass_steps(range(step))
         run.begin(step)
         try:
             # A heartbeat may keep the cluster from ever being idle for that long.
@@ -100,7 +100,7 @@ class Trial:
         step = next((number for number, made in enumerate(work, 1) if made), 0)
         if not step:
             return 0.0
-        self._pass(range(step))
+        self.pass_steps(range(step))
         run.record()
         run.has_fault = True
         run.crash()
@@ -142,17 +142,17 @@ class Trial:
         revision = 0
         if schedule.fault is Fault.OLD_VIEW and schedule.write:
             run.record()
-            self._pass(range(schedule.step + 1))
+            self.pass_steps(range(schedule.step + 1))
             if schedule.write not in (made := self._writes()):
                 raise Skipped("the operator did not make the write in this run", is_chance=True)
             revision = made[schedule.write] - 1
-            self._pass(range(schedule.step + 1, schedule.last_step + 1))
+            self.pass_steps(range(schedule.step + 1, schedule.last_step + 1))
         else:
-            self._pass(range(schedule.step + 1 if schedule.is_at_rest else schedule.step))
+            self.pass_steps(range(schedule.step + 1 if schedule.is_at_rest else schedule.step))
         return revision
 
-    def _pass(self, steps: range) -> None:
-        """Run steps that have no fault."""
+    def pass_steps(self, steps: range) -> None:
+        """Run steps that have no fault. Raises Skipped if one differs all the same."""
         for step in steps:
             self._run.begin(step)
             if problem := self._judge(BRIEF_SECONDS):

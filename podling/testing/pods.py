@@ -54,5 +54,18 @@ class Pods:
         """Keep containers running and ready, also those of Jobs, which otherwise finish at once."""
         return self._add({"outcome": "run", "name": name, **match})
 
+    def answer(
+        self,
+        command: str,
+        output: str = "",
+        exit_code: int = 0,
+        *,
+        name: str = "*",
+        **match: Unpack[Match],
+    ) -> PodRule:
+        """Give `exec` this result if its words, joined by spaces, match the pattern `command`."""
+        result = {"command": command, "output": output, "execCode": exit_code}
+        return self._add({"outcome": "answer", "name": name, **result, **match})
+
     def _add(self, rule: dict[str, object]) -> PodRule:
         return PodRule(self.api, self.api.control("POST", "pods", rule)["id"])

@@ -21,7 +21,7 @@ def explore(podling_explore, tmp_path, request, monkeypatch):
     def run(program, steps=(create, delete), **options):
         head = "import json, os, random, sys, time\nimport sites\nfrom fixed import reconcile\n"
         (file := tmp_path / "main.py").write_text(head + textwrap.dedent(program))
-        environment = {"PYTHONPATH": str(EXAMPLE)}
+        environment = {"PYTHONPATH": str(EXAMPLE), **options.pop("env", {})}
         return podling_explore([sys.executable, file], steps, env=environment, **QUICK | options)
 
     return run

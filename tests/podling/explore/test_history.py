@@ -34,15 +34,10 @@ def restart_pods():
 """
 
 
-def allow_all(cluster):
-    account = "--serviceaccount=default:site-operator"
-    cluster.kubectl("create", "clusterrolebinding", "all", "--clusterrole=cluster-admin", account)
-
-
 @pytest.fixture
 def explore(explore):
     def run(program, steps, **options):
-        return explore(HEAD + textwrap.dedent(program), steps, setup=[allow_all], **options)
+        return explore(HEAD + textwrap.dedent(program), steps, **options)
 
     return run
 
@@ -62,7 +57,7 @@ def test_a_restart_that_replaces_a_claim_a_password_and_pods_is_found(explore):
 
         sites.run(forgetful)
         """
-    text = failure_of(explore, program, [create], only=["1:crash:step"], settle=2)
+    text = failure_of(explore, program, [create], only=["1:restart:step"], settle=2)
     assert [line.strip() for line in text.splitlines()[3:6]] == [
         "PersistentVolumeClaim default/data was deleted and created again",
         "Secret default/key: the generated value of data.password was replaced",
@@ -90,7 +85,7 @@ def test_a_restart_of_pods_that_a_crash_has_lost_is_found(explore):
 
 def test_a_repeated_restart_and_a_missed_change_that_was_undone_are_harmless(explore):
     program = CONFIGURING.replace("FIRST", "restart_pods()").replace("SECOND", RECORD)
-    only = ["2:crash:*", "2:outage:two-steps"]
+    only = ["2:crash:*", "2:restart:step", "2:outage:two-steps"]
     assert len(explore(program, [create, move, create], only=only).passed) == 4
 
 

@@ -1,0 +1,123 @@
+"""Tries one change of a spec: changing A to B must end as creating B does, and back as A did."""
+
+import contextlib
+import dataclasses
+from collections.abc import Iterator
+
+from podling.explore import complaints, trials
+from podling.explore.baseline import REFERENCES, Baseline
+from podling.explore.errors import Skipped, Stuck
+from podling.explore.problems import Problem
+from podling.explore.run import Run
+from podling.explore.runs import Runs
+from podling.explore.sample import CHANGED, CHANGED_BACK, CREATED, Sample
+from podling.explore.schedules import Schedule
+from podling.explore.spec_changes import Change
+from podling.explore.states import CLAIM, STORES, Difference, State
+from podling.kube.objects.meta import Object
+
+_KEPT_ON_PURPOSE = (*STORES, "ControllerRevision", "Job")
+_ALLOCATED = ("nodePort", "healthCheckNodePort")
+
+
+class Transitions:
+    """The baseline's step `CREATED` is the creation of the sample."""
+
+    def __init__(self, runs: Runs, baseline: Baseline, sample: Sample) -> None:
+        self.sample = sample
+        self._runs = runs
+        self._baseline = baseline
+
+    @contextlib.contextmanager
+    def attempt(
+        self, schedule: Schedule, *, is_repeat: bool
+    ) -> Iterator[tuple[Run, Problem | None]]:
+        """Yield the finished run with its problem. Raises Skipped.
+
+        Only a repeat takes the time to learn which of B's values are random.
+        """
+        first = self.sample.obj
+        second = Change.parse(schedule.change).applied(first)
+        created = self._create(second, REFERENCES if is_repeat else 1)
+        with self._run(first, second, first) as (run, refusals):
+            run.record()
+            trials.Trial(run, self._baseline).pass_steps(range(CHANGED))
+            try:
+                problem = self._go(run, CHANGED, self._baseline, created, refusals)
+                if refusals:
+                    raise Skipped("the API refuses the change")
+                problem = problem or self._go(run, CHANGED_BACK, created, self._baseline, refusals)
+            except Stuck as stuck:
+                problem = Problem(run.step, stuck=stuck)
+            yield run, problem
+
+    @contextlib.contextmanager
+    def _run(self, *objects: Object) -> Iterator[tuple[Run, list[str]]]:
+        refusals: list[str] = []
+        steps = [self.sample.writing(each, refusals) for each in objects]
+        with self._runs.new(dataclasses.replace(self._runs.scenario, steps=steps)) as run:
+            yield run, refusals
+
+    def _create(self, obj: Object, times: int) -> Baseline | None:
+        """Return how the object's creation ends, or None if the operator cannot use the value."""
+        seen = []
+        for number in range(times):
+            with self._run(obj) as (run, refusals):
+                try:
+                    seen.append(trials.observe(run, number))
+                except Stuck:
+                    return None
+                if refusals:
+                    raise Skipped("the API refuses the change")
+                if complaints.of_run(run) - self._baseline.complaints:
+                    return None
+        return Baseline(seen) if times > 1 else self._baseline.expecting(seen[0])
+
+    def _go(
+        self,
+        run: Run,
+        step: int,
+        source: Baseline | None,
+        target: Baseline | None,
+        refusals: list[str],
+    ) -> Problem | None:
+        def differences() -> list[Difference]:
+            if target is None or refusals:
+                return []
+            found = target.differences(CREATED, target.names.state(run.journal.snapshot))
+            left = source.expected[CREATED] if source else None
+            return [each for each in found if matters(each, left)]
+
+        def is_over() -> bool:
+            if run.is_step_done and run.pace.stalled >= 2 * run.patience.seconds:
+                return True
+            is_right = run.is_resting(run.scenario.settle) and not differences()
+            return is_right or run.is_resting(run.patience.seconds)
+
+        before = complaints.to_user(run)
+        run.begin(step)
+        run.wait(is_over)
+        if not differences() or complaints.to_user(run) - before:
+            return None
+        return Problem(step, differences(), None, run.pace.idle, patience=run.patience.seconds)
+
+
+def matters(difference: Difference, source: State | None) -> bool:
+    """Return whether this is more than a trace of there having been a change.
+
+    `source` is how the creation of the spec before the change ends.
+    """
+    key, path = difference.place
+    if difference.change == "left over":
+        return key.kind not in _KEPT_ON_PURPOSE and bool(source and source.now.get(key))
+    if difference.change == "missing":
+        return key.kind != "ControllerRevision"
+    if key.kind == CLAIM and path[:2] != ("spec", "resources"):
+        return False  # Nothing else of a claim follows its template.
+    if path[-1] in _ALLOCATED:
+        return difference.expected is None or difference.actual is None
+    if path[0] == "status" or "metadata" in path or difference.actual == "<time>":
+        # Operators record their work there, so only what is left from the old spec is wrong.
+        old = (source.now.get(key) or {}).get(path) if source else difference.expected
+        return bool(difference.actual == old)
+    return True

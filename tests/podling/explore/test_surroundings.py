@@ -1,0 +1,66 @@
+"""Pods that answer, programs beside the operator, and warnings that the operator lacks them."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.podling.explore.variants import create, failure_of
+
+pytestmark = pytest.mark.slow
+
+ASKING = """
+    import subprocess
+
+    def asking(site):
+        if not site.status:
+            done = subprocess.run(["kubectl", "exec", "db", "--", "role", "-q"], capture_output=True)
+            site.set_status(secretName="primary" if done.stdout == b"primary" else "failed")
+
+    sites.run(asking)
+    """
+
+
+def start_pod(cluster):
+    cluster.kubectl("run", "db", "--image=db")
+    cluster.kubectl("wait", "pod/db", "--for=condition=Ready")
+
+
+@pytest.mark.parametrize("web_socket", ["true", "false"])
+def test_exec_gets_the_newest_matching_answer_also_in_a_fork(podling_api, web_socket):
+    def ask(cluster, *words):
+        command = cluster.kubectl_command("exec", "db", "--", *words)
+        environment = cluster.environment() | {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": web_socket}
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout
+
+    podling_api.pods.answer("role *", "standby")
+    podling_api.pods.answer("role -q", "primary", 3)
+    podling_api.pods.answer("*", "another pod", name="web")
+    start_pod(podling_api)
+    assert ask(podling_api, "role", "-q") == (3, "primary")
+    with podling_api.fork() as fork:
+        assert ask(fork, "role", "-v") == (0, "standby")
+        assert ask(fork, "true") == (1, "")
+
+
+def test_an_exec_without_an_answer_and_the_error_that_follows_are_named(explore):
+    options = {"setup": [start_pod], "only": ["1:stale-watch:*"], "settle": 2}
+    status, request = explore(ASKING, [create], **options).notes
+    assert "Site default/shop has status.secretName: failed" in status
+    assert "an `exec` in a pod got no answer" in request
+    answers = [{"command": "role *", "output": "primary"}]
+    assert not explore(ASKING, [create], exec=answers, **options).notes
+
+
+def test_a_program_beside_the_operator_listens_first_and_outlives_its_crash(explore):
+    program = """
+        import socket
+        socket.create_connection(("127.0.0.1", int(os.environ["DATABASE"])))
+        sites.run(reconcile)
+        """
+    server = f"sleep 1; exec {sys.executable} -m http.server --bind 127.0.0.1 {{port2}}"
+    options = {"env": {"DATABASE": "{port2}"}, "only": ["1:crash:create:secrets*"]}
+    assert explore(program, [create], beside=[server], **options).passed
+    text = failure_of(explore, program, [create], beside=["echo no {port2}; exit 3"], **options)
+    assert "a program beside the operator exits with 3: no" in text
