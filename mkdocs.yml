@@ -31,6 +31,7 @@ nav:
   - Testing:
       - docs/guide/testing.md
       - docs/guide/explore.md
+      - docs/reference/explore.md
       - docs/guide/watch-lag.md
       - docs/guide/helm-and-operators.md
       - docs/guide/preview.md

@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from podling.explore.errors import ExploreError
-from podling.explore.fields import Fields, Key
+from podling.explore.fields import Fields, Key, Path
 from podling.kube.objects.comparison import dotted
 
 _RULE = re.compile(r"(?P<kind>[\w*]+)(/(?P<name>[^:/\s]+))?(:(?P<field>\S+))?")
@@ -28,6 +28,9 @@ class Ignored:
 
     def has_object(self, key: Key) -> bool:
         return None in self._fields_of(key)
+
+    def has_place(self, key: Key, path: Path) -> bool:
+        return self.has_object(key) or not self.kept(key, {path: None})
 
     def kept(self, key: Key, fields: Fields) -> Fields:
         """Return the fields of an object that no rule names."""

@@ -6,6 +6,7 @@ from podling.explore import injection, schedules
 from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import Exited, Skipped, Stuck
 from podling.explore.expectations import Expectations
+from podling.explore.ignoring import Ignored
 from podling.explore.patience import MARGIN, PATIENCE_MAX, TAKEOVER_MAX
 from podling.explore.problems import Problem
 from podling.explore.run import Run, StepState
@@ -226,5 +227,6 @@ class Trial:
         version = run.step, run.pace.changes
         if self._compared is None or self._compared[0] != version:
             found = self._expectations.unmet(run.step, run.journal.snapshot, run.journal.history)
-            self._compared = version, found
+            ignored = Ignored(run.scenario.ignore)
+            self._compared = version, [each for each in found if not ignored.has_place(*each.place)]
         return self._compared[1]

@@ -6,7 +6,7 @@ from podling.explore.errors import ExploreError
 from podling.explore.fields import Key
 from podling.explore.ignoring import Ignored
 from podling.explore.journal import Request
-from podling.explore.states import Masking, Snapshot
+from podling.explore.states import IDENTITY, PODS, Masking, Snapshot
 from podling.kube.objects.comparison import dotted
 
 
@@ -101,6 +101,12 @@ def test_rules_name_objects_and_fields():
     kept = ignored.kept(Key.of(obj), fields.of(obj))
     assert list(map(dotted, kept)) == ["status.triesLeft", "status.conditions[Ready].type"]
     assert [ignored.has_object(Key.of(site(name))) for name in ("shop", "cache")] == [False, True]
+    history = Ignored(["Site:<pods>"])
+    assert [history.has_place(Key.of(obj), path) for path in (PODS, IDENTITY, ())] == [
+        True,
+        False,
+        False,
+    ]
     with pytest.raises(ExploreError, match=r"write KIND\[/NAME\]\[:FIELD\]"):
         Ignored(["status.tries"])
 
