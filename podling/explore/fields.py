@@ -61,9 +61,13 @@ class Key(NamedTuple):
 def is_bookkeeping(obj: Object) -> bool:
     """Whether the object only records what has happened, or who is alive."""
     key = Key.of(obj)
-    annotations = obj["metadata"].get("annotations") or {}
     is_own = key == ("ConfigMap", "", "kube-system", "garbage-collector-owner-kinds.v1")
-    return is_own or (key.group, key.kind) in _BOOKKEEPING or _LEADER_ANNOTATION in annotations
+    return is_own or (key.group, key.kind) in _BOOKKEEPING or is_leader_lock(obj)
+
+
+def is_leader_lock(obj: Object) -> bool:
+    """Whether the object serves as a Lease, as a ConfigMap does with an older client-go."""
+    return _LEADER_ANNOTATION in (obj["metadata"].get("annotations") or {})
 
 
 def is_derived(obj: Object) -> bool:

@@ -45,6 +45,8 @@ class Journal:
         self.history = History()
         self.versions: dict[Key, str] = {}
         """The `apiVersion` of each object in the snapshot."""
+        self.locks: set[Key] = set()
+        """The ConfigMaps that serve as Leases."""
         self._api = api
         self._parent = parent
         self._ignored = ignored
@@ -119,6 +121,8 @@ class Journal:
         new = record["new"]
         obj = new or old
         key = Key.of(obj)
+        if key.kind == "ConfigMap" and fields.is_leader_lock(obj):
+            self.locks.add(key)
         if fields.is_bookkeeping(obj) or self._ignored.has_object(key):
             return False
         self._note_aliases(obj, is_new=old is None)

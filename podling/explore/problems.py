@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from podling.explore.errors import Stuck
 from podling.explore.patience import PATIENCE_MAX
 from podling.explore.schedules import Fault, Schedule
-from podling.explore.states import Difference
+from podling.explore.states import Difference, Place
 
 
 @dataclass(slots=True)
@@ -28,7 +28,7 @@ class Problem:
     @property
     def title(self) -> object:
         """A value that is equal for problems whose findings would have the same headline."""
-        return self.stuck.summary if self.stuck else self.ranked()[0][0][:2]
+        return self.stuck.summary if self.stuck else _symptom(self.ranked()[0][0])
 
     def needs_longer(self, patience: float) -> bool:
         """Whether the run has waited much less than is now known to be needed."""
@@ -36,7 +36,7 @@ class Problem:
 
     def cause(self, schedule: Schedule) -> object:
         """Return a value that is equal for problems which probably have one cause."""
-        kinds = {(key.kind, path, change) for (key, path), change, *_ in self.differences}
+        kinds = {(at.key.kind, at.path, change) for at, change in map(_symptom, self.differences)}
         symptom = frozenset(kinds) or (self.stuck and self.stuck.summary)
         # Each step's deletions come from other code.
         view = schedule.step if schedule.fault is Fault.OLD_VIEW else None
@@ -44,8 +44,8 @@ class Problem:
 
     def shared_with(self, other: "Problem") -> "Problem | None":
         """Return the part of this problem that another run has too."""
-        places = {each.place for each in other.differences}
-        differences = [each for each in self.differences if each.place in places]
+        places = {_symptom(each)[0] for each in other.differences}
+        differences = [each for each in self.differences if _symptom(each)[0] in places]
         is_stuck = self.stuck and other.stuck and self.stuck.summary == other.stuck.summary
         if self.step != other.step or not (differences or is_stuck):
             return None
@@ -66,6 +66,17 @@ class Problem:
             else:
                 shown.append(each)
         return [(e, owned[_subject(e)]) for e in sorted(shown or self.differences, key=_rank)]
+
+
+def _symptom(difference: Difference) -> tuple[Place, str]:
+    """Return what is wrong where, without the details that one cause can vary."""
+    key, path = difference.place
+    if difference.loses_data and path[:1] in ((), ("metadata",)):
+        # Its pod decides whether a deleted claim is terminating, gone, or already back.
+        return Place(key, ()), "lost"
+    if path[:2] == ("spec", "volumeClaimTemplates"):  # They can only be replaced as a whole.
+        return Place(key, path[:2]), difference.change
+    return difference.place, difference.change
 
 
 def _subject(difference: Difference) -> tuple[str, str, str]:

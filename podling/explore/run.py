@@ -19,6 +19,8 @@ from podling.explore.scenario import Scenario
 from podling.explore.states import Masking
 from podling.explore.supervised import OperatorState, Supervised
 from podling.judging import commands, known_secrets
+from podling.kube import kinds
+from podling.kube.objects import errors
 from podling.testing.handle import ClusterHandle
 from podling.testing.operators import Operator
 from podling.ui.export_of_test import Recording
@@ -146,6 +148,9 @@ class Run:
     def restart(self) -> None:
         if self.has_fault:
             self.seconds_max += TAKEOVER_MAX
+        for key in self.journal.locks:
+            with contextlib.suppress(errors.NotFound):
+                self.cluster.api.request("DELETE", kinds.CONFIG_MAP.path(key.namespace, key.name))
         self.supervised.start()
         self.pace.begin_again()
 

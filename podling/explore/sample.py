@@ -8,6 +8,7 @@ from podling.explore.errors import ExploreError
 from podling.explore.scenario import Scenario, Step
 from podling.explore.schedules import Fault, Schedule
 from podling.explore.spec_changes import Change
+from podling.explore.states import Place
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta
@@ -39,6 +40,12 @@ class Sample:
         self._path = self._kind.path(self.namespace, meta.name(obj))
         own = schema.get("properties", {}).get("spec", {})
         self._changes = spec_changes.of(own, obj.get("spec") or {})
+
+    def has(self, place: Place) -> bool:
+        """Return whether a field is in the spec that we write, and that an operator may respell."""
+        key, path = place
+        is_own = (key.kind, key.name) == (self.obj["kind"], meta.name(self.obj))
+        return is_own and path[:1] == ("spec",)
 
     def life(self) -> list[Step]:
         """Return the steps at which faults are tried."""

@@ -149,15 +149,19 @@ def writes(requests: Sequence[Request], masking: Masking) -> list[Write]:
 def plan(steps: Sequence[Sequence[Write]], existing: Sequence[Set[Key]] = ()) -> list[Schedule]:
     """Return all schedules for the writes of each step, and the objects that exist after each.
 
-    Writes of each kind take turns, so that a budget that ends early has covered every kind.
+    Writes of each kind take turns, so that a budget that ends early has covered every kind. A
+    turn begins with the deletions and the faults of whole steps, which are few and do most harm.
     """
     turns: Counter[object] = Counter()
-    ranked: list[tuple[int, int, int, Schedule]] = []
+    ranked: list[tuple[int, bool, int, int, Schedule]] = []
     for step, made in enumerate(steps):
         own = _of_step(step, made, is_last=step == len(steps) - 1)
         for schedule in (*own, *_old_views(step, made, existing[step:])):
-            kind = step, schedule.fault, schedule.write[:2] if schedule.write else schedule.resource
-            ranked.append((turns[kind], list(Fault).index(schedule.fault), len(ranked), schedule))
+            write = schedule.write
+            kind = (step, schedule.fault, write[:2]) if write else schedule.id
+            is_minor = not write.verb.startswith("delete") if write else bool(schedule.resource)
+            order = list(Fault).index(schedule.fault)
+            ranked.append((turns[kind], is_minor, order, len(ranked), schedule))
             turns[kind] += 1
     return [each[-1] for each in sorted(ranked)]
 

@@ -26,8 +26,11 @@ _KNOWN: dict[str, tuple[Any, ...]] = {
     "dnspolicy": ("Default", "ClusterFirst"),
     "env": ([{"name": "CHANGED", "value": WORD}],),
     "envfrom": ([{"configMapRef": {"name": WORD, "optional": True}}],),
+    "externalips": (["192.0.2.1"],),
+    "ipfamilypolicy": ("PreferDualStack", "SingleStack"),
     "labels": (_PAIR,),
     "nodeselector": ({"kubernetes.io/os": "linux"},),
+    "podmanagementpolicy": ("OrderedReady", "Parallel"),
     "priorityclassname": ("system-cluster-critical",),
     "pullpolicy": ("Always", "IfNotPresent"),
     "pullsecrets": ([{"name": WORD}],),
@@ -37,11 +40,14 @@ _KNOWN: dict[str, tuple[Any, ...]] = {
     "securitycontext": ({"runAsUser": 1234},),
     "serviceaccountname": ("default",),
     "servicetype": ("NodePort", "ClusterIP"),
+    "sessionaffinity": ("ClientIP", "None"),
     "storage": ("20Gi",),
     "tolerations": ([{"key": WORD, "operator": "Exists"}],),
     "topologyspreadconstraints": (
         [{"maxSkew": 1, "topologyKey": WORD, "whenUnsatisfiable": "ScheduleAnyway"}],
     ),
+    "trafficpolicy": ("Local", "Cluster"),
+    "volumemode": ("Block", "Filesystem"),
     "volumes": ([{"name": WORD, "emptyDir": {}}],),
 }
 """Values that Kubernetes accepts and can schedule, by how a field's path ends."""
@@ -97,7 +103,11 @@ def _inside(schema: Object, value: Object, path: Path) -> Iterator[Change]:
     for name in {**value, **properties}:
         if re.fullmatch(r"[\w-]+", name):
             own = properties.get(name, {})
-            yield from _at(own, value.get(name, own.get("default")), (*path, name))
+            given = value.get(name, own.get("default"))
+            if name == "resources" and "accessModes" in properties and not given:
+                yield Change((*path, name), {"requests": {"storage": "21Gi"}})  # It is a claim.
+            else:
+                yield from _at(own, given, (*path, name))
 
 
 def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
@@ -109,7 +119,7 @@ def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
     elif kind == "object":
         # A field that is added alone would lack those that are required beside it.
         needed = _example(schema, path) if value is None and schema.get("required") else None
-        if schema.get("additionalProperties") or needed:
+        if needed or (schema.get("additionalProperties") and path[-2] != "resources"):
             yield Change(path, (value or {}) | (needed or _example(schema, path)))
         if not needed:
             yield from _inside(schema, value or {}, path)

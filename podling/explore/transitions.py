@@ -85,8 +85,9 @@ class Transitions:
             if target is None or refusals:
                 return []
             found = target.differences(CREATED, target.names.state(run.journal.snapshot))
+            found = comparable(found)
             left = source.expected[CREATED] if source else None
-            return [each for each in found if matters(each, left)]
+            return [e for e in found if matters(e, left) and not self.sample.has(e.place)]
 
         def is_over() -> bool:
             if run.is_step_done and run.pace.stalled >= 2 * run.patience.seconds:
@@ -100,6 +101,16 @@ class Transitions:
         if not differences() or complaints.to_user(run) - before:
             return None
         return Problem(step, differences(), None, run.pace.idle, patience=run.patience.seconds)
+
+
+def comparable(differences: list[Difference]) -> list[Difference]:
+    """Keep only the templates of claims, if a creation has got no further than a pending claim.
+
+    A changed object goes on running with its old claims, so all else differs with good reason.
+    """
+    if any(each.place.key.kind == CLAIM and each.expected == "Pending" for each in differences):
+        return [each for each in differences if "volumeClaimTemplates" in each.place.path]
+    return differences
 
 
 def matters(difference: Difference, source: State | None) -> bool:

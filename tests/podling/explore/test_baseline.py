@@ -133,3 +133,10 @@ def test_each_kind_of_write_is_tried_before_one_of_thousands_has_its_second_turn
     ]
     with pytest.raises(ExploreError, match="no schedule matches 'x'"):
         schedules.chosen(plan, ["x"])
+
+
+def test_deletions_and_missed_steps_are_tried_before_other_writes():
+    made = [schedules.Write(verb, "pods", "default", "a", 1) for verb in ("create", "delete")]
+    ids = [each.id for each in schedules.plan([[], made, []])]
+    early = ids[: ids.index("1:crash:create:pods:default/a:1")]
+    assert {"1:outage:two-steps", "1:error:delete:pods:default/a:1"} <= set(early)

@@ -146,3 +146,12 @@ def test_a_loop_of_the_built_in_controllers_is_not_blamed_on_the_operator(explor
     text = failure_of(explore, "sites.run(reconcile)", [run_endless_job], timeout=4)
     assert text.startswith("Could not judge")
     assert "keeps changing even without the operator" in text
+
+
+def test_a_config_map_that_serves_as_a_lease_is_released_before_a_restart(explore):
+    program = """
+        lock = {"name": "lock", "annotations": {"control-plane.alpha.kubernetes.io/leader": "{}"}}
+        sites.request("POST", CORE + "/configmaps", {"metadata": lock})
+        sites.run(reconcile)
+        """
+    assert len(explore(program, [create], only=["1:restart:step"]).passed) == 1

@@ -43,6 +43,14 @@ def struct(*required, **properties):
         ("resources", {}, {"requests": {"storage": "1Gi"}}, ['.requests.storage="2Gi"']),
         ("hosts", {"type": "array"}, ["a"], ['[0]="a-changed"', '=["a","changed"]']),
         ("tls", struct("key", key=TEXT, ca=TEXT), None, ['={"key":"changed"}']),
+        ("sessionAffinity", TEXT, None, ['="ClientIP"']),
+        ("resources", struct(limits=MAP), {"limits": {"cpu": "1"}}, ['.limits.cpu="2"']),
+        (
+            "claim",
+            struct(accessModes={"type": "array"}, resources=struct(requests=MAP)),
+            None,
+            ['.accessModes=["ReadWriteOnce"]', '.resources={"requests":{"storage":"21Gi"}}'],
+        ),
         ("paused", {"type": "boolean"}, None, []),
     ],
 )
@@ -96,5 +104,19 @@ def test_a_change_that_the_operator_refuses_in_its_status_is_no_finding(explore)
             site.set_status(lastReconciled=None if is_same else "the host is immutable")
 
         sites.run(refusing)
+        """
+    assert len(explore(program, [], **SAMPLE).passed) == 1
+
+
+@pytest.mark.slow
+def test_a_spec_that_the_operator_has_respelled_at_its_creation_is_no_finding(explore):
+    program = """
+        def respelling(site):
+            if not site.status:
+                path = f"/apis/{sites.API_VERSION}/namespaces/default/sites/shop"
+                sites.request("PATCH", path, {"spec": {"host": site.spec["host"].upper()}})
+                site.set_status(secretName="none")
+
+        sites.run(respelling)
         """
     assert len(explore(program, [], **SAMPLE).passed) == 1
