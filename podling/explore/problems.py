@@ -88,6 +88,7 @@ def _rank(difference: Difference) -> tuple[bool, ...]:
     return (
         not difference.loses_data,
         bool(path),
+        "volumeClaimTemplates" not in path,
         difference.change != "replaced",
         difference.change == "kept",
         path[:1] == ("status",) and path[-1] in ("message", "reason"),

@@ -42,6 +42,9 @@ class Transitions:
         with self._run(first, second, first) as (run, refusals):
             run.record()
             trials.Trial(run, self._baseline).pass_steps(range(CHANGED))
+            if is_repeat:  # An operator may rely on seeing a rollout, which takes time in reality.
+                seconds = run.scenario.settle / 2
+                run.cluster.faults.delay(seconds, user="podling:hollow-nodes", verb="delete")
             try:
                 problem = self._go(run, CHANGED, self._baseline, created, refusals)
                 if refusals:

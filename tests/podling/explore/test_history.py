@@ -4,7 +4,7 @@ import textwrap
 
 import pytest
 
-from tests.podling.explore.variants import create, delete, failure_of, move
+from tests.podling.explore.variants import EXAMPLE, create, delete, failure_of, move
 
 pytestmark = pytest.mark.slow
 
@@ -155,3 +155,21 @@ def test_a_config_map_that_serves_as_a_lease_is_released_before_a_restart(explor
         sites.run(reconcile)
         """
     assert len(explore(program, [create], only=["1:restart:step"]).passed) == 1
+
+
+def test_an_operator_may_rely_on_seeing_the_rollout_of_a_changed_sample(explore):
+    program = """
+        def upgrading(site):
+            deploy()
+            if site.status.get("secretName") not in (None, site.spec["host"]):
+                old = sites.request("GET", CORE + "/pods")["items"][0]["metadata"]["name"]
+                restart_pods()
+                time.sleep(0.7)
+                if old not in str(sites.request("GET", CORE + "/pods")):
+                    return
+            site.set_status(secretName=site.spec["host"])
+
+        sites.run(upgrading)
+        """
+    options = {"sample": EXAMPLE / "site.yaml", "only": ["*:change:*"], "patience": 5}
+    assert len(explore(program, [], settle=4, **options).passed) == 1
