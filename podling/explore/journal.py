@@ -130,8 +130,11 @@ class Journal:
         if not self._step:
             self._own.add(key)
         before = after = None
-        if not fields.is_derived(obj):
-            snapshot = self.snapshot
+        snapshot = self.snapshot
+        if fields.is_derived(obj):  # It may have been an orphan for a while.
+            snapshot.before.pop(key, None)
+            snapshot.now.pop(key, None)
+        else:
             if key not in snapshot.before:
                 snapshot.before[key] = snapshot.now[key] = old and self._fields(old, self._parent)
             before = snapshot.now[key]

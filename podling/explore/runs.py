@@ -10,6 +10,7 @@ from concurrent import futures
 from pathlib import Path
 from typing import TypeVar
 
+from podling.cluster.errors import LauncherError
 from podling.explore import capacity
 from podling.explore.errors import Interrupted
 from podling.explore.patience import Patience
@@ -105,7 +106,10 @@ class Runs:
         secrecy = self.scenario.secrecy
         with self._lock:
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        timeline = run.record().export(self._timelines, name, secrecy.object)
+        try:
+            timeline = run.record().export(self._timelines, name, secrecy.object)
+        except LauncherError:  # On a busy machine, the fork may answer too late.
+            timeline = run.record().export(self._timelines, name, secrecy.object)
         log_file = timeline.with_suffix(".log")
         whole = secrecy.output(commands.ending(run.operator.log_file, LOG_BYTES))
         log_file.write_bytes(whole.encode())

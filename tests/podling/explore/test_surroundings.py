@@ -14,7 +14,7 @@ ASKING = """
 
     def asking(site):
         if not site.status:
-            done = subprocess.run(["kubectl", "exec", "db", "--", "role", "-q"], capture_output=True)
+            done = subprocess.run("kubectl exec db -- role -q".split(), capture_output=True)
             site.set_status(secretName="primary" if done.stdout == b"primary" else "failed")
 
     sites.run(asking)
