@@ -34,6 +34,8 @@ def apply(table: ImageTable, record: ContainerRecord, sandbox: SandboxRecord, fo
     record.program_paths = mount_paths(paths, config, folder) if sandbox.isolated else paths
     if sandbox.isolated:
         mapped_projects.mount(image, config, folder)
+    else:
+        _point_variables_at_volumes(config)
     if config.command or len(image) == 0:
         record.argv = substitute(record.argv, record.program_paths)
 
@@ -43,6 +45,16 @@ def _set_variables(image: MappedImage, config: cri.ContainerConfig) -> None:
     for name, value in image.env.items():
         if name not in own:
             config.envs.add(key=name, value=os.fsencode(value))
+
+
+def _point_variables_at_volumes(config: cri.ContainerConfig) -> None:
+    """Do without each writable mount whose path is the value of a variable."""
+    for mount in list(config.mounts):
+        naming = [each for each in config.envs if os.fsdecode(each.value) == mount.container_path]
+        if naming and mount.host_path and not mount.readonly:
+            for variable in naming:
+                variable.value = os.fsencode(mount.host_path)
+            config.mounts.remove(mount)
 
 
 def set_user(image: MappedImage, config: cri.ContainerConfig) -> None:

@@ -56,3 +56,17 @@ async def test_scripts_find_the_paths_even_of_a_program_out_of_reach(node: Node,
     await restart(node, MappedImage(["sleep", "60"], "65532", paths))
     container = await node.run(image=SPEC)
     assert await output(node, container, "sh", "-c", "/opt/echo hi; /say c") == "hi\na  b c\n"
+
+
+@pytest.mark.parametrize("level", ["", "process"])
+async def test_a_variable_leads_to_its_volume_at_every_level(node: Node, tmp_path, level) -> None:
+    await restart(node, MappedImage(["sleep", "60"]))
+    volume = tmp_path / "volume"
+    volume.mkdir()
+    mounts = [cri.Mount(container_path="/data", host_path=str(volume))]
+    envs = [cri.KeyValue(key="DATA", value=b"/data"), cri.KeyValue(key="OTHER", value=b"/database")]
+    sandbox = await node.sandbox(level=level)
+    container = await node.create(sandbox, image=SPEC, envs=envs, mounts=mounts)
+    await node.start_container(container)
+    assert await output(node, container, "sh", "-c", 'echo $OTHER >"$DATA/file"') == ""
+    assert (volume / "file").read_text() == "/database\n"
