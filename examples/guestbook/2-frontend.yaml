@@ -9,6 +9,17 @@ spec:
   ports:
     - {name: http, port: 8080, targetPort: http}
 ---
+# A drain takes only one pod at a time.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: frontend
+  labels: {app: guestbook, tier: frontend}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: guestbook, tier: frontend}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -24,7 +35,14 @@ spec:
     metadata:
       labels: {app: guestbook, tier: frontend}
     spec:
-      terminationGracePeriodSeconds: 10
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {app: guestbook, tier: frontend}
+          matchLabelKeys: [pod-template-hash]
       containers:
         - name: frontend
           image: guestbook-frontend:1
@@ -42,8 +60,12 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 1
+            timeoutSeconds: 5
           livenessProbe:
             tcpSocket: {port: http}
-            periodSeconds: 5
+            periodSeconds: 20
+          lifecycle:
+            # Keep serving until every node has taken this pod out of the Service.
+            preStop: {sleep: {seconds: 5}}
           resources:
             requests: {cpu: 50m, memory: 64Mi}

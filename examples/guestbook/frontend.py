@@ -1,20 +1,11 @@
-"""The guestbook's frontend: a page with a form, in front of `storage`, found by its DNS name.
+"""The guestbook's frontend: a page with a form, in front of `storage`, found by its DNS name."""
 
-On SIGTERM it drains: it stops calling itself ready, goes on serving while the cluster takes it out
-of the Service, and then finishes what it has begun. So a rolling update loses no request.
-"""
-
-import asyncio
 import html
 import os
-import signal
 import socket
 from collections.abc import AsyncIterator
 
-from aiohttp import ClientError, ClientSession, ClientTimeout, web
-
-DRAIN_SECONDS = 2.0
-"""Longer than it takes every proxy to learn that a pod is terminating."""
+from aiohttp import ClientError, ClientSession, ClientTimeout, TCPConnector, web
 
 PAGE = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>Guestbook</title>
@@ -32,7 +23,6 @@ input {{ font: inherit; padding: .3em }} small {{ color: #777 }}</style>
 """
 
 session = web.AppKey("session", ClientSession)
-draining = web.AppKey("draining", asyncio.Event)
 
 
 def storage_url() -> str:
@@ -73,20 +63,20 @@ async def sign(request: web.Request) -> web.Response:
     raise web.HTTPSeeOther("/")
 
 
-async def ready(request: web.Request) -> web.Response:
-    if request.app[draining].is_set():
-        raise web.HTTPServiceUnavailable(text="draining")
+async def ready(_: web.Request) -> web.Response:
     return web.Response(text="ok")
 
 
 async def client(app: web.Application) -> AsyncIterator[None]:
-    async with ClientSession(storage_url(), timeout=ClientTimeout(total=5)) as app[session]:
+    # A connection that is kept would stay with its storage pod, even while that one shuts down.
+    connector = TCPConnector(force_close=True)
+    timeout = ClientTimeout(total=5)
+    async with ClientSession(storage_url(), connector=connector, timeout=timeout) as app[session]:
         yield
 
 
-def make_app(drain: asyncio.Event) -> web.Application:
+def make_app() -> web.Application:
     app = web.Application()
-    app[draining] = drain
     app.cleanup_ctx.append(client)
     app.router.add_get("/", show)
     app.router.add_post("/", sign)
@@ -94,16 +84,6 @@ def make_app(drain: asyncio.Event) -> web.Application:
     return app
 
 
-async def main() -> None:
-    drain = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, drain.set)
-    runner = web.AppRunner(make_app(drain), handle_signals=False)
-    await runner.setup()
-    await web.TCPSite(runner, os.environ["POD_IP"], int(os.environ["PORT"])).start()
-    await drain.wait()
-    await asyncio.sleep(DRAIN_SECONDS)
-    await runner.cleanup()
-
-
 if __name__ == "__main__":
-    asyncio.run(main())
+    # On SIGTERM, this finishes the requests that it has begun.
+    web.run_app(make_app(), host=os.environ["POD_IP"], port=int(os.environ["PORT"]))

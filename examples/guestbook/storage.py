@@ -1,22 +1,38 @@
-"""The guestbook's storage: keeps the entries in memory and hands them out as JSON.
+"""The guestbook's storage: keeps the entries in a file that its pods share.
 
 GET  /entries         the newest entries first
 POST /entries         one more, as {"name": ..., "text": ...}
 GET  /healthz         whether it serves
 """
 
+import asyncio
+import json
 import os
 from collections import deque
+from itertools import takewhile
+from pathlib import Path
 
 from aiohttp import web
 
 ENTRIES_MAX = 1000
 FIELD_MAX = 500
-entries = web.AppKey("entries", deque[dict[str, str]])
+FILE = Path(os.environ.get("DATA", "."), "entries.jsonl")
 
 
-async def list_entries(request: web.Request) -> web.Response:
-    return web.json_response(list(request.app[entries]))
+def newest() -> list[dict[str, str]]:
+    with FILE.open() as file:
+        # Another pod may still be writing the last line.
+        lines = deque(takewhile(lambda line: line.endswith("\n"), file), ENTRIES_MAX)
+    return [json.loads(line) for line in reversed(lines)]
+
+
+def append(entry: dict[str, str]) -> None:
+    with FILE.open("a") as file:
+        file.write(json.dumps(entry) + "\n")
+
+
+async def list_entries(_: web.Request) -> web.Response:
+    return web.json_response(await asyncio.to_thread(newest))
 
 
 async def add_entry(request: web.Request) -> web.Response:
@@ -27,8 +43,8 @@ async def add_entry(request: web.Request) -> web.Response:
         raise web.HTTPBadRequest(text="send JSON with name and text") from None
     if not name or not text or max(len(name), len(text)) > FIELD_MAX:
         raise web.HTTPBadRequest(text=f"name and text: 1 to {FIELD_MAX} characters each")
-    request.app[entries].appendleft({"name": name, "text": text})
-    return web.json_response({"count": len(request.app[entries])}, status=201)
+    await asyncio.to_thread(append, {"name": name, "text": text})
+    return web.Response(status=201)
 
 
 async def healthy(_: web.Request) -> web.Response:
@@ -37,7 +53,6 @@ async def healthy(_: web.Request) -> web.Response:
 
 def make_app() -> web.Application:
     app = web.Application()
-    app[entries] = deque(maxlen=ENTRIES_MAX)
     app.router.add_get("/entries", list_entries)
     app.router.add_post("/entries", add_entry)
     app.router.add_get("/healthz", healthy)
@@ -45,4 +60,5 @@ def make_app() -> web.Application:
 
 
 if __name__ == "__main__":
+    FILE.touch()
     web.run_app(make_app(), host=os.environ["POD_IP"], port=int(os.environ["PORT"]))

@@ -39,9 +39,9 @@ def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
     podling_cluster: TestCluster, guestbook: str
 ) -> None:
     storage = podling_cluster.kubectl(
-        "get", "pod", "-l", "tier=storage", "-o", "jsonpath={.items[0].spec.nodeName}"
-    )
-    victim = next(node for node in sorted(frontends(podling_cluster).values()) if node != storage)
+        "get", "pod", "-l", "tier=storage", "-o", "jsonpath={..spec.nodeName}"
+    ).split()
+    victim = min(set(frontends(podling_cluster).values()) - set(storage))
     load = Load(guestbook)
     with load.running():
         load.reaches(25)
