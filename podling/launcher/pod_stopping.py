@@ -5,7 +5,6 @@ example because it is of an older release, its shim stops the pods and gives the
 """
 
 import contextlib
-import itertools
 import json
 import math
 import os
@@ -20,8 +19,8 @@ from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import SHIM_SUFFIX, shim_of
 from podling.cluster.waiting import Deadline, wait_for
 from podling.launcher.forking import fork_client, process_lock
-from podling.node.runtime.shim import process_table
-from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
+from podling.node.runtime.shim import leftovers, process_table
+from podling.node.runtime.shim.process_files import StateError
 
 VERSION = 1
 START_SECONDS = 10.0
@@ -98,12 +97,13 @@ class PodStopping:
         """
         if not nodes:
             return
-        paused = [each.pid for each in process_table.all_processes() if each.state == "T"]
-        for node, pid in itertools.product(nodes, paused):
-            with contextlib.suppress(StateError, OSError):
-                shim = ProcessFiles(self._layout.shim_state(node)).load_identity()
-                if shim and process_table.environment_value(pid, MARKER).startswith(shim.marker):
-                    os.kill(pid, signal.SIGCONT)
+        paused = {each.pid for each in process_table.all_processes() if each.state == "T"}
+        for node in nodes if paused else ():
+            with contextlib.suppress(StateError):
+                own = leftovers.container_pids(self._layout.shim_state(node))
+                for pid in paused.intersection(own):
+                    with contextlib.suppress(OSError):
+                        os.kill(pid, signal.SIGCONT)
 
     def _connect(self, node: str) -> socket.socket:
         if not self._resume(node):

@@ -29,7 +29,9 @@ def frontends(cluster: TestCluster) -> dict[str, str]:
 def pod(podling_cluster: TestCluster) -> str:
     """The name of one that is ready, and stays however long its kubelet takes to come back."""
     stays = '--overrides={"spec": {"tolerations": [{"operator": "Exists"}]}}'
-    podling_cluster.kubectl("run", "p", "--image=busybox", stays, "--", "sleep", "1000")
+    # Like nginx and Redis, it cannot be recognized by its environment.
+    command = ("env", "-i", "sleep", "1000")
+    podling_cluster.kubectl("run", "p", "--image=busybox", stays, "--", *command)
     podling_cluster.kubectl("wait", "--for=condition=Ready", "pod/p", "--timeout=80s")
     return "p"
 

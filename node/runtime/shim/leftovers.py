@@ -1,4 +1,4 @@
-"""Kills the processes that a dead shim left behind.
+"""Finds the processes of containers, and kills those that a dead shim left behind.
 
 A container's first process dies with its shim (PR_SET_PDEATHSIG), but its children may not. They
 are found in the node's cgroup. Without one, they are found by three signs, each safe against PID
@@ -12,7 +12,7 @@ reuse:
 
 import os
 import select
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from podling.node.runtime.cgroups.cgroup import Cgroup
@@ -86,6 +86,29 @@ def find(identity: ShimIdentity, records: Iterable[ProcessRecord]) -> Iterator[S
                 continue
         if _is_marked(entry.pid, identity):
             yield entry
+
+
+def container_pids(state_dir: Path, ids: Collection[str] = ()) -> list[int]:
+    """Return the processes of these containers of a shim, or of all. Raises StateError.
+
+    The marker alone would miss servers such as nginx, which write their title over it.
+    """
+    files = ProcessFiles(state_dir)
+    identity = files.load_identity()
+    if identity is None:
+        return []
+    first = {
+        (record.pid, record.start_ticks)
+        for record in files.load()
+        if record.boot_id == process_table.boot_id() and (record.id in ids or not ids)
+    }
+    found: list[int] = []
+    for entry in process_table.all_processes():
+        shim, _, container = process_table.environment_value(entry.pid, MARKER).partition("/")
+        is_marked = shim == identity.marker and (container in ids or not ids)
+        if is_marked or (entry.pid, entry.start_ticks) in first:
+            found += [entry.pid, *process_table.descendants(entry.pid)]
+    return list(dict.fromkeys(found))
 
 
 def _is_marked(pid: int, identity: ShimIdentity) -> bool:

@@ -3,7 +3,7 @@
 import contextlib
 import os
 import signal
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 
 from podling.aiokit import portable
 from podling.cluster.state.cluster_file import member_of
@@ -13,8 +13,8 @@ from podling.launcher.chaos.targets import Target
 from podling.launcher.fault_board import is_stopped
 from podling.launcher.forking.fork_client import ForkClient, ForkServerError
 from podling.launcher.local_cluster import LocalCluster
-from podling.node.runtime.shim import leftovers, process_table
-from podling.node.runtime.shim.process_files import MARKER, ProcessFiles, StateError
+from podling.node.runtime.shim import leftovers
+from podling.node.runtime.shim.process_files import StateError
 
 DEAD_SECONDS = 20.0
 
@@ -96,19 +96,9 @@ class Signals:
 
     def _pod_pids(self, hit: Target) -> list[int]:
         try:
-            identity = ProcessFiles(self._layout.shim_state(hit.node)).load_identity()
+            return leftovers.container_pids(self._layout.shim_state(hit.node), hit.containers)
         except StateError as error:
             raise ChaosError(f"its pods cannot be found: {error}") from error
-        if identity is None:
-            return []
-        markers = {f"{identity.marker}/{container}" for container in hit.containers}
-        belongs: Callable[[str], bool] = (
-            markers.__contains__
-            if markers
-            else lambda marker: marker.startswith(f"{identity.marker}/")
-        )
-        pids = (process.pid for process in process_table.all_processes())
-        return [pid for pid in pids if belongs(process_table.environment_value(pid, MARKER))]
 
 
 def send(pids: Iterable[int], number: signal.Signals) -> list[int]:
