@@ -1,7 +1,9 @@
 """Uploads without a length, slow transfers, interim responses and half-closed connections."""
 
 import asyncio
+import http.client
 import socket
+from functools import partial
 
 import h2.events
 import pytest
@@ -10,7 +12,7 @@ from podling.proxy.http_core import limits
 from podling.proxy.http_core.table import Match, PathChange, PathType, Protocol, Rewrite, Timeouts
 from tests.proxy.certificates import self_signed, trusting
 from tests.proxy.http_core.raw_clients import CHUNKED, CLOSE, GET, POST, Client, statuses
-from tests.proxy.http_core.rig import never, rule, to
+from tests.proxy.http_core.rig import HOST, never, rule, to
 from tests.waiting import until
 
 DONE = b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ndone"
@@ -157,12 +159,24 @@ async def test_a_slow_but_steady_download_is_not_cut(rig, tls):
     size, certificate = 20 << 20, self_signed("a")
     await rig.saying(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + bytes(size))
     be_impatient(rig, tls=tls, certificates={"": certificate})
-    options = {"ssl": trusting(certificate), "server_hostname": "a"} if tls else {}
-    reader, writer = await rig.connect(**options)
-    writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
-    writer.write(GET + CLOSE)
-    await reader.readuntil(b"\r\n\r\n")
-    assert await sip(reader.read) + len(await reader.read()) == size
+    beside = partial(asyncio.get_running_loop().run_in_executor, None)
+
+    # A stream would read far ahead, and then leave its socket alone for nearly the whole timeout.
+    def request():
+        client = socket.socket()
+        client.settimeout(60)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+        client.connect((HOST, rig.number))
+        if tls:
+            client = trusting(certificate).wrap_socket(client, server_hostname="a")
+        with client:
+            client.sendall(GET + CLOSE)
+            response = http.client.HTTPResponse(client)
+        response.begin()
+        return response
+
+    with await beside(request) as response:
+        assert await sip(partial(beside, response.read)) + len(await beside(response.read)) == size
 
 
 @pytest.mark.slow
