@@ -1,4 +1,4 @@
-# Three members of Patroni in synchronous mode, and a writer on each node.
+# Three members of Patroni. The test fills in the variables.
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: db}}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -25,7 +25,11 @@ data:
     bootstrap:
       initdb: [data-checksums]
       dcs:
-        {ttl: 20, loop_wait: 2, retry_timeout: 5, synchronous_mode: true, synchronous_mode_strict: true}
+        ttl: 20
+        loop_wait: 2
+        retry_timeout: 5
+        synchronous_mode: $SYNCHRONOUS
+        synchronous_mode_strict: $SYNCHRONOUS
     postgresql:
       listen: 0.0.0.0:5432
       data_dir: /data/db
@@ -50,7 +54,7 @@ spec:
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       # A member may move, so that a second one with its identity would get the same files.
       topologySpreadConstraints:
-        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {app: db}}}
+        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: db}}}
       containers:
         - name: c
           image: python
@@ -71,27 +75,3 @@ spec:
         storageClassName: podling-shared
         accessModes: [ReadWriteOncePod]
         resources: {requests: {storage: 2Gi}}
----
-apiVersion: apps/v1
-kind: DaemonSet
-metadata: {name: writer}
-spec:
-  selector: {matchLabels: {app: writer}}
-  template:
-    metadata: {labels: {app: writer}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers:
-        - name: c
-          image: python
-          command: [sh, -c]
-          args:
-            - |
-              while sleep 0.2; do
-                read row </proc/sys/kernel/random/uuid
-                timeout 5 $POSTGRES/psql -qh primary -U postgres -c "INSERT INTO rows VALUES ('$row')" &&
-                  echo $row >>/acknowledged/$NODE
-              done
-          env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
-          volumeMounts: [{name: acknowledged, mountPath: /acknowledged}]
-      volumes: [{name: acknowledged, hostPath: {path: /mnt/acknowledged, type: DirectoryOrCreate}}]
