@@ -1,6 +1,7 @@
 """The command `podling chaos drill`, which judges a user's application."""
 
 import json
+import logging
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -62,6 +63,12 @@ def _duration(name: str, text: str) -> Callable[[Function], Function]:
     "crash, kill-node, cut-node, restart-all or command. Repeatable.",
 )
 @click.option(
+    "--ignore",
+    multiple=True,
+    metavar="CAUSE",
+    help="Cause of findings that you accept, such as one-replica. Repeatable.",
+)
+@click.option(
     "--client-label",
     "labels",
     multiple=True,
@@ -117,6 +124,7 @@ def drill(
     except scenario.DrillError as error:
         raise click.UsageError(str(error)) from None
     verdicts.prepare_outputs(junit, chosen.timelines)
+    logging.getLogger("podling.kube.client").setLevel(logging.ERROR)  # It warns of each retry.
     running = runner.Runner(local_cluster(layout), chosen, _repeat, system_wall_clock)
     report = running.report
     if problem := verdicts.attempt(running.run, lambda: running.progress):

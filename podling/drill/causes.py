@@ -23,6 +23,8 @@ LOST_DATA = "lost-data"
 STUCK = "stuck"
 UNKNOWN = "unknown"
 
+UNSEEN = "unseen"
+"""The failure of a suspect that its callers reach without a proxy."""
 SLACK = 0.75
 """How far the time at which a change of a pod was seen here may be from that at the proxies."""
 TICK = 0.005
@@ -52,6 +54,7 @@ class Tracer:
         # Of several workloads without pods, the one that was drilled is blamed first.
         serving = sorted(record.serving, key=lambda name: (name != record.drill.workload, name))
         self._gaps = {name: record.gaps(name) for name in serving}
+        self._proxied = {each.address for each in record.traffic}
         self._by_client: dict[str, list[Sighting]] = defaultdict(list)
         self._failed: list[Sighting] = []
         """The failed calls of all but the client pod, which can be told apart only by time."""
@@ -70,6 +73,8 @@ class Tracer:
         for each in new:
             if each.failure == REFUSED:
                 return Blame(READY_TOO_SOON, each.pod.workload, each)
+        if unseen := self._unseen(request):
+            return Blame(NO_PRE_STOP, unseen.pod.workload, unseen)
         for workload in self._gaps:
             if self._is_in_gap(request, workload) and (cause := self._why_gap(workload)):
                 return Blame(cause, workload)
@@ -89,6 +94,26 @@ class Tracer:
                     yield Suspect(pod, _FAILURES[each.kind], each.time)
         if own is not None:
             yield own
+
+    def _unseen(self, request: Request) -> Suspect | None:
+        """An ingress controller calls pods at their own addresses, so only the time can tell."""
+        record = self._record
+        workload = record.drill.workload
+        pods = record.ready(workload, record.began) if workload in record.serving else []
+        if any(each.address in self._proxied for each in pods):
+            return None
+        gaps = {name for name in self._gaps if self._is_in_gap(request, name)}
+        if gaps - {workload} or self._has_no_successor(request, workload):
+            return None
+        for pod in pods:
+            if pod.signalled <= request.end <= pod.leaving + record.lag + SLACK:
+                return Suspect(pod, UNSEEN, request.end)
+        return None
+
+    def _has_no_successor(self, request: Request, workload: str) -> bool:
+        """Return whether no other pod was meant to take over, so `preStop` is not the remedy."""
+        is_in_gap = self._is_in_gap(request, workload)
+        return is_in_gap and self._why_gap(workload) in (ONE_REPLICA, RECREATE)
 
     def _endpoint(self, request: Request) -> Suspect | None:
         """Return the pod to which the request's own connection led, and how it fared there."""
@@ -113,7 +138,7 @@ class Tracer:
 
     def _while_stopping(self, request: Request, suspect: Suspect) -> str:
         pod = suspect.pod
-        if request.end < pod.signalled:
+        if request.end < pod.signalled or self._has_no_successor(request, pod.workload):
             return ""
         is_withdrawn = request.start > pod.leaving + self._record.lag + SLACK
         # The last pod of a Service remains an endpoint, however long it waits.

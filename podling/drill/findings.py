@@ -1,5 +1,6 @@
 """Puts what went wrong in a round into words, with a remedy for each cause. Pure."""
 
+import itertools
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -31,6 +32,10 @@ REMEDIES = {
     causes.LOST_DATA: "Acknowledge a write only when it is on a persistent volume, and with "
     "failover, on a second replica (synchronous replication).",
 }
+IGNORABLE = sorted(REMEDIES.keys() - {causes.LOST_DATA} | {causes.UNKNOWN})
+SHORT_GRACE_SECONDS = 3.0
+NOTICING_SECONDS = 5.0
+"""How much later than its grace period a busy cluster may notice a lost node."""
 _GAPS = {
     causes.ONE_REPLICA: "It has only one replica.",
     causes.RECREATE: "Its rollout stopped all old pods before a new one was Ready.",
@@ -62,8 +67,30 @@ class Finding:
     repeat: str = ""
 
 
-def remedy(cause: str, lag: float) -> str:
-    return REMEDIES.get(cause, "").format(sleep=math.ceil(lag) + 3)
+def remedy(finding: Finding, record: Record, lag: float) -> str:
+    """Return the usual remedy for the cause, unless the round shows that it does not fit."""
+    cause = finding.cause
+    usual = REMEDIES.get(cause, "").format(sleep=math.ceil(lag) + 3)
+    pods = [each for each in record.lives.values() if each.workload == finding.workload]
+    if cause == causes.LOST_DATA and record.drill.kind not in drills.ABRUPT:
+        for old, new in itertools.permutations(pods, 2):
+            have_overlapped = record.began < new.created < old.gone < NEVER
+            if have_overlapped and (shared := old.claims & new.claims):
+                return (
+                    f"{old.name} and {new.name} had the claim {min(shared)} at the same time. Use "
+                    "a StatefulSet, or for rollouts the strategy `Recreate`."
+                )
+    if cause in (causes.ONE_REPLICA, causes.RECREATE) and any(each.claims for each in pods):
+        return (
+            "Two pods on one volume can destroy its data. Use the application's own replication, "
+            f"or accept the outage with `--ignore {cause}`."
+        )
+    graces = [time - pod.signals[name] for pod in pods for name, time in pod.kills.items()]
+    if cause == causes.IGNORES_SIGTERM and max(graces, default=NEVER) < SHORT_GRACE_SECONDS:
+        return "Raise `terminationGracePeriodSeconds`, and make sure that it exits on SIGTERM."
+    if cause == causes.UNKNOWN and record.drill.kind in drills.ABRUPT:
+        return "If the application's own failover is meant to take longer, raise `--recovery`."
+    return usual
 
 
 def of_failures(record: Record) -> Iterator[Finding]:
@@ -84,7 +111,8 @@ def of_failures(record: Record) -> Iterator[Finding]:
                 f"{seconds:.1f} s. {_GAPS[cause].format(node=record.node)}"
             )
         elif cause == causes.UNKNOWN:
-            summary = _unexplained(record, list(group), suspects)
+            is_outage = record.drill.kind in drills.ABRUPT
+            summary = _unexplained(record, record.failures() if is_outage else [*group], suspects)
             seen += history(record)
         elif cause == causes.IGNORES_SIGTERM:
             summary = _killed(suspects[0].pod)
@@ -108,7 +136,9 @@ def weakness(record: Record) -> str:
 def of_kills(record: Record) -> Iterator[Finding]:
     """SIGKILL cuts off whatever is in flight, even if no request of the drill happened to be."""
     for pod in record.lives.values():
-        if pod.kills and pod.first_ready != NEVER:
+        # The pods of a lost node may be removed, and do not get their grace period on its return.
+        is_lost = record.drill.kind in drills.ABRUPT and pod.node == record.node
+        if pod.kills and pod.first_ready != NEVER and not is_lost:
             yield Finding(causes.IGNORES_SIGTERM, pod.workload, _killed(pod))
 
 
@@ -144,6 +174,8 @@ def history(record: Record) -> list[str]:
         for time, phase in pod.phases()
         if time > record.began and phase in _PHASES
     ]
+    if record.node and record.drill.kind in drills.ABRUPT and record.ended != NEVER:
+        events.append((record.ended, f"{record.node} was brought back"))
     events.sort(key=lambda event: event[0])
     return [f"at {time - record.began:.1f} s, {text}" for time, text in events]
 
@@ -164,6 +196,8 @@ def upstream_outage(record: Record, timings: Timings) -> float | None:
     new = [each for each in record.lives.values() if record.began < each.created < record.ended]
     if any(each.workload in record.serving and record.gaps(each.workload) for each in new):
         return seconds + eviction_delay(upstream) - eviction_delay(timings)
+    if seconds > timings.node_monitor_grace_period + record.lag + NOTICING_SECONDS:
+        return None  # It waited for something else, such as the application's own failover.
     return max(seconds, upstream.node_monitor_grace_period + record.lag)
 
 
@@ -193,6 +227,8 @@ def _at_pods(cause: str, suspects: Sequence[Suspect]) -> str:
     if cause == causes.NO_PRE_STOP:
         span = max(0.1, last - pod.signalled)
         text = f"in the {span:.1f} s after its SIGTERM, while it was still an endpoint."
+        if own[0].failure == causes.UNSEEN:
+            verb = "failed, probably at"
     elif cause == causes.READY_TOO_SOON:
         span = max(0.1, last - pod.ready_since(last + causes.SLACK))
         text = f"for up to {span:.1f} s after it had become Ready."
@@ -200,7 +236,7 @@ def _at_pods(cause: str, suspects: Sequence[Suspect]) -> str:
         verb = f"{were} cut off by"
         text = "on open connections after its SIGTERM."
     if others := len(suspects) - len(own):
-        text += f" Another {others} failed alike at other pods."
+        text += f" Another {others} failed the same way at other pods."
     return f"{counted(len(own), 'request')} {verb} {pod.name} {text}"
 
 
@@ -208,7 +244,8 @@ def _killed(pod: Life) -> str:
     container, time = next(iter(pod.kills.items()))
     return (
         f"The container {container} of {pod.name} still ran "
-        f"{time - pod.signals[container]:.0f} s after its SIGTERM, and was killed."
+        f"{time - pod.signals[container]:.0f} s after its SIGTERM, and was killed at the "
+        "end of its grace period."
     )
 
 
@@ -224,5 +261,7 @@ def _period(record: Record, times: Sequence[float]) -> str:
         f"{abs(time - record.began):.1f} s {'before' if time < record.began else 'after'}"
         for time in (min(times), max(times))
     )
+    if first != last and (min(times) < record.began) == (max(times) < record.began):
+        first = first.split()[0]
     period = first if first == last else f"from {first} to {last}"
     return f"{period} the start of the fault"

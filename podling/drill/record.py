@@ -44,6 +44,7 @@ class Life:
     node: str = ""
     address: str = ""
     restarts: int = 0
+    claims: frozenset[str] = frozenset()
     readiness: list[tuple[float, bool]] = field(default_factory=list)
     """Each change before its deletion."""
     deleted: float = NEVER
@@ -109,6 +110,8 @@ class Record:
             life.node = pod_state.node_name(pod)
             life.address = pod["status"].get("podIP") or life.address
             life.restarts = pod_state.restarts(pod)
+            sources = (each.get("persistentVolumeClaim") for each in pod["spec"].get("volumes", ()))
+            life.claims = frozenset(each["claimName"] for each in sources if each)
             if not pod_state.is_active(pod):
                 life.deleted = min(life.deleted, now)
             elif pod_state.is_ready(pod) != (life.ready_since(now) != NEVER):

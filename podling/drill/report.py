@@ -28,6 +28,10 @@ class Outcome:
     """The longest time from a fault until the last request that failed."""
     upstream_outage: float | None = None
     """An estimate of that with upstream's timings, for the loss of a node."""
+    is_cut_short: bool = False
+    """Whether requests still failed when the time to recover was up."""
+    ignored: list[str] = field(default_factory=list)
+    """The causes that it has shown, and that the user accepts."""
 
     def details(self) -> str:
         parts = []
@@ -37,8 +41,10 @@ class Outcome:
             parts[0] += f", the last after {self.outage:.1f} s"
         if self.failed and self.upstream_outage:
             estimate = durations.show(round(self.upstream_outage))
-            bound = "about" if self.result == "passed" else "at least"
+            bound = "at least" if self.is_cut_short else "about"
             parts[0] += f" ({bound} {estimate} with upstream's timings)"
+        if self.ignored:
+            parts.append(f"ignored: {', '.join(self.ignored)}")
         return "; ".join(filter(None, [*parts, self.reason]))
 
 
@@ -53,6 +59,8 @@ class Report:
     values: int | None = None
     """How many values `--write` has acknowledged."""
     timeline: Path | None = None
+    timeline_error: str = ""
+    """Why there is no timeline, which does not change the verdict."""
     seconds: float = 0.0
 
     @property
@@ -85,7 +93,8 @@ class Report:
         if self.values is not None:
             lost = sum(len(each.lost) for each in self.findings)
             text += f" Lost values: {lost} of {self.values}."
-        return f"Timeline: {self.timeline}\n{text}" if self.timeline else text
+        timeline = self.timeline or self.timeline_error
+        return f"Timeline: {timeline}\n{text}" if timeline else text
 
     def to_json(self) -> Object:
         return {
@@ -94,12 +103,14 @@ class Report:
             "seconds": round(self.seconds, 1),
             "values": self.values,
             "timeline": self.timeline and str(self.timeline),
+            "timelineError": self.timeline_error or None,
             "findings": list(map(dataclasses.asdict, self.findings)),
             "drills": [
                 {
                     "id": each.id,
                     "result": each.result,
                     "reason": each.reason or None,
+                    "ignored": each.ignored,
                     "requests": each.requests,
                     "failedRequests": each.failed,
                     "outageSeconds": round(each.outage, 1),
@@ -142,6 +153,7 @@ def chart(record: Record, found: list[Finding]) -> Object:
 
 def _describe(finding: Finding) -> str:
     sections = {
+        "Cause": finding.cause,
         "Remedy": finding.remedy,
         "Drill": f"{finding.drills[0]} ({finding.fault})",
         "Seen": report_text.listed(finding.seen, indent=""),

@@ -63,6 +63,9 @@ class Runner:
     def run(self) -> Report:
         start = self._clock()
         try:
+            if wrong := set(self._scenario.ignore).difference(findings.IGNORABLE):
+                known = ", ".join(findings.IGNORABLE)
+                raise DrillError(f"--ignore takes one of {known}; but got {min(wrong)!r}")
             observer = self._observe()
             planned = drills.plan(observer.workloads.values(), self._scenario)
             self.report.drills = [Outcome(each.id) for each in planned]
@@ -149,24 +152,34 @@ class Runner:
     @contextlib.contextmanager
     def _recorded(self, api: AdminClient) -> Iterator[None]:
         """Afterwards, write the timeline if it is wanted or there are findings."""
-        with contextlib.closing(Recording(api, self._launcher.layout.kubeconfig)) as recording:
-            try:
-                yield
-            finally:
-                if self._charts and (self.report.findings or self._scenario.timelines):
-                    directory = self._scenario.timelines or tempfile.mkdtemp(
-                        prefix="podling-drill-"
-                    )
-                    self.report.timeline = recording.export(
-                        Path(directory),
-                        f"Drills in {self._scenario.namespace}",
-                        self._secrecy.object,
-                        {"drills": self._charts},
-                    )
+        recording = None
+        with self._noting_timeline_errors():
+            recording = Recording(api, self._launcher.layout.kubeconfig)
+        try:
+            yield
+        finally:
+            if recording:
+                with contextlib.closing(recording), self._noting_timeline_errors():
+                    self._export(recording)
+
+    @contextlib.contextmanager
+    def _noting_timeline_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except (LauncherError, ApiError, OSError) as error:
+            self.report.timeline_error = str(error)
+
+    def _export(self, recording: Recording) -> None:
+        if self._charts and (self.report.findings or self._scenario.timelines):
+            self.progress = "writing the timeline"
+            directory = self._scenario.timelines or tempfile.mkdtemp(prefix="podling-drill-")
+            title = f"Drills in {self._scenario.namespace}"
+            self.report.timeline = recording.export(
+                Path(directory), title, self._secrecy.object, {"drills": self._charts}
+            )
 
     def _run_all(self, equipment: Equipment, planned: Sequence[Drill]) -> None:
-        for number, (drill, outcome) in enumerate(zip(planned, self.report.drills, strict=True), 1):
-            self.progress = f"running drill {number} of {len(planned)}, {drill.id}"
+        for drill, outcome in zip(planned, self.report.drills, strict=True):
             if not self._run_drill(equipment, drill, outcome):
                 self._give_up(f"the application did not come back from {drill.id}")
                 return
@@ -180,7 +193,10 @@ class Runner:
         longer = findings.eviction_delay(timings) - findings.eviction_delay(PROFILES["local"])
         recovery = self._scenario.recovery or RECOVERY_SECONDS + longer
         rounds = Rounds(equipment.observer, self._scenario, drill)
+        place = f"{self.report.drills.index(outcome) + 1} of {len(self.report.drills)}"
         for each in rounds:
+            target = f" ({meta.name(each.pods[0])})" if len(each.pods) == 1 else ""
+            self.progress = f"running drill {place}, {drill.id}{target}"
             record = Record(drill, each.lag, recovery, self._clock(), each.node)
             rehearsal = Rehearsal(equipment, record, each.pods)
             rehearsal.run()
@@ -197,6 +213,9 @@ class Runner:
         return True
 
     def _count(self, record: Record, found: list[Finding], outcome: Outcome) -> None:
+        ignored = {each.cause for each in found}.intersection(self._scenario.ignore)
+        outcome.ignored = sorted(ignored.union(outcome.ignored))
+        found = [each for each in found if each.cause not in ignored]
         for finding in found:
             self._add(finding, record)
             outcome.result = "failed"
@@ -207,6 +226,7 @@ class Runner:
         outcome.requests += len(record.requests)
         outcome.failed += len(record.failures())
         outcome.outage = max(outcome.outage, findings.outage(record))
+        outcome.is_cut_short = outcome.outage > record.recovery
         if estimate := findings.upstream_outage(record, PROFILES[self._launcher.load().timings]):
             outcome.upstream_outage = max(outcome.upstream_outage or 0.0, estimate)
         if self._scenario.write:
@@ -214,17 +234,22 @@ class Runner:
             self.report.values = len(self._ledger.acknowledged) + lost
 
     def _add(self, finding: Finding, record: Record) -> None:
-        """One cause in one workload is one finding, but each loss of data is its own."""
+        """One cause in one workload is one finding, but each drill's loss of data is its own."""
         drill = record.drill.id
         finding.summary = self._secrecy.hide(finding.summary)
-        for earlier in () if finding.lost else self.report.findings:
-            if (earlier.cause, earlier.workload) == (finding.cause, finding.workload):
+        for earlier in self.report.findings:
+            is_same = (earlier.cause, earlier.workload) == (finding.cause, finding.workload)
+            if is_same and finding.lost and drill in earlier.drills:
+                earlier.lost += finding.lost
+                earlier.seen.insert(1, f"it lost {len(finding.lost)} more in {record.fault}")
+                return
+            if is_same and not finding.lost:
                 earlier.drills = list(dict.fromkeys([*earlier.drills, drill]))
                 return
         finding.drills = [drill]
         finding.fault = record.fault
         finding.seen = self._secrecy.hide(finding.seen)
-        finding.remedy = findings.remedy(finding.cause, self._scenario.lag)
+        finding.remedy = findings.remedy(finding, record, self._scenario.lag)
         finding.repeat = self._secrecy.command(self._repeat(drill))
         self.report.findings.append(finding)
         self.report.findings.sort(key=lambda each: not each.lost)

@@ -34,6 +34,7 @@ class Scenario:
     read: str = ""
     command: Sequence[str] = ()
     only: Sequence[str] = ()
+    ignore: Sequence[str] = ()
     client_labels: Mapping[str, str] = field(default_factory=dict)
     allow_disruption: bool = False
     lag: float = 2.0
@@ -45,7 +46,7 @@ class Scenario:
     timelines: Path | None = None
 
     def __post_init__(self) -> None:
-        for name in ("url", "command", "only"):
+        for name in ("url", "command", "only", "ignore"):
             if isinstance(value := getattr(self, name), str):
                 setattr(self, name, [value])
         for name in _LIMITS:
@@ -97,6 +98,7 @@ class _File(scenario_files.Form):
     read: str = ""
     command: str | list[str] = ""
     only: str | list[str] = ""
+    ignore: str | list[str] = ""
     client_labels: dict[str, str] | None = None
     allow_disruption: bool = False
     lag: str = ""

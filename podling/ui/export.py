@@ -108,12 +108,16 @@ def document(data: Object) -> bytes:
 async def _read_writes(follower: Follower, clients: list[Client]) -> None:
     problem = "The cluster has ended its trace early."
     for client in clients:
-        try:
-            await follower.read_writes(client, follow=False)
-        except (ApiError, TransportError) as error:
-            problem = explained(error)
-        if follower.is_current:
-            return
+        # On a busy machine, a long read can be taken for a dead connection. The next continues it.
+        reached = -1
+        while follower.revision > reached:
+            reached = follower.revision
+            try:
+                await follower.read_writes(client, follow=False)
+            except (ApiError, TransportError) as error:
+                problem = explained(error)
+            if follower.is_current:
+                return
     raise LauncherError(f"cannot export the timeline. {problem}")
 
 

@@ -62,3 +62,16 @@ def test_values_in_an_empty_dir_outlast_a_crash_but_not_the_pod(podling_cluster,
     (finding,) = report.findings
     assert finding.cause == "lost-data"
     assert 0 < len(finding.lost) < report.values
+
+
+def test_neither_an_ignored_cause_nor_a_failed_timeline_fails_a_run(podling_cluster, tmp_path):
+    install(podling_cluster, "no-prestop")
+    assert "--ignore takes one of" in podling_cluster.chaos.drill(url=URL, ignore="stuck").error
+    file = tmp_path / "file"
+    file.touch()
+    report = podling_cluster.chaos.drill(
+        url=URL, only="rollout", ignore="no-prestop", timelines=file
+    )
+    assert report, str(report)
+    assert "; ignored: no-prestop" in str(report)
+    assert report.timeline_error

@@ -48,7 +48,7 @@ def test_refusals_after_sigterm_are_counted_at_their_pod():
     (finding,) = findings.of_failures(record)
     assert finding.summary == (
         "2 requests were refused by a in the 2.0 s after its SIGTERM, while it was still an "
-        "endpoint. Another 1 failed alike at other pods."
+        "endpoint. Another 1 failed the same way at other pods."
     )
 
 
@@ -180,3 +180,63 @@ def test_calm_lasts_from_the_last_failure_until_the_oldest_request_in_flight():
     record.requests.append(Request("url", start=20, end=20.1, settled=15))
     assert record.calm(["url"], since=10) == 3
     assert record.calm(["url", "silent"], since=10) < 0
+
+
+@pytest.mark.parametrize(("start", "cause"), [(10, "unknown"), (11, "no-prestop"), (14, "unknown")])
+def test_a_pod_behind_an_ingress_controller_is_blamed_by_the_time(start, cause):
+    record = round_of("rollout", life("edge", workload="deployment/edge"), leaving("a"), life("b"))
+    request(record, start, "error", "edge")
+    (finding,) = findings.of_failures(record)
+    assert finding.cause == cause
+    assert ("probably at a" in finding.summary) == (cause == "no-prestop")
+
+
+@pytest.mark.parametrize(("kind", "count"), [("cut-node", 0), ("drain", 1)])
+def test_a_kill_on_a_node_that_was_lost_is_not_the_application_s_fault(kind, count):
+    record = round_of(kind, leaving("a", kills={"main": 12.1}), node="node-1")
+    assert len(list(findings.of_kills(record))) == count
+
+
+@pytest.mark.parametrize(("killed", "words"), [(12.1, "Raise"), (40.1, "Exit")])
+def test_a_short_grace_period_is_to_be_raised_first(killed, words):
+    record = round_of("rollout", leaving("a", kills={"main": killed}))
+    (finding,) = findings.of_kills(record)
+    assert findings.remedy(finding, record, 2).startswith(words)
+
+
+@pytest.mark.parametrize(("created", "words"), [(11, "a and b had the claim"), (14, "Acknowledge")])
+def test_lost_data_is_traced_to_two_pods_on_one_claim(created, words):
+    old = leaving("a", 12, gone=13, claims={"data"})
+    record = round_of("rollout", old, life("b", created, claims={"data"}))
+    assert findings.remedy(findings.of_lost(record, {1: 9}), record, 2).startswith(words)
+
+
+@pytest.mark.parametrize(("kind", "cause"), [("rollout", "recreate"), ("evict", "one-replica")])
+def test_a_single_database_is_advised_neither_a_hook_nor_a_second_pod(kind, cause):
+    record = round_of(kind, leaving("a", claims={"data"}), life("b", 14))
+    request(record, 11, "broken", "a", sightings.REFUSED)
+    (finding,) = findings.of_failures(record)
+    assert f"--ignore {cause}" in findings.remedy(finding, record, 2)
+
+
+def test_a_slow_failover_is_described_whole_and_not_charged_to_kubernetes():
+    record = round_of("cut-node", life("a"), life("b", node="node-2"), node="node-1", ended=42)
+    request(record, 11, "timeout")
+    request(record, 41, "timeout")
+    (finding,) = findings.of_failures(record)
+    assert "2 requests failed from 1.0 to 31.0 s after" in finding.summary
+    assert "at 32.0 s, node-1 was brought back" in finding.seen
+    assert "--recovery" in findings.remedy(finding, record, 2)
+    assert findings.upstream_outage(record, PROFILES["local"]) is None
+
+
+def test_an_outage_of_another_workload_outweighs_a_guess_by_the_time():
+    record = round_of("drain", leaving("a"), life("b"), leaving("db", workload="statefulset/db"))
+    request(record, 11, "error")
+    assert found(record) == [("one-replica", "statefulset/db")]
+
+
+def test_a_signal_counts_only_for_a_pod_that_was_deleted():
+    record = round_of("rollout", life("a"), life("b", deleted=10.5))
+    record.see_nodes(Sighting(11, sightings.SIGTERM, uid=uid, container="main") for uid in "ab")
+    assert [each.signals for each in record.lives.values()] == [{}, {"main": 11}]
