@@ -12,10 +12,12 @@ FAILURES, PERIOD = 3, 300.0
 class Witness(Protocol):
     """Is told how endpoints behave. `service` is a key, and `address` the endpoint's IP address."""
 
+    def now(self) -> float:
+        """Return the time for `began`. The event loop's is too coarse to match a request's."""
+
     def connected(self, service: str, address: str, client: str) -> None: ...
 
-    def refused(self, service: str, address: str, client: str, seconds: float) -> None:
-        """Learn that an attempt to connect has failed after so many seconds."""
+    def refused(self, service: str, address: str, client: str, began: float) -> None: ...
 
     def broken(self, service: str, address: str) -> None: ...
 

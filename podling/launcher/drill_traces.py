@@ -10,6 +10,7 @@ by a label.
 """
 
 import contextlib
+import math
 import os
 from collections.abc import Iterator
 from typing import Any, BinaryIO
@@ -19,16 +20,19 @@ from podling.cluster.layout import Layout
 from podling.cluster.private_files import try_lock
 from podling.cluster.state import faults
 from podling.cluster.state.faults import ChaosError, Fault
-from podling.cluster.waiting import WaitTimeout, wait_for
+from podling.cluster.waiting import Deadline, WaitTimeout, wait_for
 from podling.kube.kinds import NODE, POD
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
+from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.forking import process_lock
 
 CLIENT_LABEL = "podling.io/drill"
 """The client pods of a drill have this label with the value `client`, and no controller."""
 CORDON_ANNOTATION = "podling.io/cordoned-by-drill"
 ASK_SECONDS = 10.0
+RECOVERY_SECONDS = 30.0
+"""How long cleaning up waits for the API, whose failure may be what has ended the drill."""
 LOCK_SECONDS = 1.0
 """Whoever looks whether the lock is held keeps it for a moment."""
 
@@ -98,7 +102,19 @@ class DrillTraces:
 
     def finish(self) -> list[Fault]:
         """Sweep, and record that nothing is left. The caller has ended the other faults."""
-        swept = self.sweep()
+        swept: list[Fault] = []
+        deadline = Deadline(RECOVERY_SECONDS)
+
+        def is_swept() -> bool:
+            try:
+                swept.extend(self.sweep())
+            except ChaosError:
+                if deadline.remaining and ClusterProcesses(self._layout).running():
+                    return False
+                raise
+            return True
+
+        Deadline(math.inf).wait_for(is_swept, str, interval=0.2)
         self._layout.drill_lock.unlink(missing_ok=True)
         return swept
 

@@ -293,7 +293,7 @@ class Call:
 
     async def _dial(self, destination: Destination) -> None:
         witness = self._forwarding.failover.witness
-        began = 0.0 if witness is None else self._forwarding.loop.time()
+        began = 0.0 if witness is None else witness.now()
         try:
             connection = await self._forwarding.pools.connect(
                 destination, self._rule.timeouts.connect
@@ -302,7 +302,7 @@ class Call:
             self._waiting = None
             now = self._forwarding.loop.time()
             if witness is not None:
-                witness.refused(self._target.service, destination.address[0], "", now - began)
+                witness.refused(self._target.service, destination.address[0], "", began)
             if self._fails_over:
                 self._balancer.unreachable(destination.address, now)
             self._record(failed=True)

@@ -92,14 +92,13 @@ def _telling(witness: Witness, service: str, accepted: socket.socket) -> OnDial 
         client = "{}:{}".format(*accepted.getpeername())
     except OSError:  # The client has left.
         return None
-    now = asyncio.get_running_loop().time
-    began = now()
+    began = witness.now()
 
     def dialed(endpoint: Address, has_accepted: bool) -> None:
         if has_accepted:
             witness.connected(service, endpoint[0], client)
         else:
-            witness.refused(service, endpoint[0], client, now() - began)
+            witness.refused(service, endpoint[0], client, began)
 
     return dialed
 

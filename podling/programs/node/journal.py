@@ -19,11 +19,13 @@ class Journal:
     namespace: str = ""
     """It is empty while there is no drill."""
 
+    def now(self) -> float:
+        return self.clock()
+
     def connected(self, service: str, address: str, client: str) -> None:
         self._of_service(service, Sighting(self.clock(), sightings.CONNECTED, address, client))
 
-    def refused(self, service: str, address: str, client: str, seconds: float) -> None:
-        began = self.clock() - seconds
+    def refused(self, service: str, address: str, client: str, began: float) -> None:
         self._of_service(service, Sighting(began, sightings.REFUSED, address, client))
 
     def broken(self, service: str, address: str) -> None:

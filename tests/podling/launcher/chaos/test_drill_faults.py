@@ -15,7 +15,7 @@ from podling.kube import kinds
 from podling.launcher.chaos import ChaosError
 from podling.launcher.chaos.drill_faults import CLIENT_LABEL, DrillFaults
 from tests.e2e import web_pods
-from tests.e2e.shell import PODLING, Shell
+from tests.e2e.shell import EXAMPLES, PODLING, Shell
 from tests.waiting import eventually
 
 pytestmark = [
@@ -88,17 +88,21 @@ def cordoned(cluster):
     return [node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")]
 
 
+def interruptible(command, number):
+    """Start a process that heeds the signal, even if the tests run in the background."""
+    return subprocess.Popen(
+        command,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        preexec_fn=lambda: signal.signal(number, signal.SIG_DFL),
+    )
+
+
 @contextlib.contextmanager
 def drilling(cluster):
     """Yield the process of a drill that has everything in force at once."""
     command = [sys.executable, "-c", DRILL, cluster.launcher.layout.root]
-    with subprocess.Popen(
-        command,
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        # A test run in the background inherits SIG_IGN.
-        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
-    ) as process:
+    with interruptible(command, signal.SIGINT) as process:
         assert process.stdout.readline()
         cluster.kubectl("run", "client", "--image=host", f"--labels={CLIENT_LABEL}=client")
         yield process
@@ -108,7 +112,7 @@ def check_nothing_is_left(cluster):
     layout = cluster.launcher.layout
     assert cluster.chaos.list() == ()
     assert cordoned(cluster) == []
-    assert cluster.api.request("GET", kinds.POD.path("default"))["items"] == []
+    assert not cluster.kubectl("get", "pods", "-l", CLIENT_LABEL, "-o", "name")
     assert all(map(cluster.launcher.pid, cluster.launcher.load().process_names))
     assert not layout.drill_lock.exists()
 
@@ -235,4 +239,35 @@ def test_what_a_killed_drill_has_left_is_named_and_ended(podling_cluster, remedy
     else:
         for command in remedy.split(", "):
             podling(*command.split())
+    check_nothing_is_left(cluster)
+
+
+def test_cleaning_up_waits_for_an_api_server_that_restarts(podling_cluster):
+    cluster = podling_cluster
+    with DrillFaults(cluster.launcher, "default") as drill:
+        drill.cordon("node-1")
+        cluster.chaos.kill("replica-1", seconds=1)
+    check_nothing_is_left(cluster)
+
+
+@pytest.mark.parametrize(
+    ("only", "fault", "number"),
+    [
+        ("drain", "cordon", signal.SIGINT),
+        ("kill-node", "kill", signal.SIGTERM),
+        ("cut-node", "cut", signal.SIGHUP),
+    ],
+)
+def test_the_interrupted_command_leaves_nothing(podling_cluster, only, fault, number):
+    cluster = podling_cluster
+    cluster.kubectl("apply", "-k", str(EXAMPLES / "flawed-shop" / "correct"))
+    cluster.kubectl("rollout", "status", "deployment/web", "--timeout=80s")
+    command = [PODLING, "--dir", cluster.launcher.layout.root, "chaos", "drill", "--only", only]
+    with interruptible([*command, "--url=http://web:8080/"], number) as process:
+        try:
+            eventually(lambda: fault in {f.kind for f in cluster.chaos.list()}, 90, lambda: fault)
+        finally:
+            process.send_signal(number)
+        assert b"interrupted" in process.stdout.read()
+    assert process.returncode == 2
     check_nothing_is_left(cluster)
