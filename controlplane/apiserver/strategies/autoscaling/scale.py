@@ -124,24 +124,26 @@ def apply_scale(obj: Object, scale: Object, scaling: Scaling) -> Object:
 
 
 def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
-    """Return the object's entries, in which the Scale's managers own the replica count."""
+    """Return the object's entries, in which the Scale's managers own the replica count.
+
+    Upstream recognizes only appliers. Any other owner loses even an unchanged count to a second
+    entry, which the next write discards. That entry is left out here.
+    """
     owners = {
         _writer(entry, SCALE.api_version).identity: entry
         for entry in manager_entries.of(scale)
         if _owns(entry, REPLICAS)
     }
-    entries, times = {}, {}
+    entries = {}
     for entry in manager_entries.of(obj):
         field = scaling.replicas_field(entry["apiVersion"])
         identity = _writer(entry, entry["apiVersion"]).identity
-        times[identity] = entry.get("time") or ""
         if field is None:
             continue
         fields = entry["fieldsV1"]
         if _owns(entry, field):
-            in_scale = _writer(entry, SCALE.api_version).identity
-            if _is_kept(entry, owners.get(in_scale)):
-                del owners[in_scale]
+            if identity in owners:
+                del owners[identity]
             else:
                 fields = field_sets.without(fields, field)
         if fields:
@@ -149,15 +151,10 @@ def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
     field = scaling.replicas_field(obj["apiVersion"]) or EMPTY
     for entry in owners.values():
         writer = _writer(entry, obj["apiVersion"])
-        entries[writer.identity] = writer.entry(field, times.get(writer.identity, ""))
+        known = entries.get(writer.identity, {})
+        if writer.operation == APPLY or not known:
+            entries[writer.identity] = writer.entry(field, known.get("time") or "")
     return manager_entries.ordered(entries.values())
-
-
-def _is_kept(entry: Object, owner: Object | None) -> bool:
-    """Whether an entry keeps the count. An update that has just written it moves to its version."""
-    if owner is None:
-        return False
-    return entry["operation"] == APPLY or owner.get("time") == entry.get("time")
 
 
 def _writer(entry: Object, api_version: str) -> Writer:

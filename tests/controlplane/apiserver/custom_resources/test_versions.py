@@ -230,7 +230,7 @@ async def test_a_scale_takes_the_count_from_its_manager_in_any_version(hooked: C
     scaled = await hooked.get("v1")
     assert owned(scaled) == {"a v1": [".spec.k"], "b v1": [".spec.count"]}
     await hooked.api.patch(f"{hooked.url('v2')}/scale?fieldManager=b", {"spec": {"replicas": 3}})
-    assert await hooked.get("v1") == scaled
+    assert owned(await hooked.get("v1")) == {"a v1": [".spec.k"], "b v2": [".spec.size"]}
 
 
 async def test_a_scale_needs_a_count(plain: Client) -> None:
