@@ -50,10 +50,24 @@ class ExpectedWrites:
         """Drop the expectations of a deleted owner."""
         self._expectations.forget(owner)
 
-    async def create(self, owner: str, obj: Object) -> None:
-        """Create an object, which must already have its name. Raises ApiError or TransportError."""
+    async def create(self, owner: str, obj: Object) -> str:
+        """Create an object that has a name, and return the one that admission has left it with.
+
+        Raises ApiError or TransportError.
+        """
+        made = obj
+
+        async def create() -> None:
+            nonlocal made
+            made = await self._context.client.create(self._kind, obj)
+
         self._expectations.expect_create(owner, meta.key(obj), _now())
-        await self._write(meta.key(obj), lambda: self._context.client.create(self._kind, obj))
+        await self._write(meta.key(obj), create)
+        if meta.name(made) != meta.name(obj):
+            self._expectations.give_up(meta.key(obj))
+            if not self._informer.resource_version(meta.key(made)):
+                self._expectations.expect_create(owner, meta.key(made), _now())
+        return meta.name(made)
 
     async def delete(self, owner: str, obj: Object) -> None:
         """Delete an object. Raises ApiError or TransportError, but not NotFound."""

@@ -80,7 +80,7 @@ class PodControl:
         """Create a pod and record an Event. Raises ApiError or TransportError."""
         name = meta.name(pod)
         try:
-            await self.writes.create(meta.key(owner), pod)
+            name = await self.writes.create(meta.key(owner), pod)
         except AlreadyExists:
             raise
         except FAILURES as error:

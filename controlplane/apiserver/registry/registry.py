@@ -182,7 +182,7 @@ class Registry:
         object_meta.init_metadata(obj, uid=uid, now=call.now, dry_run=call.options.dry_run)
         obj = await self._heavy.run(call.weight, write_steps.manage, resource, obj, None, call, "")
         admission = call.admission(CREATE, resource.kind, namespace, name, obj)
-        admission.generates_name = generated
+        admission.generates_name = generated or write_steps.has_random_name(obj, call)
         await self._admission.mutate(admission)
         if admission.is_mutated:
             # A webhook may have changed the name, or fields that only the server may set.

@@ -24,7 +24,7 @@ from podling.controlplane.apiserver.storage.interface import (
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.controlplane.apiserver.users import CONTROLLER_MANAGER
 from podling.kube.encoding import strict_json
-from podling.kube.kinds import Kind
+from podling.kube.kinds import STATEFUL_SET, Kind
 from podling.kube.objects import errors, meta, timestamps
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.field_errors import TOLERATED
@@ -34,6 +34,16 @@ from podling.kube.patches.field_sets import EMPTY
 
 STATUS_WRITES = ("status", "binding")
 """The subresources whose writes do not change the user-authored part of an object."""
+
+
+def has_random_name(obj: Object, call: Call) -> bool:
+    """Whether a controller has generated this name, where upstream's leaves that to the server.
+
+    Ours do so to repeat a create safely. Mutating webhooks must not come to rely on the name.
+    """
+    if call.user.name != CONTROLLER_MANAGER or "generateName" not in obj["metadata"]:
+        return False
+    return (meta.controller_of(obj) or {}).get("kind") != STATEFUL_SET.kind
 
 
 def finish_create(resource: Resource, obj: Object, call: Call) -> None:

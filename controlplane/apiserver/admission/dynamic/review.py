@@ -187,8 +187,11 @@ class Review:
         if admission.operation == CREATE:
             metadata.update({key: was[key] for key in views.ADDED_ON_CREATE if key in was})
             base = metadata.get("generateName")
+            keeps_name = admission.generates_name and base == was.get("generateName")
             admission.generates_name = bool(base and not metadata.get("name"))
-            if admission.generates_name:
+            if admission.generates_name and keeps_name:
+                metadata["name"] = was["name"]
+            elif admission.generates_name:
                 metadata["name"] = generated_names.generate(base, self._parts.rng)
             admission.name = meta.name(new)
         written = manager_entries.of(new)

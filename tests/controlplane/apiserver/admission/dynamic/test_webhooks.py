@@ -8,6 +8,7 @@ import orjson
 import pytest
 
 from podling.controlplane.apiserver.request import audit_annotations
+from podling.controlplane.apiserver.users import CONTROLLER_MANAGER, User
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.admission.dynamic.hooks import (
     ALLOWED,
@@ -120,6 +121,16 @@ async def test_the_name_is_generated_after_mutation(api: Api, hooks: Hooks) -> N
     assert validating["name"] == created["metadata"]["name"]
     assert validating["object"]["metadata"]["uid"] == created["metadata"]["uid"]
     assert (await api.get(f"{CONFIG_MAPS}/new-{validating['name'][4:]}")).status == 200
+
+
+async def test_a_controller_keeps_the_name_that_a_webhook_does_not_see(
+    api: Api, hooks: Hooks
+) -> None:
+    await register(api, "mutating", hooks.webhook(patch(add("/data", {"a": "b"}))))
+    api.user = User(CONTROLLER_MANAGER, ADMIN.groups)
+    created = await api.create(CONFIG_MAPS, {"metadata": {"generateName": "a-", "name": "a-bcdfg"}})
+    assert "name" not in hooks.seen[0]["object"]["metadata"]
+    assert created["metadata"]["name"] == "a-bcdfg"
 
 
 async def test_validating_webhooks_run_in_parallel(api: Api, hooks: Hooks) -> None:
