@@ -302,7 +302,6 @@ def plan_status(
         "updateRevision": update,
         "observedGeneration": meta.generation(stateful_set),
         "collisionCount": old.get("collisionCount") or 0,
-        "conditions": old.get("conditions"),
     }
     always = ("replicas", "availableReplicas", "collisionCount")
     return {key: value for key, value in status.items() if value or key in always}

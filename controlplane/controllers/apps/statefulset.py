@@ -75,7 +75,9 @@ class StatefulSetController(Controller):
         failure = await self._carry_out(stateful_set, replace(plan, create=due))
         deleted = () if failure else plan.delete
         status = stateful_pods.plan_status(stateful_set, found, pods, now, deleted)
-        await self.write_status(stateful_set, status)
+        # As upstream, the conditions of others cause no write, and are lost with the next one.
+        if status | {"conditions": None} != stateful_set.get("status", {}) | {"conditions": None}:
+            await self.write_status(stateful_set, status)
         live = [meta.name(found.current), *map(stateful_pods.revision, pods)]
         await self._history.truncate(stateful_set, revisions, live)
         if failure is not None:

@@ -13,13 +13,15 @@ from podling.kube import kinds
 from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.control.event_recorder import WARNING
 from podling.kube.control.reconciler import DONE, Result
-from podling.kube.objects import generated_names, meta, pod_state, resource_claims
+from podling.kube.objects import generated_names, meta, pod_state, resource_claims, timestamps
 from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
 from podling.kube.objects.meta import Object
 
 POD_CLAIM_NAME: Final = "resource.kubernetes.io/pod-claim-name"
 """Annotation of a generated claim: the entry of `spec.resourceClaims` that it is for."""
 USES_INDEX: Final = "controllers/resource-claims"
+REMEMBERED_SECONDS: Final = 3600
+"""Upstream caches a claim that it has created for this long, and so overlooks its deletion."""
 
 
 def claims_and_templates(pod: Object) -> list[str]:
@@ -71,14 +73,18 @@ class PodClaimsController(Controller):
         for entry, name in resource_claims.claims_of(pod):
             is_missing = not self._claims.resource_version(meta.join_key(meta.namespace(pod), name))
             if is_missing and entry.get("resourceClaimTemplateName"):
-                if not name or await self._is_still_active(pod):
+                if not name or await self._needs_replacement(pod):
                     await self._create(pod, entry)
             elif pod_state.node_name(pod):
                 await self._reserve(pod, name)
         return DONE
 
-    async def _is_still_active(self, pod: Object) -> bool:
-        """Read a pod anew, because the cache may show the end of its claim before its own."""
+    async def _needs_replacement(self, pod: Object) -> bool:
+        """Whether a pod whose generated claim is gone gets another."""
+        created = timestamps.parse_time(pod["metadata"]["creationTimestamp"])
+        if self.context.clock() < created + REMEMBERED_SECONDS:
+            return False
+        # The cache may show the end of the claim before that of its pod.
         try:
             found = await self.context.client.get(kinds.POD, meta.name(pod), meta.namespace(pod))
         except NotFound:

@@ -16,7 +16,7 @@ from podling.kube import kinds
 from podling.kube.control.informer import Informer
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.kinds import Kind
-from podling.kube.objects import meta, resource_lists
+from podling.kube.objects import meta, pod_state, resource_lists
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from podling.kube.objects.quantity import ZERO
@@ -68,8 +68,8 @@ class ResourceQuotaController(KeyController):
         evaluator = evaluator_of(kind) if quotas else None
         if evaluator is None:
             return
-        if kind == kinds.SERVICE and _keeps_type(informer.previous(key), informer.view(key)):
-            return  # As upstream, a node port that was removed counts until the next recount.
+        if _goes_unnoticed(kind, informer.previous(key), informer.view(key)):
+            return
         for quota in quotas:
             if evaluator.matching(_hard(quota)):
                 self._reconciler.enqueue_soon(meta.key(quota), SETTLE_SECONDS)
@@ -126,8 +126,26 @@ class ResourceQuotaController(KeyController):
         return resource_lists.select(used, hard)
 
 
-def _keeps_type(before: Object | None, after: Object | None) -> bool:
-    return bool(before and after and before["spec"].get("type") == after["spec"].get("type"))
+def _goes_unnoticed(kind: Kind, before: Object | None, after: Object | None) -> bool:
+    """Whether upstream's update filter leaves a change to the next recount, as it does with a
+    removed node port, or a resize that no kubelet has reported.
+    """
+    if before is None or after is None or meta.uid(before) != meta.uid(after):
+        return False
+    if kind == kinds.SERVICE:
+        return bool(before["spec"].get("type") == after["spec"].get("type"))
+    return kind == kinds.POD and _noticed_of(before) == _noticed_of(after)
+
+
+def _noticed_of(pod: Object) -> object:
+    status = pod.get("status") or {}
+    containers = (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ()))
+    return (
+        pod_state.is_finished(pod),
+        meta.metadata(pod).get("deletionTimestamp"),
+        "activeDeadlineSeconds" in pod["spec"],
+        [each["resources"] for each in containers if each.get("resources")],
+    )
 
 
 def _hard(quota: Object) -> Object:

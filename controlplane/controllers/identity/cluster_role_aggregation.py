@@ -8,6 +8,8 @@ from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
 from podling.kube.objects.cluster_roles import aggregated_rules
+from podling.kube.objects.meta import Object
+from podling.kube.patches import manager_entries
 
 
 class ClusterRoleAggregationController(KeyController):
@@ -43,8 +45,17 @@ class ClusterRoleAggregationController(KeyController):
         if role is None:
             return DONE
         rules = aggregated_rules(role, self._roles.objects())
+        if not rules and _has_rules_of_its_author(role):
+            return DONE  # Upstream applies no rules then, which removes only those that it owns.
         if rules is not None and rules != (role.get("rules") or []):
             metadata = {"uid": meta.uid(role), "resourceVersion": meta.resource_version(role)}
             patch = {"metadata": metadata, "rules": rules}
             await self._client.patch(kinds.CLUSTER_ROLE, key, patch)
         return DONE
+
+
+def _has_rules_of_its_author(role: Object) -> bool:
+    if "kubernetes.io/bootstrapping" in meta.labels(role):
+        return False  # The API server creates these with rules that are already aggregated.
+    owned = (entry["fieldsV1"] for entry in manager_entries.of(role))
+    return any("f:rules" in fields and "f:aggregationRule" in fields for fields in owned)

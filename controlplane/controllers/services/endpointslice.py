@@ -101,8 +101,12 @@ def _plan_family(
     plan: SlicePlan,
 ) -> None:
     by_ports: dict[Ports, list[Object]] = {}
+    current = set(map(_identity, chain(*groups.values())))
     for one in existing:
-        by_ports.setdefault(endpoints.ports_of(one), []).append(one)
+        if one.get("endpoints") and current.isdisjoint(map(_identity, one["endpoints"])):
+            plan.delete.append(one)  # If it is reused, it loses its annotations, as upstream.
+        else:
+            by_ports.setdefault(endpoints.ports_of(one), []).append(one)
     # A Service without endpoints keeps one empty slice, which shows that it was reconciled.
     wanted = groups or {(): []}
     for ports, found in wanted.items():

@@ -3,6 +3,7 @@
 import asyncio
 from typing import Any
 
+from podling.controlplane.controllers.devices.pod_claims import REMEMBERED_SECONDS
 from podling.controlplane.controllers.services.selected_pods import TRIGGER_TIME
 from podling.kube import kinds
 from podling.kube.kinds import CONFIG_MAP, NODE, POD, SERVICE, Kind
@@ -140,6 +141,7 @@ async def test_a_pod_waits_silently_for_its_resource_claim_which_is_made_again(u
     await user.create(kinds.RESOURCE_CLAIM_TEMPLATE, "gpu", {"spec": {"devices": {}}})
     await user.until_condition(POD, "one", "PodScheduled", "False")
     [claim] = user.state.of(kinds.RESOURCE_CLAIM, "one-gpu-")
+    await asyncio.sleep(REMEMBERED_SECONDS)
     await user.delete(kinds.RESOURCE_CLAIM, meta.name(claim))
     await user.until_count(kinds.RESOURCE_CLAIM, "one-gpu-", 1)
 

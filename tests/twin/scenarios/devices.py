@@ -75,3 +75,12 @@ def devices_for_an_administrator():
 def device_selector_fails():
     yield create(*_gpus(0), _claim("one", _having("absent == 1")))
     yield create(_user("one"))
+
+
+@scenario()
+def generated_claim_is_deleted():
+    template = thing("ResourceClaimTemplate", spec={"spec": _claim("", _exactly())["spec"]})
+    uses = [{"name": "gpu", "resourceClaimTemplateName": "web"}]
+    yield create(template)
+    yield create(pod("one", resourceClaims=uses, schedulerName="none"))
+    yield delete("ResourceClaim/*")

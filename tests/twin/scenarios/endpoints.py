@@ -159,3 +159,11 @@ def endpoints_on_a_removed_node():
     yield become("unready", "two")
     yield wait(80)
     yield release("Pod/one")
+
+
+@scenario()
+def slice_loses_all_its_endpoints():
+    yield create(pod("one"), pod("two", labels={"app": "other"}))
+    yield create(service())
+    yield annotate("EndpointSlice/*", {"note": "x"})
+    yield change("Service/web", selector={"app": "other"})

@@ -278,3 +278,15 @@ def dependent_comes_during_a_foreground_deletion():
     yield delete("ConfigMap/top", "Foreground")
     yield create(config_map("late", top))
     yield release("ConfigMap/held")
+
+
+@scenario()
+def cluster_role_selects_nothing():
+    def role(name, **fields):
+        rules = [{"nonResourceURLs": [f"/{name}"], "verbs": ["get"]}]
+        return thing("ClusterRole", f"$NS-{name}", rules=rules, **fields)
+
+    selectors = [{"matchLabels": {"into": "$NS"}}]
+    yield create(role("whole", aggregationRule={"clusterRoleSelectors": selectors}))
+    yield create(meta(role("part"), labels={"into": "$NS"}))
+    yield delete("ClusterRole/$NS-part")

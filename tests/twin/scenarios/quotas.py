@@ -4,6 +4,7 @@ from tests.twin.objects import (
     claim,
     config_map,
     pod,
+    pod_spec,
     priority,
     quota,
     service,
@@ -131,3 +132,10 @@ def service_drops_a_node_port():
     yield create(service(type="NodePort", ports=ports))
     yield change("Service/web", ports=ports[:1])
     yield change("Service/web", type="ClusterIP")
+
+
+@scenario()
+def quota_misses_a_shrunk_pending_pod():
+    yield create(quota({"cpu": "999"}))
+    yield create(pod("one", cpu="900"))
+    yield change("Pod/one/resize", **pod_spec(cpu="800"))

@@ -19,6 +19,7 @@ from tests.twin.steps import (
     create,
     delete,
     linger,
+    patch,
     relabel,
     scale,
     scenario,
@@ -232,3 +233,17 @@ def stateful_set_deleted_in_the_foreground():
 def stateful_set_beside_a_daemon_set_of_its_name():
     yield create(daemon_set())
     yield create(stateful_set(1))
+
+
+@scenario()
+def stateful_set_with_a_foreign_condition():
+    yield create(stateful_set(1))
+    yield patch("StatefulSet/web/status", status={"conditions": [{"type": "A", "status": "True"}]})
+    yield scale("StatefulSet/web", 2)
+
+
+@scenario()
+def stateful_set_is_woken_by_an_unchanged_scale():
+    yield create(stateful_set(1))
+    yield delete("ControllerRevision/*")
+    yield scale("StatefulSet/web", 1)
