@@ -63,7 +63,7 @@ PODS = {
         metadata=DELETED | {"finalizers": ["a/b"]}, phase="Failed"
     ),
     "bad|Node lost|Its node n1 is silent.": pod(
-        conditions=condition("Ready", "False", reason="NodeNotReady")
+        conditions=condition("Ready", "False") + condition("ContainersReady", "True")
     ),
 }
 

@@ -38,7 +38,10 @@ def summary(pod: Object, warning: str = "") -> Summary:
     """`warning` is the message of the pod's latest warning Event, for what no status records."""
     ready = conditions.of(pod, "Ready") or {}
     phase = pod_state.phase(pod)
-    is_lost = phase == "Unknown" or ready.get("reason") in ("NodeNotReady", "NodeLost")
+    # A kubelet says why a pod with ready containers is not ready. The node controller does not.
+    is_unexplained = ready.get("status") == "False" and not ready.get("reason")
+    is_marked = is_unexplained and conditions.status_of(pod, "ContainersReady") == "True"
+    is_lost = is_marked or phase == "Unknown" or ready.get("reason") in ("NodeNotReady", "NodeLost")
     if is_lost and not pod_state.is_finished(pod):
         then = ", so its deletion cannot be confirmed" if meta.is_deleting(pod) else ""
         return Summary("bad", "Node lost", f"Its node {pod_state.node_name(pod)} is silent{then}.")
