@@ -52,6 +52,8 @@ class Kubelets:
         self._side = side
         self._clock = clock
         self.nodes = set()
+        self.silenced = set()
+        """The UIDs of nodes that are to stay out of `nodes`."""
         self._woken = asyncio.Queue()
         self._reported = {}
         numbers = itertools.count(1)

@@ -50,7 +50,7 @@ class Cluster:
         async for change, obj in self.side.watch(kind):
             if kind == "Node" and change == "DELETED":
                 self.kubelets.nodes.discard(obj["metadata"]["name"])
-            elif kind == "Node":
+            elif kind == "Node" and obj["metadata"]["uid"] not in self.kubelets.silenced:
                 self.kubelets.nodes.add(obj["metadata"]["name"])
             for stage in self.stages.values():
                 if stage.owns(obj):

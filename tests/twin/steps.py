@@ -180,6 +180,19 @@ async def remove_node(stage, name):
 
 
 @step
+async def silence(stage, name):
+    """End the kubelet of a node, and wait until the node is tainted for that."""
+
+    def is_tainted():
+        return "NoExecute" in str(stage.objects[uid]["spec"])
+
+    [uid] = [each["metadata"]["uid"] for each in _matches(stage, "Node", name)]
+    stage.cluster.kubelets.silenced.add(uid)
+    stage.cluster.kubelets.nodes.discard(name)
+    await until(is_tainted, f"{name} is unreachable", seconds=TIMEOUT, pause=1)
+
+
+@step
 async def wait(_stage, seconds):
     """Let a timer of the controllers run out, during which both sides would seem quiet."""
     await asyncio.sleep(seconds)

@@ -62,7 +62,7 @@ def plan_node(node: Object, *, silent: bool, evict: bool, now: float) -> NodePla
     shown = listed
     if silent:
         for type_ in _REPORTED:
-            shown = _unknown(shown, type_, now)
+            shown = _unknown(node, shown, type_, now)
     judged = {**node, "status": {**status, "conditions": shown}}
     due = taints.wanted(judged, evict=evict, now=now)
     return NodePlan(
@@ -91,14 +91,15 @@ def may_evict(unhealthy: int, nodes: int, *, partitions: bool) -> bool:
     return unhealthy < nodes
 
 
-def _unknown(listed: list[Object], type_: str, now: float) -> list[Object]:
+def _unknown(node: Object, listed: list[Object], type_: str, now: float) -> list[Object]:
     known = conditions.find(listed, type_)
     if known is not None and known.get("status") == "Unknown":
         return listed
-    reason, text = ("NodeStatusNeverUpdated", _NEVER)
     if known is not None:
-        reason, text = ("NodeStatusUnknown", _SILENT)
-    return conditions.set_condition(listed, type_, "Unknown", reason, text, now)
+        return conditions.set_condition(listed, type_, "Unknown", "NodeStatusUnknown", _SILENT, now)
+    reason = "NodeStatusNeverUpdated"
+    heard = {"lastHeartbeatTime": meta.metadata(node).get("creationTimestamp")}
+    return conditions.set_condition(listed, type_, "Unknown", reason, _NEVER, now, heard)
 
 
 class NodeLifecycleController(KeyController):
@@ -254,15 +255,7 @@ class NodeLifecycleController(KeyController):
         for pod in self._pods.by_index(NODE_INDEX, node):
             if not pod_state.is_ready(pod):
                 continue
-            listed = conditions.set_condition(
-                (pod.get("status") or {}).get("conditions"),
-                "Ready",
-                "False",
-                "NodeNotReady",
-                "",
-                now,
-            )
-            ready = conditions.find(listed, "Ready")
+            [ready] = conditions.set_condition((), "Ready", "False", now=now)
             patch = {"metadata": {"uid": meta.uid(pod)}, "status": {"conditions": [ready]}}
             try:
                 await self._client.patch(

@@ -25,6 +25,7 @@ from tests.twin.steps import (
     relabel,
     release,
     scenario,
+    silence,
     wait,
 )
 
@@ -290,3 +291,15 @@ def cluster_role_selects_nothing():
     yield create(role("whole", aggregationRule={"clusterRoleSelectors": selectors}))
     yield create(meta(role("part"), labels={"into": "$NS"}))
     yield delete("ClusterRole/$NS-part")
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def node_falls_silent():
+    brief = {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 2}
+    yield create(
+        service(),
+        pod("ready", nodeName="node-a"),
+        pod("unready", "unready:1", nodeName="node-a"),
+        pod("impatient", nodeName="node-a", tolerations=[brief]),
+    )
+    yield silence("node-a"), wait(6)

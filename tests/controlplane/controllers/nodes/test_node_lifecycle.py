@@ -5,6 +5,7 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.kube.objects.node_selection import NO_EXECUTE, taints_of
+from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import simulated
 
@@ -27,6 +28,17 @@ async def test_a_lease_that_lasts_longer_than_the_grace_period_is_given_its_time
     assert await ready() == "True"
     await asyncio.sleep(20)
     assert await ready() == "Unknown"
+
+
+@simulated(heartbeat=2, nodes=0)
+async def test_a_silent_node_and_its_pods_get_the_conditions_of_upstream(user: User) -> None:
+    status = {"conditions": [{"type": "Ready", "status": "True"}]}
+    await user.create(kinds.NODE, "mute", status=status)
+    await user.create(kinds.POD, "one", specs.pod(nodeName="mute"))
+    await user.client.patch(kinds.POD, "one", {"status": status}, "default", subresource="status")
+    await user.until_condition(kinds.POD, "one", "Ready", "False")
+    assert "reason" not in conditions.of(user.state.get(kinds.POD, "one"), "Ready")
+    assert conditions.of(user.state.get(kinds.NODE, "mute"), "DiskPressure")["lastHeartbeatTime"]
 
 
 @pytest.mark.slow
