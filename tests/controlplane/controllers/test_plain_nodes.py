@@ -3,6 +3,9 @@
 import asyncio
 from typing import Any
 
+import pytest
+
+from podling.controlplane.controllers.devices.pod_claims import REMEMBERED_SECONDS
 from podling.controlplane.controllers.services.selected_pods import TRIGGER_TIME
 from podling.kube import kinds
 from podling.kube.kinds import CONFIG_MAP, NODE, POD, SERVICE, Kind
@@ -131,6 +134,7 @@ async def test_a_namespace_counts_no_contents_while_it_has_pods(user: User) -> N
     await user.until_condition(kinds.NAMESPACE, "old", "NamespaceContentRemaining", "False")
 
 
+@pytest.mark.slow
 @without_kubelets
 async def test_a_pod_waits_silently_for_its_resource_claim_which_is_made_again(user: User) -> None:
     wanted = [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]
@@ -140,6 +144,7 @@ async def test_a_pod_waits_silently_for_its_resource_claim_which_is_made_again(u
     await user.create(kinds.RESOURCE_CLAIM_TEMPLATE, "gpu", {"spec": {"devices": {}}})
     await user.until_condition(POD, "one", "PodScheduled", "False")
     [claim] = user.state.of(kinds.RESOURCE_CLAIM, "one-gpu-")
+    await asyncio.sleep(REMEMBERED_SECONDS)
     await user.delete(kinds.RESOURCE_CLAIM, meta.name(claim))
     await user.until_count(kinds.RESOURCE_CLAIM, "one-gpu-", 1)
 

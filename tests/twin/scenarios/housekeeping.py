@@ -25,6 +25,7 @@ from tests.twin.steps import (
     relabel,
     release,
     scenario,
+    silence,
     wait,
 )
 
@@ -278,3 +279,27 @@ def dependent_comes_during_a_foreground_deletion():
     yield delete("ConfigMap/top", "Foreground")
     yield create(config_map("late", top))
     yield release("ConfigMap/held")
+
+
+@scenario()
+def cluster_role_selects_nothing():
+    def role(name, **fields):
+        rules = [{"nonResourceURLs": [f"/{name}"], "verbs": ["get"]}]
+        return thing("ClusterRole", f"$NS-{name}", rules=rules, **fields)
+
+    selectors = [{"matchLabels": {"into": "$NS"}}]
+    yield create(role("whole", aggregationRule={"clusterRoleSelectors": selectors}))
+    yield create(meta(role("part"), labels={"into": "$NS"}))
+    yield delete("ClusterRole/$NS-part")
+
+
+@scenario(nodes=nodes("ab"), placement=True)
+def node_falls_silent():
+    brief = {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 2}
+    yield create(
+        service(),
+        pod("ready", nodeName="node-a"),
+        pod("unready", "unready:1", nodeName="node-a"),
+        pod("impatient", nodeName="node-a", tolerations=[brief]),
+    )
+    yield silence("node-a"), wait(6)
