@@ -38,6 +38,8 @@ e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[budget-blocks]
 e2e/test_drill_findings.py::values_in_an_empty_dir
 e2e/test_drill_command.py::a_user_s_command
 e2e/test_drill_command.py::nodes_with_a_pod
+podling/launcher/chaos/test_drill_faults.py
+ui/test_drills.py
 
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
