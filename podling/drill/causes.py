@@ -27,6 +27,8 @@ UNSEEN = "unseen"
 """The failure of a suspect that its callers reach without a proxy."""
 SLACK = 0.75
 """How far the time at which a change of a pod was seen here may be from that at the proxies."""
+RELOAD = 2.5
+"""How long an ingress controller may take to act on a change that it has heard of."""
 TICK = 0.005
 """The precision of the times in the proxies' journals."""
 _FAILURES = {sightings.REFUSED: REFUSED, sightings.BROKEN: BROKEN, sightings.ERROR: ERROR}
@@ -106,7 +108,7 @@ class Tracer:
         if gaps - {workload} or self._has_no_successor(request, workload):
             return None
         for pod in pods:
-            if pod.signalled <= request.end <= pod.leaving + record.lag + SLACK:
+            if pod.signalled <= request.end < pod.leaving + record.lag + RELOAD:
                 return Suspect(pod, UNSEEN, request.end)
         return None
 

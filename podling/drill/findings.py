@@ -194,7 +194,7 @@ def upstream_outage(record: Record, timings: Timings) -> float | None:
     if seconds < timings.node_monitor_grace_period / 2:  # It did not wait for Kubernetes.
         return seconds
     new = [each for each in record.lives.values() if record.began < each.created < record.ended]
-    if any(each.workload in record.serving and record.gaps(each.workload) for each in new):
+    if new and weakness(record):
         return seconds + eviction_delay(upstream) - eviction_delay(timings)
     if seconds > timings.node_monitor_grace_period + record.lag + NOTICING_SECONDS:
         return None  # It waited for something else, such as the application's own failover.
@@ -228,7 +228,7 @@ def _at_pods(cause: str, suspects: Sequence[Suspect]) -> str:
         span = max(0.1, last - pod.signalled)
         text = f"in the {span:.1f} s after its SIGTERM, while it was still an endpoint."
         if own[0].failure == causes.UNSEEN:
-            verb = "failed, probably at"
+            verb = "probably failed at"
     elif cause == causes.READY_TOO_SOON:
         span = max(0.1, last - pod.ready_since(last + causes.SLACK))
         text = f"for up to {span:.1f} s after it had become Ready."

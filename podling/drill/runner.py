@@ -9,6 +9,7 @@ from podling.aiokit import ids, low_ports
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
+from podling.cluster.state.faults import KILL, LAG, LINK_KINDS, PAUSE
 from podling.cluster.waiting import Deadline
 from podling.drill import drills, findings, report
 from podling.drill.command_loops import Ledger, Shell
@@ -93,6 +94,13 @@ class Runner:
             raise DrillError("drills need a cluster on one machine, without --advertise")
         if not self._launcher.running():
             raise DrillError("the cluster is down; start it with: podling up")
+        for fault in Injector(self._launcher, ids.system_rng()).list():
+            if fault.kind in (*LINK_KINDS, LAG, KILL, PAUSE) and not fault.by_drill:
+                name = f" {fault.target}" if fault.kind in (KILL, PAUSE) else ""
+                raise DrillError(
+                    f"a fault is in force that would be blamed on the application: {fault}; "
+                    f"end it with: podling chaos heal{name}"
+                )
         # No drill harms a replica, so connections can be kept.
         api = AdminClient(
             cluster.api_url, AdminClient.of(self._launcher.layout).tls, one_server=True
@@ -158,7 +166,7 @@ class Runner:
         try:
             yield
         finally:
-            if recording:
+            if recording is not None:
                 with contextlib.closing(recording), self._noting_timeline_errors():
                     self._export(recording)
 

@@ -22,7 +22,7 @@ QUERY = re.compile(r"curl |grep |podling status|kubectl (get|logs) |kubectl exec
 VARYING = {
     "ADDRESS": r"\b\d+(\.\d+){3}\b",
     "AGE": r"\b(\d+m)?[\d.]+s\b",
-    "COUNT": r"\b[1-9]\d*(?= of \d+ requests| requests| failed alike| times)|\b[\d.]+(?= s\b)",
+    "COUNT": r"\b[1-9]\d*(?= of \d+ requests| requests| failed the| times)|\b[\d.]+(?= s\b)",
     "MEMBER": r"\b(replica|node)-\d\b",
     "SUFFIX": r"(-[b-df-hj-np-tv-z2-9]{5,10})+\b",
     "DIRECTORY": r"\S*/\.podling\b",

@@ -75,3 +75,10 @@ def test_neither_an_ignored_cause_nor_a_failed_timeline_fails_a_run(podling_clus
     assert report, str(report)
     assert "; ignored: no-prestop" in str(report)
     assert report.timeline_error
+
+
+def test_the_user_s_own_fault_is_not_blamed_on_the_application(podling_cluster):
+    podling_cluster.chaos.cut("node-1", "node-2")
+    report = podling_cluster.chaos.drill(url=URL)
+    assert report.status == 2
+    assert "node-1 and node-2; end it with: podling chaos heal" in report.error

@@ -182,13 +182,13 @@ def test_calm_lasts_from_the_last_failure_until_the_oldest_request_in_flight():
     assert record.calm(["url", "silent"], since=10) < 0
 
 
-@pytest.mark.parametrize(("start", "cause"), [(10, "unknown"), (11, "no-prestop"), (14, "unknown")])
+@pytest.mark.parametrize(("start", "cause"), [(10, "unknown"), (11, "no-prestop"), (15, "unknown")])
 def test_a_pod_behind_an_ingress_controller_is_blamed_by_the_time(start, cause):
     record = round_of("rollout", life("edge", workload="deployment/edge"), leaving("a"), life("b"))
     request(record, start, "error", "edge")
     (finding,) = findings.of_failures(record)
     assert finding.cause == cause
-    assert ("probably at a" in finding.summary) == (cause == "no-prestop")
+    assert ("probably failed at a" in finding.summary) == (cause == "no-prestop")
 
 
 @pytest.mark.parametrize(("kind", "count"), [("cut-node", 0), ("drain", 1)])
@@ -240,3 +240,12 @@ def test_a_signal_counts_only_for_a_pod_that_was_deleted():
     record = round_of("rollout", life("a"), life("b", deleted=10.5))
     record.see_nodes(Sighting(11, sightings.SIGTERM, uid=uid, container="main") for uid in "ab")
     assert [each.signals for each in record.lives.values()] == [{}, {"main": 11}]
+
+
+def test_standbys_that_are_unready_during_a_failover_do_not_wait_for_a_new_pod():
+    members = life("a"), life("b", node="node-2")
+    for each in members:
+        each.readiness.append((14, False))
+    record = round_of("kill-node", *members, life("new", 35), node="node-1", ended=40)
+    request(record, 33, "refused")
+    assert findings.upstream_outage(record, PROFILES["local"]) is None
