@@ -40,6 +40,7 @@ e2e/test_drill_command.py::a_user_s_command
 e2e/test_drill_command.py::nodes_with_a_pod
 podling/launcher/chaos/test_drill_faults.py
 ui/test_drills.py
+e2e/test_node_failure.py::a_killed_kubelet_comes_back
 
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
