@@ -29,6 +29,11 @@ EXCUSES = [
     Excuse(
         "versions.md: evictions have new refusals", r"Answer .* / .*does not allow evicting pods"
     ),
+    Excuse(
+        "versions.md: a CronJob does not retry a run whose name a foreign Job has",
+        "",  # Only one side has the Job from then on, which affects everything else.
+        r"delete \('CronJob/web', 'Orphan'\).*delete \('Job/\*'",
+    ),
 ]
 
 REWORDED = {
