@@ -33,21 +33,25 @@ class ClaimControl:
             for claim in self._cached(stateful_set, pod)
         )
 
-    async def provide(self, stateful_set: Object, pod: Object) -> None:
+    async def provide(self, stateful_set: Object, pod: Object, *, owned: bool = True) -> None:
         """Create the missing claims and take over the others. None of them may be terminating."""
         for wanted in stateful_claims.claims(stateful_set, pod):
             if self._claims.view(meta.key(wanted)) is None:
+                if owned:
+                    owners = stateful_claims.owner_references(stateful_set, pod, wanted)
+                    wanted["metadata"]["ownerReferences"] = owners
                 await self._create(stateful_set, pod, wanted)
         for claim in self._cached(stateful_set, pod):
             if meta.is_deleting(claim):
                 raise ApiError(f"pvc {meta.name(claim)} is being deleted")
-            if stateful_claims.is_contested(stateful_set, pod, claim):
+            if owned and stateful_claims.is_contested(stateful_set, pod, claim):
                 text = (
                     f"PersistentVolumeClaim {meta.name(claim)} has another controller, so the "
                     "retention policy is ignored for this claim"
                 )
                 self._recorder.event(stateful_set, WARNING, "ConflictingController", text)
-        await self.hand_over(stateful_set, pod)
+        if owned:
+            await self.hand_over(stateful_set, pod)
 
     async def hand_over(self, stateful_set: Object, pod: Object, live: bool = False) -> None:
         """Give the claims the owners that the retention policy asks for.
@@ -71,8 +75,6 @@ class ClaimControl:
         return filter(None, map(self._claims.view, keys))
 
     async def _create(self, stateful_set: Object, pod: Object, claim: Object) -> None:
-        owners = stateful_claims.owner_references(stateful_set, pod, claim)
-        claim["metadata"]["ownerReferences"] = owners
         user = f"Pod {meta.name(pod)} in StatefulSet {meta.name(stateful_set)}"
         try:
             await self._client.create(CLAIM, claim)

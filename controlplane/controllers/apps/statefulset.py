@@ -122,8 +122,10 @@ class StatefulSetController(Controller):
         )
 
     async def _create(self, stateful_set: Object, pod: Object) -> None:
+        # Another pod of that name may be using the claims, which must not go with this set.
+        is_free = not self._pods.pods.resource_version(meta.key(pod))
         try:
-            await self._claims.provide(stateful_set, pod)
+            await self._claims.provide(stateful_set, pod, owned=is_free)
         except ApiError as error:
             self._record(stateful_set, pod, "create", error)
             raise

@@ -73,3 +73,22 @@ async def test_the_event_about_a_pod_that_cannot_be_created_has_its_name(cluster
 
     await cluster.until("the set has an Event", failures)
     assert 'pods "db-0" is forbidden' in (await failures())[0]
+
+
+@pytest.mark.parametrize("has_claim", [False, True])
+async def test_no_claim_is_owned_while_a_foreign_pod_has_the_name(
+    cluster: World, has_claim
+) -> None:
+    foreign = specs.workload("other")["template"]["spec"]
+    await cluster.make(POD, {"metadata": {"name": "db-0"}, "spec": foreign})
+    if has_claim:
+        await cluster.make(CLAIM, {"metadata": {"name": "data-db-0"}, "spec": specs.claim()})
+    await create_set(cluster)
+
+    async def is_synced() -> bool:
+        return "observedGeneration" in (await cluster.get(STATEFUL_SET, "db"))["status"]
+
+    await cluster.until("the set was synced", is_synced)
+    assert not meta.owner_references(await cluster.get(CLAIM, "data-db-0"))
+    await cluster.client.delete(POD, "db-0", "default")
+    await cluster.until("the set owns the claim", lambda: is_owned_by(cluster, "db"))
