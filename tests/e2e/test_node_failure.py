@@ -29,7 +29,9 @@ def frontends(cluster: TestCluster) -> dict[str, str]:
 def pod(podling_cluster: TestCluster) -> str:
     """The name of one that is ready, and stays however long its kubelet takes to come back."""
     stays = '--overrides={"spec": {"tolerations": [{"operator": "Exists"}]}}'
-    podling_cluster.kubectl("run", "p", "--image=busybox", stays, "--", "sleep", "1000")
+    # Like nginx and Redis, it cannot be recognized by its environment.
+    command = ("env", "-i", "sleep", "1000")
+    podling_cluster.kubectl("run", "p", "--image=busybox", stays, "--", *command)
     podling_cluster.kubectl("wait", "--for=condition=Ready", "pod/p", "--timeout=80s")
     return "p"
 
@@ -39,9 +41,9 @@ def test_the_pods_of_a_killed_node_are_replaced_while_the_service_answers(
     podling_cluster: TestCluster, guestbook: str
 ) -> None:
     storage = podling_cluster.kubectl(
-        "get", "pod", "-l", "tier=storage", "-o", "jsonpath={.items[0].spec.nodeName}"
-    )
-    victim = next(node for node in sorted(frontends(podling_cluster).values()) if node != storage)
+        "get", "pod", "-l", "tier=storage", "-o", "jsonpath={..spec.nodeName}"
+    ).split()
+    victim = min(set(frontends(podling_cluster).values()) - set(storage))
     # Any number of requests can die with the node, but none that begins after its death.
     with Load(guestbook).running() as earlier:
         earlier.reaches(25)
