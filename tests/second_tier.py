@@ -32,6 +32,7 @@ e2e/test_store_under_kube_apiserver.py
 node/kubelet/csi/test_beside_kubernetes.py
 
 # Drills, which mostly wait
+e2e/test_drill_findings.py::a_correct_application
 e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[no-reconnect]
 e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[one-node]
 e2e/test_drill_findings.py::a_flaw_gets_its_own_finding[budget-blocks]
