@@ -123,7 +123,7 @@ def update(
     The write never fails here. If the object cannot be shown in the version of one of its managers,
     it loses its entries; if only a conversion webhook fails, it keeps those that it had.
     """
-    entries = manager_entries.given(old, new, subresource)
+    entries = manager_entries.distinct(manager_entries.given(old, new, subresource))
     new = _without_entries(new)
     if not entries and old is not None:
         return new
@@ -220,7 +220,7 @@ def apply(
     applied_check.check(applied, schema)
     writer = Writer(manager, APPLY, applied["apiVersion"], subresource)
     config = _without_null_metadata(applied)
-    entries = manager_entries.of(live)
+    entries = manager_entries.distinct(manager_entries.of(live))
     live = _without_entries(live or {})
     if live and not entries:
         entries = _before_first_apply(_difference(schema.empty(), live, schema, reset), writer, now)

@@ -68,6 +68,17 @@ def of(obj: Mapping[str, Any] | None) -> list[Object]:
     return (obj and meta.metadata(obj).get("managedFields")) or []
 
 
+def distinct(entries: list[Object]) -> list[Object]:
+    """Return stored entries without the duplicates that a write of an unchanged Scale leaves.
+
+    A duplicate has no time, so it sorts before the entry that wins.
+    """
+    for entry in entries:
+        if "time" not in entry and entry["operation"] == UPDATE:
+            return ordered(dict(map(_parse, entries)).values())
+    return entries
+
+
 def given(old: Object | None, new: Object, subresource: str) -> list[Object]:
     """Return the `managedFields` entries that a write starts from.
 

@@ -106,7 +106,7 @@ def with_managers(obj: Object, scaling: Scaling) -> Object:
     """Return the object's Scale, with an entry for each manager that owns the replica count."""
     entries = [
         _writer(entry, SCALE.api_version).entry(REPLICAS, entry.get("time") or "")
-        for entry in manager_entries.of(obj)
+        for entry in manager_entries.distinct(manager_entries.of(obj))
         if _owns(entry, scaling.replicas_field(entry["apiVersion"]) or EMPTY)
     ]
     return managed_fields.with_entries(scaling.scale_of(obj), entries)
@@ -127,7 +127,7 @@ def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
     """Return the object's entries, in which the Scale's managers own the replica count.
 
     Upstream recognizes only appliers. Any other owner loses even an unchanged count to a second
-    entry, which the next write discards. That entry is left out here.
+    entry, which the next write discards. So that write is stored even if it changes nothing else.
     """
     owners = {
         _writer(entry, SCALE.api_version).identity: entry
@@ -135,7 +135,7 @@ def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
         if _owns(entry, REPLICAS)
     }
     entries = {}
-    for entry in manager_entries.of(obj):
+    for entry in manager_entries.distinct(manager_entries.of(obj)):
         field = scaling.replicas_field(entry["apiVersion"])
         identity = _writer(entry, entry["apiVersion"]).identity
         if field is None:
@@ -149,12 +149,15 @@ def _managers(obj: Object, scale: Object, scaling: Scaling) -> list[Object]:
         if fields:
             entries[identity] = {**entry, "fieldsV1": fields}
     field = scaling.replicas_field(obj["apiVersion"]) or EMPTY
+    duplicates = []
     for entry in owners.values():
         writer = _writer(entry, obj["apiVersion"])
         known = entries.get(writer.identity, {})
         if writer.operation == APPLY or not known:
             entries[writer.identity] = writer.entry(field, known.get("time") or "")
-    return manager_entries.ordered(entries.values())
+        else:
+            duplicates.append(writer.entry(field, ""))
+    return manager_entries.ordered([*duplicates, *entries.values()])
 
 
 def _writer(entry: Object, api_version: str) -> Writer:
