@@ -171,6 +171,21 @@ async def test_a_bad_scale_is_not_applied(api: Api, query: str, body: Any, statu
     assert await scaled.replicas() == (3, {"applier"})
 
 
+async def test_an_unchanged_scale_leaves_a_duplicate_manager_until_the_next_write(api: Api) -> None:
+    path = kinds.DEPLOYMENT.path("default", "a")
+    await api.post(kinds.DEPLOYMENT.path("default"), smallest(kinds.DEPLOYMENT))
+    await api.patch(f"{path}/scale", {"spec": {"replicas": 1}})
+    scaled = (await api.get(path)).json["metadata"]
+    duplicate, creator = scaled["managedFields"]
+    assert duplicate["manager"] == creator["manager"]
+    assert duplicate["fieldsV1"] == {"f:spec": {"f:replicas": {}}}
+
+    patched = (await api.patch(path, {"spec": {}})).json["metadata"]
+    assert patched["managedFields"] == [creator]
+    assert patched["resourceVersion"] != scaled["resourceVersion"]
+    assert (await api.patch(path, {"spec": {}})).json["metadata"] == patched
+
+
 async def test_nothing_is_made_by_applying_its_scale(api: Api) -> None:
     assert (await Scaled(api, kinds.DEPLOYMENT).apply("me", replicas=1)).status == 404
 
