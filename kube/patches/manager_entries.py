@@ -75,7 +75,10 @@ def distinct(entries: list[Object]) -> list[Object]:
     """
     for entry in entries:
         if "time" not in entry and entry["operation"] == UPDATE:
-            return ordered(dict(map(_parse, entries)).values())
+            subresource = entry.get("subresource", "")
+            writer = Writer(entry["manager"], UPDATE, entry["apiVersion"], subresource)
+            if sum(map(writer.owns, entries)) > 1:
+                return ordered(dict(map(_parse, entries)).values())
     return entries
 
 
