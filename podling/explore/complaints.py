@@ -2,10 +2,14 @@
 
 import re
 from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
+from podling.explore.baseline import Observation
 from podling.explore.run import Run
-from podling.explore.states import Snapshot
+from podling.explore.states import CLAIM, Snapshot
 from podling.kube import kinds
+from podling.kube.objects import meta
 from podling.kube.objects.comparison import dotted
 from podling.testing.handle import ClusterHandle
 
@@ -18,6 +22,21 @@ _REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
 _VERBS = {"POST": "create", "PUT": "update", "APPLY": "patch"}
 """The verbs of RBAC, where the metric has another."""
 _REFUSALS = ("400", "403", "422")
+
+
+class _Refusal(NamedTuple):
+    verb: str
+    resource: str
+    code: str
+
+    @property
+    def is_unanswered_exec(self) -> bool:
+        return self.resource == "pods/exec" and self.code.startswith("5")
+
+    def __str__(self) -> str:
+        if self.is_unanswered_exec:
+            return "an `exec` in a pod got no answer (see --exec)"
+        return f"`{self.verb} {self.resource}` was refused with status {self.code}"
 
 
 def in_statuses(snapshot: Snapshot) -> set[str]:
@@ -45,22 +64,63 @@ def to_user(run: Run) -> set[str]:
 
 def refused(run: Run) -> set[str]:
     """Describe the requests that the API has refused during a run."""
-    return set(_refusals(run.cluster) - _refusals(run.parent))
+    return set(map(str, _refusals(run.cluster) - _refusals(run.parent)))
 
 
 def of_run(run: Run) -> set[str]:
     return to_user(run) | refused(run)
 
 
-def _refusals(cluster: ClusterHandle) -> Counter[str]:
-    counts: Counter[str] = Counter()
+def obstacles(run: Run, seen: Sequence[Observation]) -> set[str]:
+    """Describe what may have kept the operator from a part of its work in a run without faults."""
+    return {*_lasting_refusals(run, seen), *_claims_without_class(run, seen)}
+
+
+def _lasting_refusals(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
+    """The metric names neither users nor objects, so it is set against what the operator did."""
+    roles = run.cluster.rbac.suggest(run.operator.username, include_denied=True).objects
+    rules = [rule for role in roles for rule in role.get("rules", ())]
+    # A creation that succeeds is usually that of another object.
+    successes = Counter(
+        (request.verb, request.resource.replace(f".{request.key.group}", ""))
+        for each in seen
+        for request in each.requests
+        if request.verb != "create"
+    )
+    for refusal, count in (_refusals(run.cluster) - _refusals(run.parent)).items():
+        verb, resource, _ = refusal
+        verbs = {
+            v for rule in rules if resource in rule.get("resources", ()) for v in rule["verbs"]
+        }
+        is_own = verb in verbs or (verb == "connect" and bool(verbs))
+        if is_own and count > successes[verb, resource]:
+            yield str(refusal)
+
+
+def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
+    classes = run.cluster.api.request("GET", kinds.STORAGE_CLASS.path())["items"]
+    names = set(map(meta.name, classes))
+    pending = {
+        key
+        for each in seen
+        for key, values in each.snapshot.now.items()
+        if key.kind == CLAIM and values and values.get(("status", "phase")) == "Pending"
+        if values.get(("spec", "storageClassName")) not in names
+    }
+    if pending:
+        yield (
+            f"{min(pending)} stays Pending for lack of a StorageClass (the setup can create a "
+            "default one, with the provisioner local.podling.io)"
+        )
+
+
+def _refusals(cluster: ClusterHandle) -> Counter[_Refusal]:
+    counts: Counter[_Refusal] = Counter()
     for labels, count in _REQUESTS.findall(cluster.api.request("GET", "/metrics")):
         label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
         verb = _VERBS.get(label["verb"], label["verb"].lower())
         resource = f"{label['resource']}/{label.get('subresource', '')}".rstrip("/")
-        if resource == "pods/exec" and label["code"].startswith("5"):
-            counts["an `exec` in a pod got no answer (see --exec)"] += int(float(count))
-        elif resource and label["code"] in _REFUSALS:
-            text = f"`{verb} {resource}` was refused with status {label['code']}"
-            counts[text] += int(float(count))
+        refusal = _Refusal(verb, resource, label["code"])
+        if refusal.is_unanswered_exec or (resource and refusal.code in _REFUSALS):
+            counts[refusal] += int(float(count))
     return counts

@@ -135,12 +135,12 @@ class Explorer:
             except (Stuck, Skipped) as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
             errors = {text for each in seen for text in complaints.in_statuses(each.snapshot)}
-            errors |= complaints.refused(run)
+            errors |= complaints.obstacles(run, seen)
             with self._lock:
                 self.report.notes += [
                     f"Warning: without any fault, {text}. If that is not intended, the steps do "
                     "not reach all that the operator does."
                     for text in sorted(errors - self._complaints)[:WARNINGS_MAX]
                 ]
-                self._complaints |= errors | complaints.to_user(run)
+                self._complaints |= errors | complaints.of_run(run)
             return seen

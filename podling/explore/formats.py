@@ -1,6 +1,7 @@
 """A report as text, as JSON and as JUnit XML. Pure."""
 
 import json
+import re
 from collections import Counter
 from collections.abc import Iterator
 from itertools import zip_longest
@@ -39,10 +40,8 @@ def as_text(report: Report) -> str:
     if report.unconfirmed:
         lines = [f"{each.id} ({_headline(it)})" for each, it in report.unconfirmed.items()]
         parts.append(f"Differences that no repeat has confirmed:\n{listed(lines)}")
-    if skipped := Counter(report.skipped.values()):
-        parts.append(
-            "\n".join(f"Skipped {count}, because {why}." for why, count in skipped.items())
-        )
+    if report.skipped:
+        parts.append(_skipped(report))
     parts += report.notes
     if report.error:
         parts.append(f"Could not judge: {report.error}")
@@ -101,6 +100,14 @@ def _results(report: Report) -> Iterator[tuple[str, str, str, str]]:
     results |= dict.fromkeys(report.failed, "failed")
     for each in report.schedules:
         yield each.id, str(each), results.get(each, "untried"), report.skipped.get(each, "")
+
+
+def _skipped(report: Report) -> str:
+    """What follows a colon or a parenthesis quotes one run, and the first stands for the others."""
+    alike: dict[str, list[str]] = {}
+    for reason in report.skipped.values():
+        alike.setdefault(re.split(r": | \(", reason)[0], []).append(reason)
+    return "\n".join(f"Skipped {len(each)}, because {each[0]}." for each in alike.values())
 
 
 def _summary(report: Report) -> str:

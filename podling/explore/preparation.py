@@ -13,7 +13,8 @@ from podling.explore.scenario import Answer, Scenario, Step
 from podling.judging import known_secrets
 from podling.kube import kinds
 from podling.kube.client.discovery import AGGREGATED
-from podling.kube.objects import errors
+from podling.kube.objects import errors, meta
+from podling.kube.objects.meta import Object
 from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import ADVICE
 
@@ -36,7 +37,9 @@ def prepared(cluster: ClusterHandle, scenario: Scenario) -> Iterator[ClusterFork
         for step in scenario.setup:
             _set_up(parent, step, scenario)
         parent.clock.wait_until_idle()
-        _warm_up(parent)
+        definitions = parent.api.request("GET", kinds.CUSTOM_RESOURCE_DEFINITION.path())["items"]
+        scenario.secrecy.public_names += map(meta.name, definitions)
+        _warm_up(parent, definitions)
         yield parent
 
 
@@ -63,14 +66,13 @@ def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:
         action.kill()
 
 
-def _warm_up(parent: ClusterFork) -> None:
+def _warm_up(parent: ClusterFork, definitions: list[Object]) -> None:
     """Have the server load and compute once what each fork would otherwise do again."""
     api = parent.api
     for path in ("faults", "writers", "writes?last=1", "rbac/activity?user=nobody"):
         api.control("GET", path)
     for path in ("/api", "/apis"):
         api.request("GET", path, accept=AGGREGATED)
-    definitions = api.request("GET", kinds.CUSTOM_RESOURCE_DEFINITION.path())["items"]
     groups = {"api", "apis/apps", *(f"apis/{each['spec']['group']}" for each in definitions)}
     for name, document in api.request("GET", "/openapi/v3")["paths"].items():
         if name.rpartition("/")[0] in groups:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from podling.explore.problems import Problem
 from podling.explore.scenario import Scenario
-from podling.explore.schedules import Schedule
+from podling.explore.schedules import Fault, Schedule
 from podling.explore.states import Difference
 
 
@@ -36,7 +36,18 @@ class Finding:
         """Return whether two findings with faults probably have one cause."""
         if not other.schedules:
             return False
-        return self.cause == other.cause or self.problem.title == other.problem.title
+        if self.cause == other.cause:
+            return True
+        # Many bugs can leave the same object wrong, so the headline alone does not tell.
+        occasions = set(map(_occasion, self.schedules)) & set(map(_occasion, other.schedules))
+        return bool(occasions) and self.problem.title == other.problem.title
+
+
+def _occasion(schedule: Schedule) -> object:
+    """Return a value that is equal for faults which put the same code to the same test."""
+    if schedule.is_at_rest or schedule.fault is Fault.CHANGE:
+        return schedule.fault, schedule.write and schedule.step
+    return schedule.step, bool(schedule.write)
 
 
 @dataclass(slots=True)

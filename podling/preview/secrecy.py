@@ -9,7 +9,7 @@ from podling.kube import kinds
 from podling.kube.objects import meta, secret_values
 from podling.kube.objects.meta import Object
 from podling.preview.fields import Field
-from podling.preview.spellings import Span, Spellings
+from podling.preview.spellings import LENGTH_MIN, Span, Spellings
 from podling.preview.state import Key, State, of_kind
 
 _SECRET_MAPS = ("data.", "stringData.", "metadata.annotations.")
@@ -27,6 +27,8 @@ class Secrecy:
     """Knows the values of the Secrets in some states of a cluster, and those that are added."""
 
     def __init__(self, *states: State) -> None:
+        self.public_names: list[str] = []
+        """A later value that is part of one of these is shown. The gap would give it away."""
         self._known: set[bytes] = set()
         self._spellings = Spellings()
         self.learn(*states)
@@ -42,7 +44,9 @@ class Secrecy:
 
     def add(self, values: Iterable[bytes]) -> None:
         for value in set(values) - self._known:
-            self._spellings.add(value)
+            is_public = any(value in name.encode() for name in self.public_names)
+            if len(value) < LENGTH_MIN or not is_public:
+                self._spellings.add(value)
             self._known.add(value)
 
     def hide(self, value: Any) -> Any:

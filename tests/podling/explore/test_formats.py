@@ -61,3 +61,9 @@ def test_the_printed_repeat_command_can_be_pasted():
     report.findings[0].repeat = shlex.join(["printf", "%s", step])
     pasted = formats.as_text(report).partition("Repeat:")[2].partition("Timeline:")[0]
     assert subprocess.check_output(["sh", "-c", pasted]) == step.encode()
+
+
+def test_schedules_that_were_skipped_for_one_reason_are_counted_together_despite_their_logs():
+    skipped = {OUTAGE: "it exits (its log ends with: 1)", BROKEN: "it exits (its log ends with: 2)"}
+    text = formats.as_text(Report(Scenario("manager", ["make"]), skipped=skipped))
+    assert text == "Skipped 2, because it exits (its log ends with: 1)."

@@ -64,3 +64,36 @@ def test_a_program_beside_the_operator_listens_first_and_outlives_its_crash(expl
     assert explore(program, [create], beside=[server], **options).passed
     text = failure_of(explore, program, [create], beside=["echo no {port2}; exit 3"], **options)
     assert "a program beside the operator exits with 3: no" in text
+
+
+def test_a_claim_that_lacks_a_storage_class_gets_a_warning(explore):
+    def claim(cluster):
+        create(cluster)
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        head = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
+        cluster.apply(
+            head | {"metadata": {"name": "data"}, "spec": spec | {"storageClassName": "a"}}
+        )
+
+    (note,) = explore("sites.run(reconcile)", [claim], only=["1:restart:step"]).notes
+    assert "default/data stays Pending for lack of a StorageClass" in note
+
+
+def test_a_refusal_gets_no_warning_if_it_is_the_steps_or_the_operator_gets_past_it(explore):
+    program = """
+        def trying(site):
+            site.create_route()
+            for key in "not valid", "valid":
+                with sites.tolerating(422):
+                    sites.request("PATCH", f"{sites.ROUTES}/default.shop", {"data": {key: ""}})
+
+        sites.run(trying)
+        """
+    steps = [create, "! kubectl create namespace NOT_VALID"]
+    assert not explore(program, steps, only=["1:restart:step"]).notes
+
+
+def test_a_secret_that_holds_the_name_of_the_product_garbles_no_text(explore):
+    setup = ["kubectl create secret generic db --from-literal=a=podling --from-literal=b=QZJ-value"]
+    text = failure_of(explore, "sys.exit('podling-cluster has QZJ-value')", setup=setup)
+    assert "podling-cluster has (hidden)" in text

@@ -1,0 +1,34 @@
+"""Which findings are reported as one."""
+
+from pathlib import Path
+
+from podling.explore.fields import Key
+from podling.explore.problems import Problem
+from podling.explore.results import Finding
+from podling.explore.schedules import Fault, Schedule, Write
+from podling.explore.states import CLAIM, IDENTITY, Difference, Place
+
+DATA = Key(CLAIM, "", "default", "data")
+LEFT_OVER = Difference(Place(DATA, ()), "left over")
+LOST = Difference(Place(DATA, IDENTITY), "replaced")
+DELETION = Write("delete", "persistentvolumeclaims", "default", "data", 1)
+
+
+def finding(schedule, *differences):
+    problem = Problem(2, list(differences), is_unrepeated=schedule.fault is Fault.ERROR)
+    return Finding(problem, {schedule: problem}, "", Path("a.log"), Path("a.html"))
+
+
+def test_faults_that_interrupt_the_same_step_with_the_same_result_share_a_finding():
+    failed = finding(Schedule(2, Fault.ERROR, DELETION), LEFT_OVER)
+    assert failed.is_like(finding(Schedule(2, Fault.CRASH, DELETION), LEFT_OVER))
+
+
+def test_a_missed_step_is_another_cause_than_an_ignored_error():
+    failed = finding(Schedule(2, Fault.ERROR, DELETION), LEFT_OVER)
+    assert not failed.is_like(finding(Schedule(2, Fault.OUTAGE), LEFT_OVER))
+
+
+def test_a_claim_that_is_lost_on_an_old_view_and_after_a_crash_is_reported_for_each():
+    crashed = finding(Schedule(2, Fault.CRASH, DELETION), LOST)
+    assert not crashed.is_like(finding(Schedule(2, Fault.OLD_VIEW, DELETION), LOST))
