@@ -54,7 +54,7 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
     with _rule(run, fault, write) as rule:
         run.begin(schedule.step)
         run.has_fault = True  # The operator may exit for the fault before we see that it fired.
-        run.wait(lambda: rule.fired or run.is_resting(run.scenario.settle))
+        run.wait(lambda: rule.fired or run.has_settled())
         if not rule.fired:
             raise Skipped("the operator did not make the write in this run", is_chance=True)
         if fault in (Fault.CRASH, Fault.OUTAGE):

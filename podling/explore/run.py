@@ -57,7 +57,7 @@ class Run:
         """Whether it has needed a CPU at the latest poll."""
         self.pace = Pace()
         self.step_seconds = 0.0
-        self.seconds_max = scenario.timeout + scenario.settle
+        self.seconds_max = scenario.timeout + 2 * scenario.settle
         """How long a step and the wait for rest may take together."""
         self.has_fault = False
         """Once there was a fault, an operator that exits is restarted, as its pod would be."""
@@ -156,6 +156,13 @@ class Run:
 
     def is_resting(self, seconds: float) -> bool:
         return self.is_step_done and self.pace.idle >= seconds
+
+    def has_settled(self) -> bool:
+        """Return whether the operator is done, where no expected state can tell.
+
+        A pause of just the settle time must not pass for the end, so this waits twice as long.
+        """
+        return self.is_resting(2 * self.scenario.settle)
 
     def wait(self, is_over: Callable[[], object]) -> None:
         while not is_over():

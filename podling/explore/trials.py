@@ -14,8 +14,10 @@ from podling.explore.schedules import Fault, Schedule, Write
 from podling.explore.states import Difference
 from podling.explore.supervised import OperatorState
 
-BRIEF_SECONDS, AFTERMATH_SECONDS = 0.3, 1.0
-"""How long the expected state must last in the steps before the fault, and in those after it."""
+BRIEF_SECONDS = 0.3
+"""How long the expected state must last in the steps before the fault."""
+AFTERMATH_SECONDS = 1.0
+"""How long it must last in the steps after the fault."""
 
 
 def observe(run: Run, shift: int) -> list[Observation]:
@@ -30,7 +32,7 @@ def observe(run: Run, shift: int) -> list[Observation]:
             run.cluster.faults.drop_watch(user="nobody").remove()
         journal.history.mark()
         run.begin(step)
-        run.wait(lambda: run.is_resting(run.scenario.settle))
+        run.wait(run.has_settled)
         snapshot = journal.snapshot.copy()
         history = journal.history.copy()
         seen.append(

@@ -146,6 +146,19 @@ def test_a_slow_start_uses_up_no_patience(explore):
     )
 
 
+def test_a_pause_as_long_as_the_settle_time_hides_no_write(explore):
+    program = """
+        def pausing(site):
+            site.create_route()
+            time.sleep(4)  # The settle time, and a moment to go on.
+            site.set_status(secretName="none")
+
+        sites.run(pausing)
+        """
+    report = explore(program, [create], only=["1:error:*status*"], settle=3, patience=10)
+    assert len(report.passed) == 1
+
+
 def test_a_heartbeat_hides_no_finding_not_even_one_about_endpoints(explore):
     program = """
         def beating(site):
