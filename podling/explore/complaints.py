@@ -109,8 +109,8 @@ def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str
     }
     if pending:
         yield (
-            f"{min(pending)} stays Pending for lack of a StorageClass (the setup can create a "
-            "default one, with the provisioner local.podling.io)"
+            f"{min(pending)} stays Pending for lack of a StorageClass (the setup can create "
+            "one, with the provisioner local.podling.io)"
         )
 
 
