@@ -18,7 +18,7 @@ from podling.explore.problems import Problem
 from podling.explore.results import Finding
 from podling.explore.run import Run
 from podling.explore.scenario import PARALLEL_MAX, Scenario
-from podling.judging import commands
+from podling.judging import commands, keepers
 from podling.testing.handle import ClusterFork
 
 LOG_LINES = 12
@@ -76,7 +76,7 @@ class Runs:
         self.done = 0
         self.total = len(waiting)
         self._stop.clear()
-        with futures.ThreadPoolExecutor(self.parallel, "explore") as threads:
+        with keepers.reused(), futures.ThreadPoolExecutor(self.parallel, "explore") as threads:
             try:
                 while waiting or active:
                     if self.is_out_of_time():

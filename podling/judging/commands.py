@@ -5,7 +5,6 @@ import os
 import re
 import shlex
 import signal
-import subprocess
 import sys
 import threading
 from collections.abc import Mapping, Sequence
@@ -14,10 +13,9 @@ from typing import Self
 
 from podling.aiokit import portable
 from podling.cluster.errors import LauncherError
-from podling.judging import other_clusters
+from podling.judging import keepers, other_clusters
 from podling.node.runtime.shim import process_table
 
-KEEPER = Path(__file__).with_name("keeper.py")
 KILL_SECONDS = 20.0
 """How long `kill` waits for processes that the kernel does not let end, as on a hanging disk."""
 TAIL_BYTES = 64 << 10
@@ -100,27 +98,21 @@ class Command:
             raise CommandError("the command is empty")
         self.log = log
         self._lock = threading.Lock()
-        self._reports = b""
+        self._status: int | None = None
+        self._final_cpu: float | None = None
+        """Set by `kill`, after which the keeper may be another command's."""
         try:
-            with log.open("a+b") as output:
-                self._keeper = subprocess.Popen(
-                    [sys.executable, "-I", "-S", KEEPER, *words],
-                    bufsize=0,
-                    stdin=subprocess.PIPE,
-                    stdout=subprocess.PIPE,
-                    stderr=output,
-                    cwd=cwd,
-                    env=environment,
-                    start_new_session=True,
-                )
+            log.touch()
+            directory = os.path.realpath(cwd or ".", strict=True)
+            variables = {name: os.fspath(value) for name, value in environment.items()}
+            self._keeper = keepers.take()
         except (OSError, ValueError) as error:
             raise CommandError(f"cannot start {as_text(command)}: {error}") from None
         with contextlib.ExitStack() as failure:
             failure.callback(self.kill)
-            assert self._keeper.stdout is not None
-            self._reports = self._keeper.stdout.readline()
-            os.set_blocking(self._keeper.stdout.fileno(), False)
-            if not (first := self._reports.decode().strip()).isdigit():
+            self._keeper.send((words, variables, str(log.absolute()), directory))
+            first = "".join(self._keeper.reports(1, None)[:1])
+            if not first.isdigit():
                 raise CommandError(f"cannot start {words[0]}: {first or self.tail()}")
             failure.pop_all()
         self.pid = int(first)
@@ -135,43 +127,48 @@ class Command:
     def status(self) -> int | None:
         """The exit status, the negative number of a signal, or None while the command runs."""
         with self._lock:
-            lost = self._keeper.poll()
-            reports = self._read()
-        return int(reports[1]) if reports[1:] and reports[1].lstrip(b"-").isdigit() else lost
+            if self._status is None:
+                self._status = self._reported_status()
+            return self._status
 
     def kill(self) -> None:
         """Send SIGKILL to the command and all its descendants, and wait until they have ended."""
         with self._lock:
-            tether, reports = self._keeper.stdin, self._keeper.stdout
-            assert tether is not None and reports is not None
-            with contextlib.suppress(BrokenPipeError, ValueError), tether:
-                tether.write(b"\n")  # Closing is not enough, since a fork may hold a copy.
-            try:
-                self._keeper.wait(KILL_SECONDS)
-            except subprocess.TimeoutExpired:
-                self._keeper.kill()
-                self._keeper.wait()
-            if not reports.closed and len(lines := self._read()) == 1 and lines[0].isdigit():
+            if self._final_cpu is not None:
+                return
+            keeper = self._keeper
+            keeper.send(None)
+            reports = keeper.reports(3, KILL_SECONDS)
+            self._status = self._reported_status()
+            if len(reports) == 3:
+                self._final_cpu = float(reports[2]) - keeper.cpu_seconds
+                keeper.cpu_seconds += self._final_cpu
+                keeper.release()
+                return
+            self._final_cpu = 0.0
+            keeper.close()
+            if self._status is None:
+                self._status = -signal.SIGKILL
+            if len(reports) == 1 and reports[0].isdigit():
                 with contextlib.suppress(OSError):  # Somebody killed the keeper.
-                    os.killpg(int(lines[0]), signal.SIGKILL)
-            reports.close()
+                    os.killpg(int(reports[0]), signal.SIGKILL)
 
     def tail(self, lines: int = 20) -> str:
         """Return the last lines of the log."""
         return tail(self.log, lines)
 
     def cpu_seconds(self) -> float:
-        """Return the CPU time of the command and its descendants. Without /proc it is 0 until
-        `kill`.
+        """Return the CPU time of the command and its descendants.
+
+        Without /proc it is 0 until `kill`.
         """
-        with self._lock:
-            if reports := self._read()[2:]:
-                return float(reports[0])
+        if self._final_cpu is not None:
+            return self._final_cpu
         ticks = sum(stat.cpu_ticks for stat in map(process_table.stat, self._tree()) if stat)
         with contextlib.suppress(OSError):  # The keeper has the time of those that have ended.
-            fields = Path(f"/proc/{self._keeper.pid}/stat").read_bytes().rpartition(b")")[2].split()
-            ticks += int(fields[13]) + int(fields[14])
-        return ticks / os.sysconf("SC_CLK_TCK")
+            stat = Path(f"/proc/{self._keeper.process.pid}/stat").read_bytes()
+            ticks += sum(map(int, stat.rpartition(b")")[2].split()[13:15]))
+        return max(0.0, ticks / os.sysconf("SC_CLK_TCK") - self._keeper.cpu_seconds)
 
     def is_busy(self) -> bool:
         """Return whether a thread is runnable or waits for the disk. Without /proc, none is."""
@@ -184,12 +181,11 @@ class Command:
         return False
 
     def _tree(self) -> list[int]:
-        is_known = portable.HAS_PROC and self._keeper.returncode is None
-        return process_table.descendants(self._keeper.pid) if is_known else []
+        process = self._keeper.process
+        is_known = portable.HAS_PROC and self._final_cpu is None and process.returncode is None
+        return process_table.descendants(process.pid) if is_known else []
 
-    def _read(self) -> list[bytes]:
-        """Return the lines that the keeper has reported so far."""
-        assert self._keeper.stdout is not None
-        if not self._keeper.stdout.closed:
-            self._reports += self._keeper.stdout.read(1024) or b""
-        return self._reports.splitlines()
+    def _reported_status(self) -> int | None:
+        lost = self._keeper.process.poll()
+        reports = self._keeper.reports(2, 0)
+        return int(reports[1]) if reports[1:] and reports[1].lstrip("-").isdigit() else lost

@@ -1,13 +1,16 @@
-"""The program that runs one command for `commands.Command`, and outlives all that it starts.
+"""The program that runs commands for `commands.Command`, and outlives all that they start.
 
-When its standard input is readable, which it also becomes if the parent dies, it kills the command
-and every descendant. On its standard output it reports, a line each: the command's PID or why it
-did not start, the exit status, and the CPU seconds of all. Its standard error is the command's log.
+Messages arrive on its standard input, each in `marshal`'s format after four bytes of length. One
+names a command with its environment, log and directory. At the next one, or if the parent dies, it
+kills the command and every descendant, and is then ready for another. On its standard output it
+reports, a line each: the command's PID or why it did not start, the exit status, and the CPU
+seconds of all its commands so far.
 
-It starts once for each command, so it imports as little as it can, and nothing of Podling.
+It starts often, so it imports as little as it can, and nothing of Podling.
 """
 
 import ctypes
+import marshal
 import os
 import select
 import sys
@@ -25,8 +28,7 @@ LOG_SECONDS = 0.5
 
 
 class Keeper:
-    def __init__(self, command: list[str]) -> None:
-        """Start the command. Raises OSError."""
+    def __init__(self) -> None:
         if sys.platform == "linux":  # Orphans then become our children, instead of init's.
             ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
         self._signals, wakeup = os.pipe()
@@ -35,10 +37,32 @@ class Keeper:
         for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, lambda *_: None)
         signal.pthread_sigmask(signal.SIG_SETMASK, ())  # The parent's thread may have blocked some.
+        self._running = 0
+
+    def serve(self) -> None:
+        """Return when the parent has died, or a signal asks for the end."""
+        while message := self._receive():
+            try:
+                self._start(*marshal.loads(message))
+            except (OSError, ValueError) as error:
+                _report(getattr(error, "strerror", error))
+                return
+            try:
+                if not self._receive():
+                    return
+            finally:
+                self._kill()
+
+    def _start(self, command: list[str], environment: dict[str, str], log: str, cwd: str) -> None:
+        output = os.open(log, os.O_RDWR | os.O_APPEND)
+        os.dup2(output, 2)
+        os.close(output)
+        os.chdir(cwd)
+        os.environ["PATH"] = environment.get("PATH", os.defpath)  # The search uses our own.
         self._running = os.posix_spawnp(
             command[0],
             command,
-            os.environ,
+            environment,
             file_actions=[
                 (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),
                 (os.POSIX_SPAWN_DUP2, 2, 1),
@@ -48,18 +72,19 @@ class Keeper:
         )
         _report(self._running)
 
-    def watch(self) -> None:
-        """Return when the parent or a signal asks for the end."""
+    def _receive(self) -> bytes:
+        """Look after the command until a message arrives. Return nothing if this is the end."""
         while 0 not in (ready := select.select([0, self._signals], [], [], LOG_SECONDS)[0]):
             if ready and set(os.read(self._signals, 1024)) != {signal.SIGCHLD}:
-                return
+                return b""
             self._reap()
             if (size := os.fstat(2).st_size) > LOG_BYTES_MAX:
                 end = os.pread(2, LOG_BYTES_KEPT, size - LOG_BYTES_KEPT)
                 os.ftruncate(2, 0)
                 os.write(2, end)
+        return _read(int.from_bytes(_read(4)))
 
-    def kill(self) -> None:
+    def _kill(self) -> None:
         victims = _victims()
         if self._running:  # All at once, so that none of them reacts to the end of another.
             _kill(-self._running)
@@ -80,6 +105,13 @@ class Keeper:
                     _report(os.waitstatus_to_exitcode(ended[1]))
         except ChildProcessError:
             return
+
+
+def _read(size: int) -> bytes:
+    data = b""
+    while len(data) < size and (more := os.read(0, size - len(data))):
+        data += more
+    return data
 
 
 def _victims() -> list[int]:
@@ -120,18 +152,10 @@ def _kill(pid: int) -> bool:
 def _report(value: object) -> None:
     try:
         os.write(1, f"{value}\n".encode())
-    except BrokenPipeError:  # The parent has died.
+    except ConnectionError:  # The parent has died.
         return
 
 
 if __name__ == "__main__":
-    try:
-        keeper = Keeper(sys.argv[1:])
-    except OSError as error:
-        _report(error.strerror)
-    else:
-        try:
-            keeper.watch()
-        finally:
-            keeper.kill()
+    Keeper().serve()
     os._exit(0)

@@ -30,6 +30,9 @@ class Trace:
         try:
             now = (await self._core.storage.get(START)).revision
             after = min(now, max(wish.after, now - wish.last if wish.last else 0))
+            if after == now and not wish.follow:  # Most polls find nothing, and need no watch.
+                sink.write(line(type="start", after=after, revision=now) + self._progress(now))
+                return
             try:
                 await self._send_after(after, now, wish.follow, sink)
             except Compacted as error:
@@ -58,8 +61,10 @@ class Trace:
             for index, event in enumerate(events):
                 await subscriptions.write(sink, records.of_event(event, index))
                 await turn.step()
-        progress = line(type="progress", revision=batch.revision, time=self._core.clock())
-        await subscriptions.write(sink, progress)
+        await subscriptions.write(sink, self._progress(batch.revision))
+
+    def _progress(self, revision: int) -> bytes:
+        return line(type="progress", revision=revision, time=self._core.clock())
 
     async def _ask_for_progress(self, watch: Watch) -> None:
         """Progress needs a quorum, so the stream of a replica that is cut off falls silent."""

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from podling.aiokit.portable import process_states
-from podling.judging import commands, keeper
+from podling.judging import keeper, keepers
 from podling.judging.commands import Command, CommandError
 from tests.waiting import eventually
 
@@ -84,9 +84,9 @@ def test_without_linux_it_finds_orphans_by_session_and_others_by_parent(log, tmp
     other_system.write_text(
         "import ctypes, runpy, sys; sys.platform = 'darwin'\n"
         "def no_proc(*_): raise FileNotFoundError\n"
-        f"runpy.run_path({str(commands.KEEPER)!r}, {{'open': no_proc}}, '__main__')"
+        f"runpy.run_path({str(keepers.PROGRAM)!r}, {{'open': no_proc}}, '__main__')"
     )
-    monkeypatch.setattr(commands, "KEEPER", other_system)
+    monkeypatch.setattr(keepers, "PROGRAM", other_system)
     script = "setsid sleep 600 & echo $!; bash -mc 'sleep 600 & echo $!' 2>&-; echo $$; wait"
     with Command(script, os.environ, log):
         pids = family(log)
@@ -129,6 +129,18 @@ def test_a_computing_descendant_is_busy_and_its_time_is_counted(log):
         assert busy.is_busy()
     assert not busy.is_busy()
     assert busy.cpu_seconds() >= 0.04
+
+
+def test_a_keeper_that_is_used_again_has_nothing_of_its_earlier_command(log, tmp_path):
+    with keepers.reused():
+        with Command("echo $PPID; while :; do :; done", {"WORD": "old"}, log, tmp_path) as first:
+            soon(lambda: first.cpu_seconds() >= 0.2)
+        with Command("echo $PPID $WORD; pwd -P; sleep 600", os.environ, tmp_path / "new") as second:
+            soon(lambda: second.tail() == f"{first.tail()}\n{os.getcwd()}")
+            first.kill()
+            assert (first.status, second.status) == (-signal.SIGKILL, None)
+        assert second.cpu_seconds() < first.cpu_seconds() / 2
+    assert not process_states([int(first.tail())])
 
 
 def test_a_log_without_end_is_cut(log):

@@ -1,0 +1,91 @@
+"""Starts the program `keeper.py`, talks to it, and uses it again where commands are many."""
+
+import contextlib
+import marshal
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+PROGRAM = Path(__file__).with_name("keeper.py")
+
+_lock = threading.Lock()
+_pools: list[list["Keeper"]] = []
+"""The idle keepers of each block of `reused` that is under way."""
+
+
+class Keeper:
+    """A process that runs one command at a time. Its program describes the messages."""
+
+    def __init__(self) -> None:
+        """Raises OSError."""
+        ours, theirs = socket.socketpair()
+        with theirs, contextlib.ExitStack() as failure:
+            self._socket = failure.enter_context(ours)
+            self.process = subprocess.Popen(
+                [sys.executable, "-I", "-S", PROGRAM],
+                stdin=theirs.fileno(),
+                stdout=theirs.fileno(),
+                stderr=subprocess.DEVNULL,
+                start_new_session=True,
+            )
+            failure.pop_all()
+        self.cpu_seconds = 0.0
+        """The CPU time of its earlier commands."""
+        self._received = b""
+
+    def send(self, message: object) -> None:
+        data = marshal.dumps(message)
+        self._socket.settimeout(None)
+        with contextlib.suppress(OSError):  # It was killed, as its missing reports will show.
+            self._socket.sendall(len(data).to_bytes(4) + data)
+
+    def reports(self, count: int, seconds: float | None) -> list[str]:
+        """Return its reports on the present command, after waiting for that many."""
+        self._socket.settimeout(seconds)
+        with contextlib.suppress(OSError):
+            while self._received.count(b"\n") < count and (data := self._socket.recv(4096)):
+                self._received += data
+        return self._received.decode().splitlines()
+
+    def release(self) -> None:
+        """Give it up, once its command has ended with all descendants."""
+        self._received = b""
+        with _lock:
+            if _pools:
+                _pools[-1].append(self)
+                return
+        self.close()
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+        self._socket.close()
+
+
+def take() -> Keeper:
+    """Return a keeper without a command. Raises OSError."""
+    with _lock:
+        while _pools and _pools[-1]:
+            if (keeper := _pools[-1].pop()).process.poll() is None:
+                return keeper
+            keeper.close()
+    return Keeper()
+
+
+@contextlib.contextmanager
+def reused() -> Iterator[None]:
+    """Within the block, save the start of a Python interpreter for most commands.
+
+    This is not the default, since a keeper retains the umask and limits that it was started with.
+    """
+    with _lock:
+        _pools.append([])
+    try:
+        yield
+    finally:
+        with _lock:
+            for keeper in _pools.pop():
+                keeper.close()
