@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from podling.explore import schedules, states
+from podling.explore import records, schedules, states
 from podling.explore.fields import Key
 from podling.explore.history import History
 from podling.explore.journal import Request
@@ -125,6 +125,8 @@ class Baseline:
         """Return whether a replacement there is lost on a comparison of states, and matters."""
         key, path = place
         values = self.expected[step].now.get(key)
+        if records.is_revision(key, values or {}):
+            return False
         if path in (IDENTITY, PODS):
             return values is not None or path == PODS
         if values is None or path[0] == "status" or "metadata" in path:

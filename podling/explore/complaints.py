@@ -3,17 +3,13 @@
 import re
 from collections import Counter
 
+from podling.explore.records import FAILURE
 from podling.explore.run import Run
 from podling.explore.states import Snapshot
 from podling.kube import kinds
 from podling.kube.objects.comparison import dotted
 from podling.testing.handle import ClusterHandle
 
-_FAILURE = re.compile(
-    r"(?<!no )(?<!no)(fail|error)|invalid|unsupported|immutable|forbidden|refus|reject|cannot"
-    r"|not ?(supported|allowed)",
-    re.IGNORECASE,
-)
 _REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
 _VERBS = {"POST": "create", "PUT": "update", "APPLY": "patch"}
 """The verbs of RBAC, where the metric has another."""
@@ -27,7 +23,7 @@ def in_statuses(snapshot: Snapshot) -> set[str]:
             if path[0] == "status" and path[-1] != "type" and isinstance(value, str) and value:
                 # A condition such as Failed, or a field such as `error`, says so by its name.
                 name = path[-2] if value == "True" else path[-1]
-                if _FAILURE.search(f"{name} {value}"):
+                if FAILURE.search(f"{name} {value}"):
                     found.add(f"{key} has {dotted(path)}: {value}")
     return found
 

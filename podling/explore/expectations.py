@@ -36,14 +36,15 @@ class Expectations:
         if schedule and schedule.is_at_rest:
             first = schedule.last_step + 1
         allowed = set[Place]().union(*baseline.ever_replaced[first : step + 1])
+        if schedule and not schedule.is_at_rest:
+            # An operator that cannot know how far it had come is right to run pods once more.
+            allowed |= {e for e in replaced if e.path == PODS or e.key.kind in ("Pod", "Job")}
         if schedule and step == schedule.last_step:
             if schedule.is_at_rest:
                 required = set()
             elif schedule.step < step:
                 renewed = baseline.renewed(schedule.step)
                 allowed |= {each for each in replaced if each.key in renewed}
-                # A workload that shrinks in one step and grows in the next has new pods.
-                allowed |= {Place(key, PODS) for key in baseline.touched[schedule.step]}
                 # No operator can act on a change that was undone before it looked. That does no
                 # harm, unless a new pod gets the data of an old one.
                 required = {Place(key, IDENTITY) for key in renewed if key.kind == CLAIM}

@@ -1,5 +1,6 @@
 """Reduces an object to the fields for which an operator is responsible. Pure."""
 
+import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple, cast
 
@@ -112,6 +113,11 @@ def changed(old: Fields, new: Fields) -> list[Path]:
     return [cast(Path, each.path[0]) for each in comparison.changes(old, new)]
 
 
+def words(name: str) -> str:
+    """Return `retry count` for `retryCount`, `retry_count` and `retry-count`."""
+    return " ".join(re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)).lower()
+
+
 def _is_built_in(group: str) -> bool:
     return "." not in group or group.endswith(".k8s.io")
 
@@ -123,6 +129,8 @@ def _leaves(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
     elif isinstance(value, list) and any(isinstance(each, dict | list) for each in value):
         # Conditions and containers are the same in any order.
         items = comparison.named(value) or comparison.named(value, "type")
+        if path == ("status", "conditions") and all(comparison.named([e], "type") for e in value):
+            items = {f"[{each['type']}]": each for each in value}  # Some operators only append.
         yield from _leaves(items or {f"[{n}]": each for n, each in enumerate(value)}, path)
     elif isinstance(value, list) and value:
         yield path, value if path[-1] in _ORDERED else sorted(value, key=str)

@@ -38,21 +38,20 @@ class Sample:
         self._kind, schema = _definition(cluster, obj)
         self.namespace = meta.namespace(obj) or "default"
         self._path = self._kind.path(self.namespace, meta.name(obj))
-        own = schema.get("properties", {}).get("spec", {})
-        self._changes = spec_changes.of(own, obj.get("spec") or {})
+        self._changes = spec_changes.of_object(schema, obj)
 
     def has(self, place: Place) -> bool:
         """Return whether a field is in the spec that we write, and that an operator may respell."""
         key, path = place
         is_own = (key.kind, key.name) == (self.obj["kind"], meta.name(self.obj))
-        return is_own and path[:1] == ("spec",)
+        return is_own and bool(path) and path[0] not in spec_changes.NOT_SPEC
 
     def life(self) -> list[Step]:
         """Return the steps at which faults are tried."""
 
         def change(cluster: ClusterFork) -> None:
             for each in self._changes:
-                if not self._write(cluster, each.applied(self.obj)):
+                if not self._write(cluster, self.obj, each.applied(self.obj)):
                     return
 
         def delete(cluster: ClusterFork) -> None:
@@ -66,11 +65,11 @@ class Sample:
 
         return [create, change, delete, create]
 
-    def writing(self, obj: Object, refusals: list[str]) -> Step:
-        """Return a step that gives the object this spec, or notes why the API has refused that."""
+    def writing(self, old: Object, new: Object, refusals: list[str]) -> Step:
+        """Return a step that gives the object a new spec, or notes why the API has refused that."""
 
         def write(cluster: ClusterFork) -> None:
-            if refusal := self._write(cluster, obj):
+            if refusal := self._write(cluster, old, new):
                 refusals.append(refusal)
 
         return write
@@ -84,20 +83,29 @@ class Sample:
         texts = dict.fromkeys(map(str, changes))
         return [Schedule(CHANGED, Fault.CHANGE, change=text) for text in texts]
 
-    def _write(self, cluster: ClusterFork, obj: Object) -> str:
-        """Replace the whole spec, so that fields can go. Return the API's refusal, if any."""
-        patch = [{"op": "add", "path": "/spec", "value": obj.get("spec") or {}}]
+    def _write(self, cluster: ClusterFork, old: Object, new: Object) -> str:
+        """Keep others' defaults, as `kubectl apply` does. Return the API's refusal, if any."""
+        patch = _merge_patch(old, new)
         try:
             try:
-                media_type = "application/json-patch+json"
+                media_type = "application/merge-patch+json"
                 cluster.api.request("PATCH", self._path, patch, content_type=media_type)
             except errors.NotFound:
-                cluster.api.request("POST", self._kind.path(self.namespace), obj)
+                cluster.api.request("POST", self._kind.path(self.namespace), new)
         except errors.ApiError as error:
             if "failed calling webhook" in error.message:
                 raise
             return error.message
         return ""
+
+
+def _merge_patch(old: Object, new: Object) -> Object:
+    patch: Object = dict.fromkeys(old.keys() - new.keys())
+    for name, value in new.items():
+        if value != old.get(name):
+            is_nested = isinstance(value, dict) and isinstance(old.get(name), dict)
+            patch[name] = _merge_patch(old[name], value) if is_nested else value
+    return patch
 
 
 def _definition(cluster: ClusterFork, obj: Object) -> tuple[Kind, Object]:

@@ -1,5 +1,6 @@
 """Another value for each field of a sample's spec, from its schema and from known types. Pure."""
 
+import base64
 import copy
 import json
 import re
@@ -7,12 +8,14 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from podling.explore.errors import ExploreError
+from podling.explore.fields import words
 from podling.kube.objects import comparison
 from podling.kube.objects.comparison import Path
 from podling.kube.objects.meta import Object
 
 CHANGES_MAX = 500
 WORD = "changed"
+NOT_SPEC = ("apiVersion", "kind", "metadata", "status")
 _PAIR = {"explore.podling.io/key": WORD}
 _LINUX = {"key": "kubernetes.io/os", "operator": "In", "values": ["linux"]}
 _PREFERRED = [{"weight": 1, "preference": {"matchExpressions": [_LINUX]}}]
@@ -51,8 +54,15 @@ _KNOWN: dict[str, tuple[Any, ...]] = {
     "volumes": ([{"name": WORD, "emptyDir": {}}],),
 }
 """Values that Kubernetes accepts and can schedule, by how a field's path ends."""
-_LEFT_ALONE = re.compile(r"(paused?|suspend(ed)?|nodename|schedulername|selector)$")
-"""These tell an operator or Kubernetes not to act, or cannot be changed anywhere."""
+_LEFT_ALONE = re.compile(
+    r"\b(paused?|suspend(ed)?|stopped|hibernat\w+|freeze|frozen|dry run|(skip|disable) reconcil\w+"
+    r"|unmanaged|managed by|management state|node name|scheduler name|selector$"
+    r"|bootstrap$|restore|data source|initial(?! delay)|ttl|deadline|interval)\b"
+)
+"""These tell an operator or Kubernetes not to act, to act only at creation, or to act by time."""
+_FIXED = re.compile(r"is immutable|can ?not be (changed|modified)|only \w+ (at|on|during) creation")
+_VOLUME = re.compile(r"storage|volume|disk|persist|capacity|size")
+_BASE64 = re.compile(r"([\w+/]{4})*[\w+/]{2}[\w+/=]=")
 _TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer"}
 _LAST_NUMBER = re.compile(r"\d+(?=\D*$)")
 
@@ -66,11 +76,18 @@ class Change(NamedTuple):
     def __str__(self) -> str:
         return f"{comparison.dotted(self.path)}={json.dumps(self.value, separators=(',', ':'))}"
 
+    @property
+    def is_one_way(self) -> bool:
+        """Whether going back would be a downgrade, or would shrink a volume."""
+        field = comparison.dotted(self.path).lower()
+        is_size = re.search(r'\d[MGT]i?"', str(self)) or field.endswith(("gb", "gi", "gib"))
+        return field.endswith("version") or bool(is_size and _VOLUME.search(str(self).lower()))
+
     @staticmethod
     def parse(text: str) -> "Change":
         """Raises ValueError."""
         field, _, value = text.partition("=")
-        if not re.fullmatch(r"spec(\.[\w-]+|\[\d+\])+", field):
+        if not re.fullmatch(r"[\w-]+(\.[\w-]+|\[\d+\])*", field):
             raise ValueError(f"{field} is not a field of the spec")
         parts = re.findall(r"\[(\d+)\]|([\w-]+)", field)
         return Change(tuple(name or int(index) for index, name in parts), json.loads(value))
@@ -88,20 +105,28 @@ class Change(NamedTuple):
         return changed
 
 
-def of(schema: Object, spec: Object) -> list[Change]:
+def of_object(schema: Object, obj: Object) -> list[Change]:
+    """A kind without a `spec` has those fields at its top, as a Secret does."""
+    properties = schema.get("properties", {})
+    if "spec" in obj or "spec" in properties:
+        return of(properties.get("spec", {}), obj.get("spec") or {})
+    return of(schema, obj, root=())
+
+
+def of(schema: Object, spec: Object, root: Path = ("spec",)) -> list[Change]:
     """Return the changes, first of counts, then of the sample's own fields, then of outer ones."""
 
     def rank(change: Change) -> tuple[bool, bool, int]:
         is_count = change.path[-1] in ("replicas", "size", "instances", "count")
-        return change.path[1] not in spec, not is_count, len(change.path)
+        return change.path[len(root)] not in spec, not is_count, len(change.path)
 
-    return sorted(_inside(schema, spec, ("spec",)), key=rank)[:CHANGES_MAX]
+    return sorted(_inside(schema, spec, root), key=rank)[:CHANGES_MAX]
 
 
 def _inside(schema: Object, value: Object, path: Path) -> Iterator[Change]:
     properties = schema.get("properties") or {}
     for name in {**value, **properties}:
-        if re.fullmatch(r"[\w-]+", name):
+        if re.fullmatch(r"[\w-]+", name) and (path or name not in NOT_SPEC):
             own = properties.get(name, {})
             given = value.get(name, own.get("default"))
             if name == "resources" and "accessModes" in properties and not given:
@@ -112,14 +137,16 @@ def _inside(schema: Object, value: Object, path: Path) -> Iterator[Change]:
 
 def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
     kind = _kind(schema, value)
+    if _FIXED.search(" ".join(schema.get("description", "").lower().split())):
+        return
     if (known := _known(schema, value, path)) is not None:
         yield Change(path, known)
-    elif _LEFT_ALONE.search(str(path[-1]).lower()):
+    elif _LEFT_ALONE.search(words(str(path[-1]))):
         return
     elif kind == "object":
         # A field that is added alone would lack those that are required beside it.
         needed = _example(schema, path) if value is None and schema.get("required") else None
-        if needed or (schema.get("additionalProperties") and path[-2] != "resources"):
+        if needed or (schema.get("additionalProperties") and path[-2:-1] != ("resources",)):
             yield Change(path, (value or {}) | (needed or _example(schema, path)))
         if not needed:
             yield from _inside(schema, value or {}, path)
@@ -170,6 +197,8 @@ def _other(schema: Object, value: Any) -> Any:
         return larger if larger <= schema.get("maximum", larger) else max(0, larger - 2)
     if schema.get("x-kubernetes-int-or-string") and value is None:
         return "1"
+    if schema.get("format") == "byte" or _BASE64.fullmatch(value or ""):
+        return base64.b64encode(WORD.encode()).decode()
     # A version, a quantity or a duration stays one if only its last number changes.
     raised = _LAST_NUMBER.sub(lambda number: str(int(number[0]) + 1), value or "")
     choices = [raised, f"{value}-{WORD}" if value else WORD, "1", "1s", "1.0.0"]

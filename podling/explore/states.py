@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
+from podling.explore import records
 from podling.explore.fields import Fields, Key, Path, changed
 
 #: Objects by their keys. None stands for one that does not exist.
@@ -163,11 +164,13 @@ class Difference(NamedTuple):
 
 
 def compare(expected: State, actual: State) -> Iterator[Difference]:
+    """Yield the differences, except those in mere records of how each state was reached."""
     for key in sorted(expected.now.keys() | actual.now.keys()):
         # A run that has not touched an object has it as the other run found it.
         wanted = expected.now.get(key, actual.before.get(key))
         found = actual.now.get(key, expected.before.get(key))
-        if wanted == found:
+        versions = (each for each in (wanted, found) if each is not None)
+        if wanted == found or all(records.is_revision(key, each) for each in versions):
             continue
         if found is None:
             missing = Difference(Place(key, ()), "missing", owners=_owners(wanted or {}))
@@ -177,7 +180,8 @@ def compare(expected: State, actual: State) -> Iterator[Difference]:
             yield Difference(Place(key, ()), "left over", owners=_owners(found))
             continue
         for path in changed(wanted, found):
-            yield Difference(Place(key, path), "different", wanted.get(path), found.get(path))
+            if not records.explain(path, wanted, found):
+                yield Difference(Place(key, path), "different", wanted.get(path), found.get(path))
 
 
 def _owners(fields: Fields) -> frozenset[tuple[str, str]]:

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 from collections.abc import Iterator
+from itertools import pairwise
 
 from podling.explore import complaints, trials
 from podling.explore.baseline import REFERENCES, Baseline
@@ -16,8 +17,7 @@ from podling.explore.spec_changes import Change
 from podling.explore.states import CLAIM, STORES, Difference, State
 from podling.kube.objects.meta import Object
 
-_KEPT_ON_PURPOSE = (*STORES, "ControllerRevision", "Job")
-_ALLOCATED = ("nodePort", "healthCheckNodePort")
+_KEPT_ON_PURPOSE = (*STORES, "Job")
 
 
 class Transitions:
@@ -37,7 +37,8 @@ class Transitions:
         Only a repeat takes the time to learn which of B's values are random.
         """
         first = self.sample.obj
-        second = Change.parse(schedule.change).applied(first)
+        change = Change.parse(schedule.change)
+        second = change.applied(first)
         created = self._create(second, REFERENCES if is_repeat else 1)
         with self._run(first, second, first) as (run, refusals):
             run.record()
@@ -49,7 +50,8 @@ class Transitions:
                 problem = self._go(run, CHANGED, self._baseline, created, refusals)
                 if refusals:
                     raise Skipped("the API refuses the change")
-                problem = problem or self._go(run, CHANGED_BACK, created, self._baseline, refusals)
+                if not (problem or change.is_one_way):
+                    problem = self._go(run, CHANGED_BACK, created, self._baseline, refusals)
             except Stuck as stuck:
                 problem = Problem(run.step, stuck=stuck)
             yield run, problem
@@ -57,7 +59,8 @@ class Transitions:
     @contextlib.contextmanager
     def _run(self, *objects: Object) -> Iterator[tuple[Run, list[str]]]:
         refusals: list[str] = []
-        steps = [self.sample.writing(each, refusals) for each in objects]
+        pairs = pairwise((self.sample.obj, *objects))
+        steps = [self.sample.writing(old, new, refusals) for old, new in pairs]
         with self._runs.new(dataclasses.replace(self._runs.scenario, steps=steps)) as run:
             yield run, refusals
 
@@ -125,13 +128,14 @@ def matters(difference: Difference, source: State | None) -> bool:
     if difference.change == "left over":
         return key.kind not in _KEPT_ON_PURPOSE and bool(source and source.now.get(key))
     if difference.change == "missing":
-        return key.kind != "ControllerRevision"
+        return True
+    before = (source.now.get(key) if source else None) or {}
+    if key.kind == "Job" or (key.kind, before.get(("status", "phase"))) == ("Pod", "Succeeded"):
+        return False  # What runs once is not run again for a new spec.
     if key.kind == CLAIM and path[:2] != ("spec", "resources"):
         return False  # Nothing else of a claim follows its template.
-    if path[-1] in _ALLOCATED:
-        return difference.expected is None or difference.actual is None
     if path[0] == "status" or "metadata" in path or difference.actual == "<time>":
         # Operators record their work there, so only what is left from the old spec is wrong.
-        old = (source.now.get(key) or {}).get(path) if source else difference.expected
+        old = before.get(path) if source else difference.expected
         return bool(difference.actual == old)
     return True

@@ -8,7 +8,10 @@ import sys
 import pytest
 
 from podling.explore import spec_changes
+from podling.explore.sample import Sample
+from podling.explore.scenario import Scenario
 from podling.explore.spec_changes import Change
+from podling.kube import kinds
 from tests.e2e.shell import PODLING
 from tests.podling.explore.variants import EXAMPLE, failure_of
 
@@ -52,12 +55,42 @@ def struct(*required, **properties):
             ['.accessModes=["ReadWriteOnce"]', '.resources={"requests":{"storage":"21Gi"}}'],
         ),
         ("paused", {"type": "boolean"}, None, []),
+        ("pauseReconciliation", {"type": "boolean"}, None, []),
+        ("ttlSecondsAfterFinished", {"type": "integer"}, None, []),
+        ("throttle", {"type": "boolean"}, None, ["=true"]),
+        ("region", TEXT | {"description": "It cannot be\nchanged."}, "a", []),
+        ("key", TEXT, "MTIzNA==", ['="Y2hhbmdlZA=="']),
     ],
 )
 def test_each_field_gets_a_value_that_fits_it(name, schema, value, expected):
     changes = spec_changes.of(struct(**{name: schema}), {} if value is None else {name: value})
     assert set(map(str, changes)) == {f"spec.{name}{each}" for each in expected}
     assert [Change.parse(str(each)) for each in changes] == changes
+
+
+def test_a_kind_without_a_spec_has_its_top_fields_changed():
+    obj = {"kind": "Note", "metadata": {"name": "a"}, "text": "a"}
+    changes = spec_changes.of_object(struct(text=TEXT, data=MAP, status=MAP), obj)
+    assert changes == [Change.parse('text="a-changed"'), Change.parse('data={"changed":"changed"}')]
+
+
+def test_upgrades_and_larger_volumes_are_not_taken_back():
+    one_way = ['spec.version="2"', 'spec.disk.size="2Gi"', "spec.storageGB=2"]
+    others = ["spec.size=2", 'spec.limits.memory="2Gi"', 'spec.storageClass="b"']
+    assert [each for each in one_way + others if Change.parse(each).is_one_way] == one_way
+
+
+def test_a_change_keeps_the_defaults_of_others_and_removes_what_it_no_longer_has(podling_api):
+    field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec"
+    patch = [{"op": "add", "path": f"{field}/x-kubernetes-preserve-unknown-fields", "value": True}]
+    path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", "sites.example.podling.dev")
+    podling_api.api.request("PATCH", path, patch, content_type="application/json-patch+json")
+    sample = Sample(podling_api, Scenario(["operator"], [], sample=EXAMPLE / "site.yaml"))
+    larger = Change.parse("spec.size=2").applied(sample.obj)
+    sample.writing(sample.obj, larger, [])(podling_api)
+    podling_api.patch("site/shop", {"spec": {"port": 80}})
+    sample.writing(larger, sample.obj, [])(podling_api)
+    assert podling_api.get("site/shop")["spec"] == {"host": "shop.example.com", "port": 80}
 
 
 @pytest.mark.slow

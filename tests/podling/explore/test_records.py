@@ -1,0 +1,77 @@
+"""What a correct operator writes down about its way, and what only looks like that."""
+
+import pytest
+
+from tests.podling.explore.test_baseline import created, found, learned, site
+
+TIME = "2026-01-01T00:00:00Z"
+READY = {"type": "Ready", "status": "True"}
+
+
+def differences(expected, actual):
+    return found(learned(*[created(site(**expected))] * 3), created(site(**actual)))
+
+
+def status(*conditions, **values):
+    return {"status": {"conditions": list(conditions), **values}}
+
+
+def annotated(name, value):
+    return {"metadata": {"annotations": {name: value}}}
+
+
+@pytest.mark.parametrize(
+    ("expected", "actual"),
+    [
+        (status(attempts=1), status(attempts=2)),
+        (status(), status(retry_count=1, lastError="500", recoveredAt=TIME, error="")),
+        (status(lastScaleTime=TIME), status()),
+        (status(history=[{"to": "a"}]), status(history=[{"to": "a"}, {"to": "a"}])),
+        (status(READY | {"reason": "Created"}), status(READY | {"reason": "ErrorResolved"})),
+        (status(message="Created"), status(message="Already there")),
+        (status(READY), status(READY, {"type": "Degraded", "status": "False"})),
+        (status(READY), status(READY | {"status": "False"}, READY)),
+        (status(copies=[{"in": "a"}, {"in": "b"}]), status(copies=[{"in": "b"}, {"in": "a"}])),
+        (status(create_fn=1, update_fn=2), status(create_fn=2, on_resume=2)),
+        (annotated("example.com/generation", "1"), annotated("example.com/generation", "3")),
+        ({}, annotated("javaoperatorsdk.io/previous", "a,7")),
+        ({}, annotated("example.com/last-handled-configuration", "{}")),
+        ({"spec": {"nodePort": 30001}}, {"spec": {"nodePort": 30002}}),
+    ],
+)
+def test_a_record_of_the_way_is_no_difference(expected, actual):
+    assert differences(expected, actual) == []
+
+
+@pytest.mark.parametrize(
+    ("expected", "actual"),
+    [
+        ({"spec": {"retries": 1}}, {"spec": {"retries": 2}}),
+        ({"data": {"message": "a"}}, {"data": {"message": "b"}}),
+        (status(nodeCount=1), status(nodeCount=2)),
+        (status(updatedReplicas=1), status(updatedReplicas=2)),
+        (status(revision="main"), status(revision="next")),
+        (status(completionTime=TIME), status()),
+        (status(message="Created"), status(message="Failed to create")),
+        (status(message="Created"), status()),
+        (status(READY), status(READY | {"status": "False"})),
+        (status(), status(READY | {"status": "False"})),
+        (status(READY), status(READY, {"type": "Degraded", "status": "True"})),
+        (status(copies=[{"in": "a"}, {"in": "b"}]), status(copies=[{"in": "b"}, {"in": "b"}])),
+        (status(create_fn=1), status()),
+        ({"status": "True"}, {"status": "False"}),
+        (annotated("restartedAt", TIME), {}),
+        ({}, annotated("kopf.zalando.org/create_fn", '{"retries":1}')),
+        ({}, {"metadata": {"deletionTimestamp": TIME}}),
+        ({"spec": {"nodePort": 30001}}, {}),
+    ],
+)
+def test_a_result_or_unfinished_work_is_a_difference(expected, actual):
+    assert differences(expected, actual)
+
+
+def test_revisions_may_differ_unless_they_run_pods():
+    baseline = learned(*[created(site("one", kind="ControllerRevision"))] * 3)
+    sets = [site(f"of-{n}", kind="ReplicaSet", spec={"replicas": n}) for n in (0, 1)]
+    other = created(site("two", kind="ControllerRevision"), *sets)
+    assert found(baseline, other) == ["of-1 left over"]
