@@ -26,6 +26,17 @@ def test_a_file_in_the_first_format_is_read():
     )
 
 
+def test_a_file_with_a_sample_and_its_surroundings_is_read():
+    assert scenario.load(FORMATS / "scenario-1-sample.yaml") == scenario.Scenario(
+        operator="./bin/manager",
+        sample="site.yaml",
+        beside=["./fake --port {port2}"],
+        exec=[scenario.Answer("psql *", "primary", 3, "db-0")],
+        only=["*:change:*"],
+        cwd=FORMATS,
+    )
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -169,6 +169,19 @@ async def test_a_rule_in_the_first_stored_format_is_in_force(cluster):
     assert (await cluster.client.get(MAPS)).status == 503
 
 
+async def test_a_stored_rule_for_cached_reads_leaves_other_reads_current(cluster):
+    then = (await cluster.admin.create(MAPS, config_map("a")))["metadata"]["resourceVersion"]
+    await cluster.admin.create(MAPS, config_map("b"))
+    stored = (
+        b'{"id":"0a1b2c","rule":{"action":"stale","user":"operator","onlyCached":true},'
+        b'"revision":%d,"ends":null,"calls":0,"fired":0}' % int(then)
+    )
+    await cluster.storage.put(b"/podling/faults/v1/0a1b2c", stored, expected_revision=0)
+    await cluster.start()
+    assert await names(cluster.client, "?resourceVersion=0") == ["a"]
+    assert await names(cluster.client) == ["a", "b"]
+
+
 async def test_faults_can_be_turned_off():
     async with running_replicas(1, allows_faults=False) as cluster:
         reply = await cluster.admin.post(FAULTS, {"action": "expire"})
