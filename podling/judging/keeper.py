@@ -40,8 +40,8 @@ class Keeper:
         self._running = 0
 
     def serve(self) -> None:
-        """Return when the parent has died, or a signal asks for the end."""
-        while message := self._receive():
+        """Return when the parent has died, at a signal, or if a command cannot be killed."""
+        while not self._running and (message := self._receive()):
             try:
                 self._start(*marshal.loads(message))
             except (OSError, ValueError) as error:
