@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from podling.explore.baseline import Baseline
+from podling.explore.fields import Key
 from podling.explore.history import History
 from podling.explore.schedules import Fault, Schedule
 from podling.explore.states import CLAIM, IDENTITY, PODS, Difference, Place, Snapshot, State
@@ -37,8 +38,9 @@ class Expectations:
             first = schedule.last_step + 1
         allowed = set[Place]().union(*baseline.ever_replaced[first : step + 1])
         if schedule and not schedule.is_at_rest:
-            # An operator that cannot know how far it had come is right to run pods once more.
-            allowed |= {e for e in replaced if e.path == PODS or e.key.kind in ("Pod", "Job")}
+            # An operator that cannot know how far it had come may run the step's pods once more.
+            for key in set[Key]().union(*baseline.touched[schedule.step : schedule.last_step + 1]):
+                allowed.add(Place(key, IDENTITY if key.kind in ("Pod", "Job") else PODS))
         if schedule and step == schedule.last_step:
             if schedule.is_at_rest:
                 required = set()
