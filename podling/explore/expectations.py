@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from podling.explore.baseline import Baseline
+from podling.explore.fields import Key
 from podling.explore.history import History
 from podling.explore.schedules import Fault, Schedule
 from podling.explore.states import CLAIM, IDENTITY, PODS, Difference, Place, Snapshot, State
@@ -36,14 +37,16 @@ class Expectations:
         if schedule and schedule.is_at_rest:
             first = schedule.last_step + 1
         allowed = set[Place]().union(*baseline.ever_replaced[first : step + 1])
+        if schedule and not schedule.is_at_rest:
+            # An operator that cannot know how far it had come may run the step's pods once more.
+            for key in set[Key]().union(*baseline.touched[schedule.step : schedule.last_step + 1]):
+                allowed.add(Place(key, IDENTITY if key.kind in ("Pod", "Job") else PODS))
         if schedule and step == schedule.last_step:
             if schedule.is_at_rest:
                 required = set()
             elif schedule.step < step:
                 renewed = baseline.renewed(schedule.step)
                 allowed |= {each for each in replaced if each.key in renewed}
-                # A workload that shrinks in one step and grows in the next has new pods.
-                allowed |= {Place(key, PODS) for key in baseline.touched[schedule.step]}
                 # No operator can act on a change that was undone before it looked. That does no
                 # harm, unless a new pod gets the data of an old one.
                 required = {Place(key, IDENTITY) for key in renewed if key.kind == CLAIM}
