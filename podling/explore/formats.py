@@ -177,6 +177,8 @@ def _difference(difference: Difference) -> str:
     key, path = difference.place
     if not path:
         return f"{key} is {difference.change}"
+    if path == ("metadata", "deletionTimestamp") and difference.expected is None:
+        return f"{key} is being deleted"
     if difference.change in ("replaced", "kept"):
         verbs = {IDENTITY: "deleted and created again", PODS: "restarted"}
         subjects = {IDENTITY: f"{key} was", PODS: f"the pods of {key} were"}

@@ -67,3 +67,9 @@ def test_schedules_that_were_skipped_for_one_reason_are_counted_together_despite
     skipped = {OUTAGE: "it exits (its log ends with: 1)", BROKEN: "it exits (its log ends with: 2)"}
     text = formats.as_text(Report(Scenario("manager", ["make"]), skipped=skipped))
     assert text == "Skipped 2, because it exits (its log ends with: 1)."
+
+
+def test_a_claim_that_only_its_pod_still_holds_is_said_to_be_in_deletion():
+    place = at("PersistentVolumeClaim", "metadata", "deletionTimestamp")
+    text = formats.as_text(report_of(Difference(place, "different", None, "<time>")))
+    assert text.startswith("Finding 1: PersistentVolumeClaim default/shop is being deleted\n")
