@@ -77,12 +77,16 @@ def is_derived(obj: Object) -> bool:
     metadata = obj["metadata"]
     if not _is_built_in(key.group):
         return False
+    if key.name.startswith("podling:") or meta.key(obj).startswith("kube-system/podling-"):
+        return True  # The first Ingress or route brings these about, and some outlive the last.
     if key.kind == "PersistentVolume":
         return "pv.kubernetes.io/provisioned-by" in (metadata.get("annotations") or {})
     if key.kind in ("Endpoints", "EndpointSlice"):
         label = f"{key.kind.lower()}.kubernetes.io/managed-by"
         return str((metadata.get("labels") or {}).get(label)).endswith(_MANAGERS)
     owners = (each for each in metadata.get("ownerReferences") or () if each.get("controller"))
+    if key.kind in ("PersistentVolumeClaim", "ResourceClaim"):
+        return any(each["kind"] == "Pod" for each in owners)  # It ends with its pod.
     return key.kind in _ALWAYS_DERIVED or (
         key.kind in ("Pod", "ReplicaSet", "ControllerRevision", "Job")
         and any(

@@ -1,6 +1,6 @@
 """Tells an operator's records of its work from the results of that work. Pure.
 
-A correct operator reaches the same result in every run, but on different ways, and it may write
+A correct operator reaches the same result in every run, but by different ways, and it may write
 down which one it took. Only conventions of naming show that, since no schema does.
 """
 
@@ -10,7 +10,7 @@ from podling.explore.fields import Fields, Key, Path, words
 
 FAILURE = re.compile(
     r"(?<!no )(?<!no)(fail|error)|invalid|unsupported|immutable|forbidden|refus|reject|cannot"
-    r"|not ?(supported|allowed)",
+    r"|not ?(supported|allowed|found)|unable",
     re.IGNORECASE,
 )
 _COUNTER = re.compile(
@@ -39,7 +39,7 @@ def is_revision(key: Key, values: Fields) -> bool:
 
 def explain(path: Path, expected: Fields, actual: Fields) -> bool:
     """Return whether two versions of an object may differ in this field, and both be right."""
-    if path[-1] in _ALLOCATED:
+    if path[-1] in _ALLOCATED or path[:2] == ("status", "loadBalancer"):
         return path in expected and path in actual
     if path[0] == "status":
         rules = _is_tally, _is_history, _is_handler_result, _is_wording, _is_all_clear, _is_moved

@@ -13,11 +13,12 @@ from podling.explore.run import Run
 from podling.explore.runs import Runs
 from podling.explore.sample import CHANGED, CHANGED_BACK, CREATED, Sample
 from podling.explore.schedules import Schedule
-from podling.explore.spec_changes import Change
+from podling.explore.spec_changes import WORD, Change
 from podling.explore.states import CLAIM, STORES, Difference, State
 from podling.kube.objects.meta import Object
 
 _KEPT_ON_PURPOSE = (*STORES, "Job")
+_READY = (("status", "readyReplicas"), ("status", "numberReady"))
 
 
 class Transitions:
@@ -40,6 +41,9 @@ class Transitions:
         change = Change.parse(schedule.change)
         second = change.applied(first)
         created = self._create(second, REFERENCES if is_repeat else 1)
+        is_partial = created and created.existing(CREATED) < self._baseline.existing(CREATED)
+        if is_partial and WORD in str(change.value):
+            created = None  # The operator probably waits for an object of the name that we made up.
         with self._run(first, second, first) as (run, refusals):
             run.record()
             trials.Trial(run, self._baseline).pass_steps(range(CHANGED))
@@ -110,12 +114,14 @@ class Transitions:
 
 
 def comparable(differences: list[Difference]) -> list[Difference]:
-    """Keep only the templates of claims, if a creation has got no further than a pending claim.
+    """Leave out what differs because a creation has stopped at a pending claim or pod.
 
-    A changed object goes on running with its old claims, so all else differs with good reason.
+    A changed object goes on running with its old claims and pods, and has good reason to.
     """
     if any(each.place.key.kind == CLAIM and each.expected == "Pending" for each in differences):
         return [each for each in differences if "volumeClaimTemplates" in each.place.path]
+    if any(each.place.path in _READY and not each.expected for each in differences):
+        return [each for each in differences if each.place.path[:1] not in ((), ("status",))]
     return differences
 
 

@@ -29,4 +29,12 @@ def test_running_on_old_claims_is_right_although_new_ones_would_not_bind():
     (ready,) = problem("StatefulSet", ("status", "readyReplicas")).differences
     (template,) = problem("StatefulSet", ("spec", "volumeClaimTemplates", "[0]")).differences
     assert comparable([phase._replace(expected="Pending"), ready, template]) == [template]
+    ready = ready._replace(expected=3)
     assert comparable([ready, template]) == [ready, template]
+
+
+def test_old_pods_may_stay_ready_although_new_ones_would_not_start():
+    (ready,) = problem("Deployment", ("status", "readyReplicas")).differences
+    (phase,) = problem("Site", ("status", "phase")).differences
+    (template,) = problem("Deployment", ("spec", "template")).differences
+    assert comparable([ready, phase, template]) == [template]

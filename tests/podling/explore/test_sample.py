@@ -142,6 +142,12 @@ def test_a_change_that_the_operator_refuses_in_its_status_is_no_finding(explore)
 
 
 @pytest.mark.slow
+def test_an_operator_may_keep_what_it_has_while_it_waits_for_a_name_that_we_made_up(explore):
+    program = 'sites.run(lambda site: "changed" in site.spec["host"] or reconcile(site))'
+    assert len(explore(program, [], **SAMPLE).passed) == 1
+
+
+@pytest.mark.slow
 def test_a_spec_that_the_operator_has_respelled_at_its_creation_is_no_finding(explore):
     program = """
         def respelling(site):
