@@ -86,7 +86,8 @@ def is_derived(obj: Object) -> bool:
         return str((metadata.get("labels") or {}).get(label)).endswith(_MANAGERS)
     owners = (each for each in metadata.get("ownerReferences") or () if each.get("controller"))
     if key.kind in ("PersistentVolumeClaim", "ResourceClaim"):
-        return any(each["kind"] == "Pod" for each in owners)  # It ends with its pod.
+        # An ephemeral one is named after its pod, unlike a StatefulSet's that a pod takes along.
+        return any(each["kind"] == "Pod" and key.name.startswith(each["name"]) for each in owners)
     return key.kind in _ALWAYS_DERIVED or (
         key.kind in ("Pod", "ReplicaSet", "ControllerRevision", "Job")
         and any(

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from podling.explore.errors import Stuck
 from podling.explore.patience import PATIENCE_MAX
 from podling.explore.schedules import Fault, Schedule
-from podling.explore.states import Difference, Place
+from podling.explore.states import STORES, Difference, Place
 
 
 @dataclass(slots=True)
@@ -71,7 +71,8 @@ class Problem:
 def _symptom(difference: Difference) -> tuple[Place, str]:
     """Return what is wrong where, without the details that one cause can vary."""
     key, path = difference.place
-    if difference.loses_data and path[:1] in ((), ("metadata",)):
+    is_absent = difference.change == "missing" and key.kind in STORES
+    if is_absent or (difference.loses_data and path[:1] == ("metadata",)):
         # Its pod decides whether a deleted claim is terminating, gone, or already back.
         return Place(key, ()), "lost"
     if path[:2] == ("spec", "volumeClaimTemplates"):  # They can only be replaced as a whole.

@@ -198,7 +198,7 @@ def _other(schema: Object, value: Any) -> Any:
     if schema.get("x-kubernetes-int-or-string") and value is None:
         return "1"
     if schema.get("format") == "byte" or _BASE64.fullmatch(value or ""):
-        return base64.b64encode(WORD.encode()).decode()
+        return base64.b64encode(b"other-bytes").decode()  # In a Secret, `WORD` would get hidden.
     # A version, a quantity or a duration stays one if only its last number changes.
     raised = _LAST_NUMBER.sub(lambda number: str(int(number[0]) + 1), value or "")
     choices = [raised, f"{value}-{WORD}" if value else WORD, "1", "1s", "1.0.0"]

@@ -4,7 +4,7 @@ import pytest
 
 from podling.explore import fields
 
-OF_POD = {"ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "controller": True}]}
+OF_POD = {"ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "a", "controller": True}]}
 
 
 @pytest.mark.parametrize(
@@ -13,8 +13,8 @@ OF_POD = {"ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "controller": 
         ("Service", {"name": "podling-ingress", "namespace": "kube-system"}, True),
         ("Service", {"name": "podling-ingress", "namespace": "default"}, False),
         ("Role", {"name": "podling:ingress"}, True),
-        ("PersistentVolumeClaim", {"name": "scratch", **OF_POD}, True),
-        ("PersistentVolumeClaim", {"name": "data"}, False),
+        ("PersistentVolumeClaim", {"name": "a-scratch", **OF_POD}, True),
+        ("PersistentVolumeClaim", {"name": "data-a", **OF_POD}, False),
     ],
 )
 def test_what_the_cluster_makes_for_itself_or_for_a_pod_is_derived(kind, metadata, is_derived):

@@ -38,3 +38,8 @@ def test_old_pods_may_stay_ready_although_new_ones_would_not_start():
     (phase,) = problem("Site", ("status", "phase")).differences
     (template,) = problem("Deployment", ("spec", "template")).differences
     assert comparable([ready, phase, template]) == [template]
+
+
+def test_a_missing_secret_is_one_finding_whether_or_not_it_had_a_predecessor():
+    first = problem("Secret", (), "missing")
+    assert first.title == Problem(4, [first.differences[0]._replace(has_existed=True)]).title

@@ -59,7 +59,7 @@ def struct(*required, **properties):
         ("ttlSecondsAfterFinished", {"type": "integer"}, None, []),
         ("throttle", {"type": "boolean"}, None, ["=true"]),
         ("region", TEXT | {"description": "It cannot be\nchanged."}, "a", []),
-        ("key", TEXT, "MTIzNA==", ['="Y2hhbmdlZA=="']),
+        ("key", TEXT, "MTIzNA==", ['="b3RoZXItYnl0ZXM="']),
     ],
 )
 def test_each_field_gets_a_value_that_fits_it(name, schema, value, expected):
@@ -143,7 +143,13 @@ def test_a_change_that_the_operator_refuses_in_its_status_is_no_finding(explore)
 
 @pytest.mark.slow
 def test_an_operator_may_keep_what_it_has_while_it_waits_for_a_name_that_we_made_up(explore):
-    program = 'sites.run(lambda site: "changed" in site.spec["host"] or reconcile(site))'
+    program = """
+        def waiting(site):
+            if site.is_deleted or "changed" not in site.spec["host"]:
+                reconcile(site)
+
+        sites.run(waiting)
+        """
     assert len(explore(program, [], **SAMPLE).passed) == 1
 
 
