@@ -121,6 +121,8 @@ class ApiMetrics(Collector):
             durations.add_metric(labels, list(buckets), series.seconds)
         yield from (requests, durations)
 
+    describe = collect  # The registry learns our names from it.
+
     def measure(self, cache: WatchCache, resources: Iterable[Resource]) -> None:
         """Bring the gauges of the watch cache up to date."""
         self._watches.clear()
@@ -132,6 +134,7 @@ class ApiMetrics(Collector):
             if each.storage_prefix:
                 self._cache_revision.labels(each.kind.group, each.kind.plural).set(cache.revision)
 
-    def text(self) -> bytes:
-        """Return the metrics in Prometheus text format."""
-        return generate_latest(self._registry)
+    def text(self, name: str = "") -> bytes:
+        """Return the metrics, or only the samples with a name, in Prometheus text format."""
+        registry = self._registry
+        return generate_latest(registry.restricted_registry([name]) if name else registry)

@@ -152,11 +152,11 @@ class RestAssembly:
             Evictions(registry, self.lists, catalogue),
         )
 
-    def _metrics_text(self) -> bytes:
+    def _metrics_text(self, name: str) -> bytes:
         self.metrics.in_flight.labels("readOnly").set(self.in_flight.reads)
         self.metrics.in_flight.labels("mutating").set(self.in_flight.writes)
         self.metrics.measure(self.cache, self.catalogue)
-        return self.metrics.text()
+        return self.metrics.text(name)
 
     def _issuer_documents(self) -> IssuerDocuments | None:
         config, tokens = self.config.authentication.service_accounts, self.authentication.tokens

@@ -112,7 +112,9 @@ def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str
 
 def _refusals(cluster: ClusterHandle) -> Counter[_Refusal]:
     counts: Counter[_Refusal] = Counter()
-    for labels, count in _REQUESTS.findall(cluster.api.request("GET", "/metrics")):
+    # Formatting all metrics would cost as much as the rest of a short run.
+    metrics = cluster.api.request("GET", "/metrics?name[]=apiserver_request_total")
+    for labels, count in _REQUESTS.findall(metrics):
         label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
         verb = _VERBS.get(label["verb"], label["verb"].lower())
         resource = f"{label['resource']}/{label.get('subresource', '')}".rstrip("/")

@@ -52,7 +52,7 @@ class RestPaths:
         self,
         documents: RestDocuments,
         readiness: Readiness,
-        metrics: Callable[[], bytes],
+        metrics: Callable[[str], bytes],
         store: StoreReports,
         version: Mapping[str, str],
     ) -> None:
@@ -81,7 +81,8 @@ class RestPaths:
                 state = await self._store.state()
                 return ApiResponse(200, orjson.dumps(state, option=orjson.OPT_INDENT_2))
             case "/metrics":
-                text = self._metrics() + await self._store.metrics()
+                name = request.query.get("name[]", "")
+                text = self._metrics(name) + (b"" if name else await self._store.metrics())
                 return ApiResponse(200, text, content_type=METRICS_TEXT)
         return await self._documents.answer(request, route)
 

@@ -123,6 +123,13 @@ async def test_other_paths_are_a_status(api: Api, method: str, path: str, status
     assert (reply.status, reply.json["kind"]) == (status, "Status")
 
 
+async def test_metrics_can_be_limited_to_one_name(api: Api) -> None:
+    await api.get(CONFIG_MAPS)
+    text = (await api.get("/metrics?name[]=apiserver_request_total")).body.decode()
+    names = {each.name for found in text_string_to_metric_families(text) for each in found.samples}
+    assert names == {"apiserver_request_total"}
+
+
 async def test_metrics_are_for_some(api: Api) -> None:
     api.user = User("somebody", (AUTHENTICATED,))
     reply = await api.get("/metrics")
