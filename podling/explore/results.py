@@ -1,5 +1,6 @@
 """What an exploration has found."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -39,15 +40,20 @@ class Finding:
         if self.cause == other.cause:
             return True
         # Many bugs can leave the same object wrong, so the headline alone does not tell.
-        occasions = set(map(_occasion, self.schedules)) & set(map(_occasion, other.schedules))
-        return bool(occasions) and self.problem.title == other.problem.title
+        shared = set(self._occasions()) & set(other._occasions())
+        return bool(shared) and self.problem.title == other.problem.title
 
-
-def _occasion(schedule: Schedule) -> object:
-    """Return a value that is equal for faults which put the same code to the same test."""
-    if schedule.is_at_rest or schedule.fault is Fault.CHANGE:
-        return schedule.fault, schedule.write and schedule.step
-    return schedule.step, bool(schedule.write)
+    def _occasions(self) -> Iterator[object]:
+        """Yield values that are equal for faults which put the same code to the same test."""
+        for each in self.schedules:
+            if each.misses_step:
+                yield "missed", each.last_step
+            if each.fault is Fault.OLD_VIEW:
+                yield each.fault, each.step
+            elif each.write:
+                yield "interrupted", each.step
+            elif not each.misses_step:
+                yield each.fault
 
 
 @dataclass(slots=True)

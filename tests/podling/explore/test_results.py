@@ -32,3 +32,10 @@ def test_a_missed_step_is_another_cause_than_an_ignored_error():
 def test_a_claim_that_is_lost_on_an_old_view_and_after_a_crash_is_reported_for_each():
     crashed = finding(Schedule(2, Fault.CRASH, DELETION), LOST)
     assert not crashed.is_like(finding(Schedule(2, Fault.OLD_VIEW, DELETION), LOST))
+
+
+def test_an_outage_has_one_cause_whether_it_begins_before_a_step_or_at_one_of_its_writes():
+    whole = finding(Schedule(1, Fault.OUTAGE, later_steps=1), LEFT_OVER)
+    status = Difference(Place(DATA._replace(kind="Site"), ("status", "size")), "different", 1, 2)
+    partial = finding(Schedule(1, Fault.OUTAGE, DELETION, later_steps=1), LEFT_OVER, status)
+    assert whole.is_like(partial)
