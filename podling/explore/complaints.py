@@ -20,7 +20,7 @@ _VERBS = {"POST": "create", "PUT": "update", "APPLY": "patch"}
 _REFUSALS = ("400", "403", "422")
 
 
-class _Refusal(NamedTuple):
+class _Outcome(NamedTuple):
     verb: str
     resource: str
     code: str
@@ -28,6 +28,10 @@ class _Refusal(NamedTuple):
     @property
     def is_unanswered_exec(self) -> bool:
         return self.resource == "pods/exec" and self.code.startswith("5")
+
+    @property
+    def is_refusal(self) -> bool:
+        return self.is_unanswered_exec or (bool(self.resource) and self.code in _REFUSALS)
 
     def __str__(self) -> str:
         if self.is_unanswered_exec:
@@ -60,7 +64,7 @@ def to_user(run: Run) -> set[str]:
 
 def refused(run: Run) -> set[str]:
     """Describe the requests that the API has refused during a run."""
-    return set(map(str, _refusals(run.cluster) - _refusals(run.parent)))
+    return {str(each) for each in _outcomes(run.cluster) - _outcomes(run.parent) if each.is_refusal}
 
 
 def of_run(run: Run) -> set[str]:
@@ -83,14 +87,17 @@ def _lasting_refusals(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
         for request in each.requests
         if request.verb != "create"
     )
-    for refusal, count in (_refusals(run.cluster) - _refusals(run.parent)).items():
-        verb, resource, _ = refusal
+    outcomes = _outcomes(run.cluster) - _outcomes(run.parent)
+    # An exec also fails while its pod is still starting.
+    successes["connect", "pods/exec"] = outcomes[_Outcome("connect", "pods/exec", "101")]
+    for outcome, count in outcomes.items():
+        verb, resource, _ = outcome
         verbs = {
             v for rule in rules if resource in rule.get("resources", ()) for v in rule["verbs"]
         }
         is_own = verb in verbs or (verb == "connect" and bool(verbs))
-        if is_own and count > successes[verb, resource]:
-            yield str(refusal)
+        if outcome.is_refusal and is_own and count > successes[verb, resource]:
+            yield str(outcome)
 
 
 def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
@@ -110,15 +117,13 @@ def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str
         )
 
 
-def _refusals(cluster: ClusterHandle) -> Counter[_Refusal]:
-    counts: Counter[_Refusal] = Counter()
+def _outcomes(cluster: ClusterHandle) -> Counter[_Outcome]:
+    counts: Counter[_Outcome] = Counter()
     # Formatting all metrics would cost as much as the rest of a short run.
     metrics = cluster.api.request("GET", "/metrics?name[]=apiserver_request_total")
     for labels, count in _REQUESTS.findall(metrics):
         label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
         verb = _VERBS.get(label["verb"], label["verb"].lower())
         resource = f"{label['resource']}/{label.get('subresource', '')}".rstrip("/")
-        refusal = _Refusal(verb, resource, label["code"])
-        if refusal.is_unanswered_exec or (resource and refusal.code in _REFUSALS):
-            counts[refusal] += int(float(count))
+        counts[_Outcome(verb, resource, label["code"])] += int(float(count))
     return counts

@@ -53,6 +53,13 @@ def test_an_exec_without_an_answer_and_the_error_that_follows_are_named(explore)
     assert not explore(ASKING, [create], exec=answers, **options).notes
 
 
+def test_an_exec_that_fails_once_and_is_then_answered_gets_no_warning(explore):
+    program = f'\n    os.system("kubectl exec db -- true"){ASKING}'
+    options = {"setup": [start_pod], "only": ["1:stale-watch:*"], "settle": 2}
+    answers = [{"command": "role *", "output": "primary"}]
+    assert not explore(program, [create], exec=answers, **options).notes
+
+
 def test_a_program_beside_the_operator_listens_first_and_outlives_its_crash(explore):
     program = """
         import socket
