@@ -95,8 +95,10 @@ class Transitions:
             if target is None or refusals:
                 return []
             found = target.differences(CREATED, target.names.state(run.journal.snapshot))
-            found = comparable(found)
             left = source.expected[CREATED] if source else None
+            if any(self.sample.has(e.place) and _is_left_from(left, e) for e in found):
+                return []  # The spec has kept a default, and so is not that of the creation.
+            found = comparable(found)
             return [e for e in found if matters(e, left) and not self.sample.has(e.place)]
 
         def is_over() -> bool:
@@ -111,6 +113,12 @@ class Transitions:
         if not differences() or complaints.to_user(run) - before:
             return None
         return Problem(step, differences(), None, run.pace.idle, patience=run.patience.seconds)
+
+
+def _is_left_from(source: State | None, difference: Difference) -> bool:
+    key, path = difference.place
+    before = (source.now.get(key) if source else None) or {}
+    return path in before and before[path] == difference.actual
 
 
 def comparable(differences: list[Difference]) -> list[Difference]:

@@ -165,3 +165,25 @@ def test_a_spec_that_the_operator_has_respelled_at_its_creation_is_no_finding(ex
         sites.run(respelling)
         """
     assert len(explore(program, [], **SAMPLE).passed) == 1
+
+
+@pytest.mark.slow
+def test_an_operator_may_follow_a_default_that_it_has_derived_from_the_old_spec(explore):
+    def allow_alias(cluster):
+        field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/alias"
+        patch = [{"op": "add", "path": field, "value": TEXT}]
+        path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", "sites.example.podling.dev")
+        cluster.api.request("PATCH", path, patch, content_type="application/json-patch+json")
+
+    program = """
+        def defaulting(site):
+            site.spec.setdefault("alias", "www." + site.spec["host"])
+            path = f"/apis/{sites.API_VERSION}/namespaces/default/sites/shop"
+            sites.request("PATCH", path, {"spec": {"alias": site.spec["alias"]}})
+            site.create_route()
+            sites.request("PATCH", f"{sites.ROUTES}/default.shop", {"data": site.spec})
+
+        sites.run(defaulting)
+        """
+    options = SAMPLE | {"only": ["*:change:spec.host=*"], "setup": [allow_alias]}
+    assert len(explore(program, [], **options).passed) == 1
