@@ -102,15 +102,16 @@ class Runs:
     def finding(self, run: Run, problem: Problem, name: str) -> Finding:
         """End the operator of a run, and save its log and the timeline."""
         run.crash()  # Or else a hot loop would go on while the timeline is written.
-        log = run.log(LOG_LINES)
         secrecy = self.scenario.secrecy
+        # Hiding secrets keeps the interpreter so busy that the requests of other exports time out.
         with self._lock:
+            log = run.log(LOG_LINES)
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-        try:
-            timeline = run.record().export(self._timelines, name, secrecy.object)
-        except LauncherError:  # On a busy machine, the fork may answer too late.
-            timeline = run.record().export(self._timelines, name, secrecy.object)
-        log_file = timeline.with_suffix(".log")
-        whole = secrecy.output(commands.ending(run.operator.log_file, LOG_BYTES))
-        log_file.write_bytes(whole.encode())
+            try:
+                timeline = run.record().export(self._timelines, name, secrecy.object)
+            except LauncherError:  # On a busy machine, the fork may answer too late.
+                timeline = run.record().export(self._timelines, name, secrecy.object)
+            log_file = timeline.with_suffix(".log")
+            whole = secrecy.output(commands.ending(run.operator.log_file, LOG_BYTES))
+            log_file.write_bytes(whole.encode())
         return Finding(problem, {}, log, log_file, timeline)
