@@ -37,11 +37,21 @@ class Finding:
         """Return whether two findings with faults probably have one cause."""
         if not other.schedules:
             return False
-        if self.cause == other.cause:
+        if self.cause == other.cause or self._sections() & other._sections():
             return True
         # Many bugs can leave the same object wrong, so the headline alone does not tell.
         shared = set(self._occasions()) & set(other._occasions())
         return bool(shared) and self.problem.title == other.problem.title
+
+    def _sections(self) -> set[object]:
+        """One piece of code usually carries the fields of a section of the spec to an object."""
+        found: set[object] = set()
+        for each, problem in self.schedules.items():
+            section = each.change.partition("=")[0].rpartition(".")[0]
+            if "." in section and problem.differences and not problem.loses_data:
+                keys = frozenset(difference.place.key for difference in problem.differences)
+                found.add((section, problem.step, keys))
+        return found
 
     def _occasions(self) -> Iterator[object]:
         """Yield values that are equal for faults which put the same code to the same test."""

@@ -54,7 +54,9 @@ def test_an_exec_without_an_answer_and_the_error_that_follows_are_named(explore)
 
 
 def test_an_exec_that_fails_once_and_is_then_answered_gets_no_warning(explore):
-    program = f'\n    os.system("kubectl exec db -- true"){ASKING}'
+    # After a failure, kubectl tries a second protocol.
+    early = "KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false kubectl exec db -- true"
+    program = f"\n    os.system({early!r}){ASKING}"
     options = {"setup": [start_pod], "only": ["1:stale-watch:*"], "settle": 2}
     answers = [{"command": "role *", "output": "primary"}]
     assert not explore(program, [create], exec=answers, **options).notes
