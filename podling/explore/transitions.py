@@ -51,11 +51,11 @@ class Transitions:
                 seconds = run.scenario.settle / 2
                 run.cluster.faults.delay(seconds, user="podling:hollow-nodes", verb="delete")
             try:
-                problem = self._go(run, CHANGED, self._baseline, created, refusals)
+                problem = self._go(run, change, CHANGED, self._baseline, created, refusals)
                 if refusals:
                     raise Skipped("the API refuses the change")
                 if not (problem or change.is_one_way):
-                    problem = self._go(run, CHANGED_BACK, created, self._baseline, refusals)
+                    problem = self._go(run, change, CHANGED_BACK, created, self._baseline, refusals)
             except Stuck as stuck:
                 problem = Problem(run.step, stuck=stuck)
             yield run, problem
@@ -86,6 +86,7 @@ class Transitions:
     def _go(
         self,
         run: Run,
+        change: Change,
         step: int,
         source: Baseline | None,
         target: Baseline | None,
@@ -96,7 +97,7 @@ class Transitions:
                 return []
             found = target.differences(CREATED, target.names.state(run.journal.snapshot))
             left = source.expected[CREATED] if source else None
-            if any(self.sample.has(e.place) and _is_left_from(left, e) for e in found):
+            if any(self.sample.has(e.place) and is_old_default(e, left, change) for e in found):
                 return []  # The spec has kept a default, and so is not that of the creation.
             found = comparable(found)
             return [e for e in found if matters(e, left) and not self.sample.has(e.place)]
@@ -115,8 +116,11 @@ class Transitions:
         return Problem(step, differences(), None, run.pace.idle, patience=run.patience.seconds)
 
 
-def _is_left_from(source: State | None, difference: Difference) -> bool:
+def is_old_default(difference: Difference, source: State | None, change: Change) -> bool:
+    """Return whether a field of the spec has kept a default on which the change has a bearing."""
     key, path = difference.place
+    if difference.expected is None and path[:2] != change.path[:2]:
+        return False  # An operator does not always write down the defaults that it uses.
     before = (source.now.get(key) if source else None) or {}
     return path in before and before[path] == difference.actual
 

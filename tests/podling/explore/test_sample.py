@@ -8,9 +8,12 @@ import sys
 import pytest
 
 from podling.explore import spec_changes
+from podling.explore.fields import Key
 from podling.explore.sample import Sample
 from podling.explore.scenario import Scenario
 from podling.explore.spec_changes import Change
+from podling.explore.states import Difference, Place, State
+from podling.explore.transitions import is_old_default
 from podling.kube import kinds
 from tests.e2e.shell import PODLING
 from tests.podling.explore.variants import EXAMPLE, failure_of
@@ -187,3 +190,11 @@ def test_an_operator_may_follow_a_default_that_it_has_derived_from_the_old_spec(
         """
     options = SAMPLE | {"only": ["*:change:spec.host=*"], "setup": [allow_alias]}
     assert len(explore(program, [], **options).passed) == 1
+
+
+def test_a_default_that_a_creation_lacks_excuses_only_a_change_in_its_own_section():
+    place = Place(Key("Site", "", "default", "shop"), ("spec", "probe", "timeout"))
+    source = State({place.key: {place.path: 10}}, {}, set())
+    kept = Difference(place, "different", None, 10)
+    assert is_old_default(kept, source, Change.parse("spec.probe.period=2"))
+    assert not is_old_default(kept, source, Change.parse("spec.disk.size=2"))
