@@ -20,7 +20,7 @@ class Ignored:
             if not (match := _RULE.fullmatch(rule)):
                 raise ExploreError(
                     f"cannot ignore {rule!r}: write KIND[/NAME][:FIELD], such as "
-                    "'ConfigMap/cache-*' or 'Site:status.attempts'"
+                    "'ConfigMap/cache-*' or 'Site:status.leader'"
                 )
             below = match["field"] and re.compile(_regex(match["field"]) + r"([.\[].*)?")
             kind = re.compile(_regex(match["kind"]), re.IGNORECASE)
