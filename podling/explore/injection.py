@@ -59,6 +59,10 @@ def _at_write(run: Run, schedule: Schedule, write: Write) -> None:
             raise Skipped("the operator did not make the write in this run", is_chance=True)
         if fault in (Fault.CRASH, Fault.OUTAGE):
             run.crash()
+        elif fault is Fault.CONFLICT:
+            # The object may be newer than the last poll, and `_touch` must know of it.
+            fired = run.pace.elapsed
+            run.wait(lambda: run.pace.elapsed > fired)
         elif fault is Fault.BROKEN_WATCH:
             end = run.pace.elapsed + DISCONNECTED_SECONDS
             run.wait(lambda: run.pace.elapsed >= end or run.supervised.exits)
