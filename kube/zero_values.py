@@ -69,7 +69,7 @@ def _fill(plan: _Plan, obj: Any) -> None:
 
 @cache
 def _root_plan(type_name: str) -> _Plan:
-    return _plan(type_name, (), is_checked=True)
+    return _plan(type_name, is_root=True, is_checked=True)
 
 
 @lru_cache(maxsize=1024)
@@ -83,7 +83,8 @@ def _partial_plan(type_name: str, only: tuple[str, ...]) -> _Plan:
     )
 
 
-def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Plan:
+@cache
+def _plan(type_name: str, *, is_root: bool, is_checked: bool) -> _Plan:
     """Build the plan for a type.
 
     `is_checked` says that `schema.check` demands the required strings here, as it does outside
@@ -99,9 +100,9 @@ def _plan(type_name: str, parents: tuple[str, ...], *, is_checked: bool) -> _Pla
     for name, field in kind.fields.items():
         inner = field.item or field
         # Only the schemas in a CustomResourceDefinition contain themselves; they have no zeros.
-        if inner.form is Form.STRUCT and inner.type_name not in (*parents, type_name):
-            checked = is_checked and (bool(parents) or name != "status")
-            plan = _plan(inner.type_name, (*parents, type_name), is_checked=checked)
+        if inner.form is Form.STRUCT and inner.type_name != type_name:
+            checked = is_checked and not (is_root and name == "status")
+            plan = _plan(inner.type_name, is_root=False, is_checked=checked)
             if any(plan):
                 below[name] = field.form is Form.STRUCT, plan
     collections = tuple(name for name, zero in zeros.items() if zero == [])

@@ -79,7 +79,7 @@ def manage(
         (None, *_converted(version, new)) if old is None else _converted(version, old, new)
     )
     assert after is not None
-    reset = version.reset.get(subresource, EMPTY)
+    reset = version.reset().get(subresource, EMPTY)
     managed = managed_fields.update(before, after, version.schema, manager, now, subresource, reset)
     return managed_fields.with_entries(new, manager_entries.of(managed))
 

@@ -110,7 +110,7 @@ def manage(
     if call.has_managers or subresource == "binding":
         return new
     now = timestamps.format_time(call.now)
-    reset = resource.reset.get(subresource, EMPTY)
+    reset = resource.reset().get(subresource, EMPTY)
     if call.version is not None:
         return version_rules.manage(call.version, old, new, call.manager, now, subresource)
     return managed_fields.update(old, new, resource.schema, call.manager, now, subresource, reset)

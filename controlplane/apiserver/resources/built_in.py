@@ -3,7 +3,7 @@
 import copy
 from collections.abc import Collection, Mapping
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from podling.controlplane.apiserver.resources import naming, selectable_fields
@@ -184,7 +184,7 @@ def _resource(
         strategy=strategy,
         printer=PRINTERS.get(kind, CREATED_AT),
         subresources=dict(sorted(subresources.items())),
-        reset=_reset(strategy) if "status" in subresources else {},
+        reset=cache(partial(_reset, strategy)) if "status" in subresources else dict,
         selectable=selectable_fields.of(kind),
         returns_deleted_object=kind in RETURN_DELETED_OBJECTS,
         deprecation=DEPRECATIONS.get(kind, ""),

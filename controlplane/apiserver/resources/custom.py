@@ -85,7 +85,7 @@ def _resource(crd: Object, version: Mapping[str, Any], versions: CustomVersions)
         strategy=CustomResourceStrategy(kind, schema, parts),
         printer=_printer(version),
         subresources=_subresources(kind, parts),
-        reset=RESET if parts.get("status") is not None else {},
+        reset=lambda: RESET if parts.get("status") is not None else {},
         selectable=_selectable(kind, version),
         indexed=_indexed(kind, crd),
         versions=versions,

@@ -93,8 +93,8 @@ class Resource:
     strategy: Strategy
     printer: Printer
     subresources: Mapping[str, Subresource] = field(default_factory=dict)
-    reset: Mapping[str, FieldSet] = field(default_factory=dict)
-    """For each subresource ("" for the object itself), the fields that a write cannot change."""
+    reset: Callable[[], Mapping[str, FieldSet]] = dict
+    """Returns for each subresource ("" for the object) the fields that a write cannot change."""
     selectable: SelectableFields = field(default_factory=SelectableFields)
     """The fields that selectors may use in this version, as paths into the stored object."""
     indexed: SelectableFields | None = None

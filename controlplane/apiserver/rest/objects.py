@@ -287,7 +287,7 @@ class RestObjects:
         check = partial(resource.structure.check, keep_empty=True)
         applied = await self.configuration(request, call, request.kind, resource.schema, check)
         body = orjson.dumps(applied)
-        reset = resource.reset.get(subresource, EMPTY)
+        reset = resource.reset().get(subresource, EMPTY)
         now = timestamps.format_time(call.now)
 
         def change(old: Object | None) -> Object:

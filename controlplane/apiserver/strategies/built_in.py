@@ -1,95 +1,17 @@
-"""The strategies of the built-in kinds."""
+"""The strategies of the built-in kinds. Each area is imported when it is first needed."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import cached_property
+from typing import cast
 
-from podling.controlplane.apiserver.strategies import flow_control
-from podling.controlplane.apiserver.strategies.admissionregistration import webhooks
-from podling.controlplane.apiserver.strategies.admissionregistration.admission_policies import (
-    MutatingAdmissionPolicyBindingStrategy,
-    MutatingAdmissionPolicyStrategy,
-    ValidatingAdmissionPolicyBindingStrategy,
-    ValidatingAdmissionPolicyStrategy,
-)
-from podling.controlplane.apiserver.strategies.apiextensions.api_services import APIServiceStrategy
-from podling.controlplane.apiserver.strategies.apiextensions.custom_resource_definitions import (
-    CustomResourceDefinitionStrategy,
-)
-from podling.controlplane.apiserver.strategies.apiextensions.storage_migrations import (
-    StorageVersionMigrationStrategy,
-)
-from podling.controlplane.apiserver.strategies.apps.daemon_sets import DaemonSetStrategy
-from podling.controlplane.apiserver.strategies.apps.disruption_budgets import (
-    PodDisruptionBudgetStrategy,
-)
-from podling.controlplane.apiserver.strategies.apps.replication_controllers import (
-    ReplicationControllerStrategy,
-)
-from podling.controlplane.apiserver.strategies.apps.stateful_sets import StatefulSetStrategy
-from podling.controlplane.apiserver.strategies.apps.templates import (
-    ControllerRevisionStrategy,
-    PodTemplateStrategy,
-)
-from podling.controlplane.apiserver.strategies.apps.workloads import (
-    DeploymentStrategy,
-    ReplicaSetStrategy,
-)
-from podling.controlplane.apiserver.strategies.autoscaling.autoscalers import (
-    HorizontalPodAutoscalerStrategy,
-)
-from podling.controlplane.apiserver.strategies.batch.cron_jobs import CronJobStrategy
-from podling.controlplane.apiserver.strategies.batch.jobs import JobStrategy
-from podling.controlplane.apiserver.strategies.certificates.certificate_requests import (
-    CertificateSigningRequestStrategy,
-)
-from podling.controlplane.apiserver.strategies.certificates.pod_certificate_requests import (
-    PodCertificateRequestStrategy,
-)
-from podling.controlplane.apiserver.strategies.certificates.trust_bundles import (
-    ClusterTrustBundleStrategy,
-)
-from podling.controlplane.apiserver.strategies.core.classes import (
-    PriorityClassStrategy,
-    RuntimeClassStrategy,
-)
-from podling.controlplane.apiserver.strategies.core.cluster import (
-    LeaseStrategy,
-    NamespaceStrategy,
-    NodeStrategy,
-)
-from podling.controlplane.apiserver.strategies.core.configuration import (
-    ConfigMapStrategy,
-    SecretStrategy,
-    ServiceAccountStrategy,
-)
-from podling.controlplane.apiserver.strategies.core.events import EventStrategy
-from podling.controlplane.apiserver.strategies.core.quotas import (
-    LimitRangeStrategy,
-    ResourceQuotaStrategy,
-)
-from podling.controlplane.apiserver.strategies.dynamic_resources import device_claims, devices
-from podling.controlplane.apiserver.strategies.networking import (
-    ingresses,
-    network_policies,
-    service_networks,
-)
-from podling.controlplane.apiserver.strategies.networking.endpoint_slices import (
-    EndpointSliceStrategy,
-)
-from podling.controlplane.apiserver.strategies.networking.endpoints import EndpointsStrategy
-from podling.controlplane.apiserver.strategies.networking.services import ServiceStrategy
-from podling.controlplane.apiserver.strategies.pod.pods import PodStrategy
-from podling.controlplane.apiserver.strategies.rbac import RoleBindingStrategy, RoleStrategy
-from podling.controlplane.apiserver.strategies.storage import csi, storage_classes
-from podling.controlplane.apiserver.strategies.storage.persistent_volume_claims import (
-    PersistentVolumeClaimStrategy,
-)
-from podling.controlplane.apiserver.strategies.storage.persistent_volumes import (
-    PersistentVolumeStrategy,
-)
+from podling.controlplane.apiserver.strategies.networking import endpoint_slices, endpoints
 from podling.controlplane.apiserver.strategies.strategy import Strategy
 from podling.kube import kinds
 from podling.kube.kinds import Kind
+
+_Types = Mapping[Kind, Callable[[Kind], Strategy]]
+_SECOND_VERSIONS = ("autoscaling/v1", "events.k8s.io/v1")
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,77 +24,208 @@ class StrategyConfig:
     """
 
 
-TYPES: Mapping[Kind, Callable[[Kind], Strategy]] = {
-    kinds.NAMESPACE: NamespaceStrategy,
-    kinds.NODE: NodeStrategy,
-    kinds.POD: PodStrategy,
-    kinds.SERVICE: ServiceStrategy,
-    kinds.REPLICA_SET: ReplicaSetStrategy,
-    kinds.DEPLOYMENT: DeploymentStrategy,
-    kinds.STATEFUL_SET: StatefulSetStrategy,
-    kinds.DAEMON_SET: DaemonSetStrategy,
-    kinds.JOB: JobStrategy,
-    kinds.CRON_JOB: CronJobStrategy,
-    kinds.REPLICATION_CONTROLLER: ReplicationControllerStrategy,
-    kinds.CONTROLLER_REVISION: ControllerRevisionStrategy,
-    kinds.POD_TEMPLATE: PodTemplateStrategy,
-    kinds.HORIZONTAL_POD_AUTOSCALER: HorizontalPodAutoscalerStrategy,
-    kinds.POD_DISRUPTION_BUDGET: PodDisruptionBudgetStrategy,
-    kinds.RESOURCE_QUOTA: ResourceQuotaStrategy,
-    kinds.LIMIT_RANGE: LimitRangeStrategy,
-    kinds.PRIORITY_CLASS: PriorityClassStrategy,
-    kinds.RUNTIME_CLASS: RuntimeClassStrategy,
-    kinds.CUSTOM_RESOURCE_DEFINITION: CustomResourceDefinitionStrategy,
-    kinds.CONFIG_MAP: ConfigMapStrategy,
-    kinds.SECRET: SecretStrategy,
-    kinds.SERVICE_ACCOUNT: ServiceAccountStrategy,
-    kinds.EVENT: EventStrategy,
-    kinds.LEASE: LeaseStrategy,
-    kinds.INGRESS: ingresses.IngressStrategy,
-    kinds.INGRESS_CLASS: ingresses.IngressClassStrategy,
-    kinds.IP_ADDRESS: service_networks.IPAddressStrategy,
-    kinds.NETWORK_POLICY: network_policies.NetworkPolicyStrategy,
-    kinds.SERVICE_CIDR: service_networks.ServiceCIDRStrategy,
-    kinds.API_SERVICE: APIServiceStrategy,
-    kinds.CERTIFICATE_SIGNING_REQUEST: CertificateSigningRequestStrategy,
-    kinds.CLUSTER_TRUST_BUNDLE: ClusterTrustBundleStrategy,
-    kinds.POD_CERTIFICATE_REQUEST: PodCertificateRequestStrategy,
-    kinds.FLOW_SCHEMA: flow_control.FlowSchemaStrategy,
-    kinds.PRIORITY_LEVEL_CONFIGURATION: flow_control.PriorityLevelConfigurationStrategy,
-    kinds.MUTATING_WEBHOOK_CONFIGURATION: webhooks.MutatingWebhookConfigurationStrategy,
-    kinds.VALIDATING_WEBHOOK_CONFIGURATION: webhooks.ValidatingWebhookConfigurationStrategy,
-    kinds.MUTATING_ADMISSION_POLICY: MutatingAdmissionPolicyStrategy,
-    kinds.MUTATING_ADMISSION_POLICY_BINDING: MutatingAdmissionPolicyBindingStrategy,
-    kinds.VALIDATING_ADMISSION_POLICY: ValidatingAdmissionPolicyStrategy,
-    kinds.VALIDATING_ADMISSION_POLICY_BINDING: ValidatingAdmissionPolicyBindingStrategy,
-    kinds.DEVICE_CLASS: device_claims.DeviceClassStrategy,
-    kinds.DEVICE_TAINT_RULE: devices.DeviceTaintRuleStrategy,
-    kinds.RESOURCE_CLAIM: device_claims.ResourceClaimStrategy,
-    kinds.RESOURCE_CLAIM_TEMPLATE: device_claims.ResourceClaimTemplateStrategy,
-    kinds.RESOURCE_SLICE: devices.ResourceSliceStrategy,
-    kinds.STORAGE_VERSION_MIGRATION: StorageVersionMigrationStrategy,
-    kinds.CSI_DRIVER: csi.CSIDriverStrategy,
-    kinds.CSI_NODE: csi.CSINodeStrategy,
-    kinds.CSI_STORAGE_CAPACITY: csi.CSIStorageCapacityStrategy,
-    kinds.PERSISTENT_VOLUME: PersistentVolumeStrategy,
-    kinds.PERSISTENT_VOLUME_CLAIM: PersistentVolumeClaimStrategy,
-    kinds.STORAGE_CLASS: storage_classes.StorageClassStrategy,
-    kinds.VOLUME_ATTACHMENT: csi.VolumeAttachmentStrategy,
-    kinds.VOLUME_ATTRIBUTES_CLASS: storage_classes.VolumeAttributesClassStrategy,
-    kinds.ROLE: RoleStrategy,
-    kinds.CLUSTER_ROLE: RoleStrategy,
-    kinds.ROLE_BINDING: RoleBindingStrategy,
-    kinds.CLUSTER_ROLE_BINDING: RoleBindingStrategy,
-}
-"""The strategy classes that need no configuration, by kind."""
+def _at_start() -> _Types:
+    from podling.controlplane.apiserver.strategies import flow_control, rbac
+    from podling.controlplane.apiserver.strategies.apiextensions import api_services
+    from podling.controlplane.apiserver.strategies.core import (
+        classes,
+        cluster,
+        configuration,
+        events,
+        quotas,
+    )
+    from podling.controlplane.apiserver.strategies.networking import service_networks, services
+
+    return {
+        kinds.NAMESPACE: cluster.NamespaceStrategy,
+        kinds.NODE: cluster.NodeStrategy,
+        kinds.SERVICE: services.ServiceStrategy,
+        kinds.RESOURCE_QUOTA: quotas.ResourceQuotaStrategy,
+        kinds.LIMIT_RANGE: quotas.LimitRangeStrategy,
+        kinds.PRIORITY_CLASS: classes.PriorityClassStrategy,
+        kinds.RUNTIME_CLASS: classes.RuntimeClassStrategy,
+        kinds.CONFIG_MAP: configuration.ConfigMapStrategy,
+        kinds.SECRET: configuration.SecretStrategy,
+        kinds.SERVICE_ACCOUNT: configuration.ServiceAccountStrategy,
+        kinds.EVENT: events.EventStrategy,
+        kinds.LEASE: cluster.LeaseStrategy,
+        kinds.IP_ADDRESS: service_networks.IPAddressStrategy,
+        kinds.SERVICE_CIDR: service_networks.ServiceCIDRStrategy,
+        kinds.API_SERVICE: api_services.APIServiceStrategy,
+        kinds.FLOW_SCHEMA: flow_control.FlowSchemaStrategy,
+        kinds.PRIORITY_LEVEL_CONFIGURATION: flow_control.PriorityLevelConfigurationStrategy,
+        kinds.ROLE: rbac.RoleStrategy,
+        kinds.CLUSTER_ROLE: rbac.RoleStrategy,
+        kinds.ROLE_BINDING: rbac.RoleBindingStrategy,
+        kinds.CLUSTER_ROLE_BINDING: rbac.RoleBindingStrategy,
+    }
+
+
+def _workloads() -> _Types:
+    from podling.controlplane.apiserver.strategies.apps import (
+        daemon_sets,
+        disruption_budgets,
+        replication_controllers,
+        stateful_sets,
+        templates,
+        workloads,
+    )
+    from podling.controlplane.apiserver.strategies.autoscaling import autoscalers
+    from podling.controlplane.apiserver.strategies.batch import cron_jobs, jobs
+    from podling.controlplane.apiserver.strategies.pod import pods
+
+    return {
+        kinds.POD: pods.PodStrategy,
+        kinds.REPLICA_SET: workloads.ReplicaSetStrategy,
+        kinds.DEPLOYMENT: workloads.DeploymentStrategy,
+        kinds.STATEFUL_SET: stateful_sets.StatefulSetStrategy,
+        kinds.DAEMON_SET: daemon_sets.DaemonSetStrategy,
+        kinds.JOB: jobs.JobStrategy,
+        kinds.CRON_JOB: cron_jobs.CronJobStrategy,
+        kinds.REPLICATION_CONTROLLER: replication_controllers.ReplicationControllerStrategy,
+        kinds.CONTROLLER_REVISION: templates.ControllerRevisionStrategy,
+        kinds.POD_TEMPLATE: templates.PodTemplateStrategy,
+        kinds.HORIZONTAL_POD_AUTOSCALER: autoscalers.HorizontalPodAutoscalerStrategy,
+        kinds.POD_DISRUPTION_BUDGET: disruption_budgets.PodDisruptionBudgetStrategy,
+    }
+
+
+def _extensions() -> _Types:
+    from podling.controlplane.apiserver.strategies.apiextensions import (
+        custom_resource_definitions as definitions,
+    )
+    from podling.controlplane.apiserver.strategies.apiextensions import (
+        storage_migrations,
+    )
+
+    return {
+        kinds.CUSTOM_RESOURCE_DEFINITION: definitions.CustomResourceDefinitionStrategy,
+        kinds.STORAGE_VERSION_MIGRATION: storage_migrations.StorageVersionMigrationStrategy,
+    }
+
+
+def _networking() -> _Types:
+    from podling.controlplane.apiserver.strategies.networking import ingresses, network_policies
+
+    return {
+        kinds.INGRESS: ingresses.IngressStrategy,
+        kinds.INGRESS_CLASS: ingresses.IngressClassStrategy,
+        kinds.NETWORK_POLICY: network_policies.NetworkPolicyStrategy,
+    }
+
+
+def _certificates() -> _Types:
+    from podling.controlplane.apiserver.strategies.certificates import (
+        certificate_requests,
+        pod_certificate_requests,
+        trust_bundles,
+    )
+
+    return {
+        kinds.CERTIFICATE_SIGNING_REQUEST: certificate_requests.CertificateSigningRequestStrategy,
+        kinds.CLUSTER_TRUST_BUNDLE: trust_bundles.ClusterTrustBundleStrategy,
+        kinds.POD_CERTIFICATE_REQUEST: pod_certificate_requests.PodCertificateRequestStrategy,
+    }
+
+
+def _admission() -> _Types:
+    from podling.controlplane.apiserver.strategies.admissionregistration import (
+        admission_policies as policies,
+    )
+    from podling.controlplane.apiserver.strategies.admissionregistration import (
+        webhooks,
+    )
+
+    return {
+        kinds.MUTATING_WEBHOOK_CONFIGURATION: webhooks.MutatingWebhookConfigurationStrategy,
+        kinds.VALIDATING_WEBHOOK_CONFIGURATION: webhooks.ValidatingWebhookConfigurationStrategy,
+        kinds.MUTATING_ADMISSION_POLICY: policies.MutatingAdmissionPolicyStrategy,
+        kinds.MUTATING_ADMISSION_POLICY_BINDING: policies.MutatingAdmissionPolicyBindingStrategy,
+        kinds.VALIDATING_ADMISSION_POLICY: policies.ValidatingAdmissionPolicyStrategy,
+        kinds.VALIDATING_ADMISSION_POLICY_BINDING: (
+            policies.ValidatingAdmissionPolicyBindingStrategy
+        ),
+    }
+
+
+def _devices() -> _Types:
+    from podling.controlplane.apiserver.strategies.dynamic_resources import device_claims, devices
+
+    return {
+        kinds.DEVICE_CLASS: device_claims.DeviceClassStrategy,
+        kinds.DEVICE_TAINT_RULE: devices.DeviceTaintRuleStrategy,
+        kinds.RESOURCE_CLAIM: device_claims.ResourceClaimStrategy,
+        kinds.RESOURCE_CLAIM_TEMPLATE: device_claims.ResourceClaimTemplateStrategy,
+        kinds.RESOURCE_SLICE: devices.ResourceSliceStrategy,
+    }
+
+
+def _storage() -> _Types:
+    from podling.controlplane.apiserver.strategies.storage import (
+        csi,
+        persistent_volume_claims,
+        persistent_volumes,
+        storage_classes,
+    )
+
+    return {
+        kinds.CSI_DRIVER: csi.CSIDriverStrategy,
+        kinds.CSI_NODE: csi.CSINodeStrategy,
+        kinds.CSI_STORAGE_CAPACITY: csi.CSIStorageCapacityStrategy,
+        kinds.PERSISTENT_VOLUME: persistent_volumes.PersistentVolumeStrategy,
+        kinds.PERSISTENT_VOLUME_CLAIM: persistent_volume_claims.PersistentVolumeClaimStrategy,
+        kinds.STORAGE_CLASS: storage_classes.StorageClassStrategy,
+        kinds.VOLUME_ATTACHMENT: csi.VolumeAttachmentStrategy,
+        kinds.VOLUME_ATTRIBUTES_CLASS: storage_classes.VolumeAttributesClassStrategy,
+    }
+
+
+_AREAS = (
+    _at_start,
+    _networking,
+    _extensions,
+    _storage,
+    _workloads,
+    _admission,
+    _certificates,
+    _devices,
+)
+"""They are searched, and so imported, in about the order in which clusters need them."""
+
+
+class _Deferred:
+    """Stands for a strategy, and keeps each of its attributes, so that later uses cost nothing."""
+
+    def __init__(self, kind: Kind) -> None:
+        self.kind = kind
+
+    @cached_property
+    def _strategy(self) -> Strategy:
+        return next(types[self.kind] for area in _AREAS if self.kind in (types := area()))(
+            self.kind
+        )
+
+    def __getattr__(self, name: str) -> object:
+        value = getattr(self._strategy, name)
+        setattr(self, name, value)
+        return value
+
+
+def import_all() -> None:
+    """Import every area now, as a process should before it forks."""
+    for area in _AREAS:
+        area()
 
 
 def build_strategies(config: StrategyConfig) -> Mapping[Kind, Strategy]:
     """The strategy of every kind that is stored."""
     loopback = config.allow_loopback_endpoints
-    return {kind: make(kind) for kind, make in TYPES.items()} | {
-        kinds.ENDPOINTS: EndpointsStrategy(kinds.ENDPOINTS, allow_loopback=loopback),
-        kinds.ENDPOINT_SLICE: EndpointSliceStrategy(kinds.ENDPOINT_SLICE, allow_loopback=loopback),
+    stored = (kind for kind in kinds.STORED if kind.api_version not in _SECOND_VERSIONS)
+    return {kind: cast(Strategy, _Deferred(kind)) for kind in stored} | {
+        kinds.ENDPOINTS: endpoints.EndpointsStrategy(kinds.ENDPOINTS, allow_loopback=loopback),
+        kinds.ENDPOINT_SLICE: endpoint_slices.EndpointSliceStrategy(
+            kinds.ENDPOINT_SLICE, allow_loopback=loopback
+        ),
     }
 
 

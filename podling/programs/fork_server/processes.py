@@ -115,6 +115,7 @@ class Processes:
             import encodings.idna  # noqa: F401
 
             import cryptography.hazmat.backends.openssl  # noqa: F401
+        programs.load_kinds()
         # OpenSSL sets up each algorithm at its first use. It reseeds its generator after a fork.
         unused = Authority.create("unused", system_wall_clock)
         unused.sign(Subject("unused"))

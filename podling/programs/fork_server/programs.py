@@ -76,4 +76,19 @@ def load(cluster: Cluster, name: str) -> Program:
         cluster.node(name)  # This raises for an unknown name.
         with fast_imports("node"):
             from podling.programs.node.process import run as program
+    if is_replica and cluster.controllers:
+        with fast_imports("controllers"):
+            import podling.controlplane.controllers.built_in
+            import podling.programs.replica.traffic_controllers  # noqa: F401
+    if is_replica and len(cluster.replicas) > 1:
+        load_kinds()
     return program
+
+
+@without_system_authorities()
+def load_kinds() -> None:
+    """Load for several API servers what each would otherwise load for itself, on first use."""
+    with fast_imports("kinds"):
+        from podling.programs.replica import type_tables
+
+        type_tables.build()

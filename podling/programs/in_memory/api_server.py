@@ -20,10 +20,12 @@ from podling.controlplane.apiserver.api_server import (
     ApiServerDependencies,
 )
 from podling.controlplane.apiserver.heavy_work import WAITS, HeavyWork
+from podling.controlplane.apiserver.rest.controls import Control
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controls.forks import Forks
 from podling.controls.surroundings import Surroundings
 from podling.controls.table import ControlTable
+from podling.programs.replica import type_tables
 
 if TYPE_CHECKING:
     from podling.controls.simulated_pods import SimulatedPods
@@ -61,7 +63,12 @@ class MemoryServer:
     def offer_forks(self, address: str, access: kubeconfigs.Access | None) -> None:
         """Have `run` serve forks that listen on `address`. With `access`, each has a kubeconfig."""
         forks = Forks(self._loop, address, access, self._renew)
-        self._surroundings = replace(self._surroundings, forks=lambda: forks.handle)
+
+        def load() -> Control:
+            type_tables.build()
+            return forks.handle
+
+        self._surroundings = replace(self._surroundings, forks=load)
 
     async def run(self, others: Sequence[Component]) -> int:
         """Run until a signal or `stop`, which loses all objects, and return the exit code."""

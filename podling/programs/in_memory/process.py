@@ -16,8 +16,6 @@ from podling.controlplane.apiserver.audit.audit_log import AuditConfig
 from podling.programs.in_memory.cluster import MemoryCluster
 from podling.programs.replica import api_settings, manager_settings, type_tables
 
-type_tables.build()
-
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
     """Run the cluster until shutdown, which loses all its objects."""
@@ -29,6 +27,7 @@ def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> in
 async def _serve(
     layout: Layout, cluster: Cluster, name: str, listener: int | None, loop: ForkableLoop
 ) -> int:
+    type_tables.build_after_start()
     machines = RosterWatch(layout, Shutdown().fail)  # It is not started: there are no others.
     api = api_settings.api_config(layout, cluster, cluster.replica(name), listener, machines)
     api = replace(

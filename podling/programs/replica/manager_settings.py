@@ -1,8 +1,11 @@
 """The configuration of a replica's scheduler and controllers, from the files of its cluster."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
+from podling.aiokit.components import Component
+from podling.cluster.config import optional_parts
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.identity import credentials
 from podling.cluster.layout import Layout
@@ -11,8 +14,9 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import Aut
 from podling.controlplane.controllers.manager import ControllerConfig
 from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
 from podling.controlplane.scheduler.configuration.loading import SchedulerConfig, load
-from podling.programs.replica import traffic_controllers
 from podling.programs.replica.managers import ManagersConfig
+from podling.proxy.policy import controllers as policy_controllers
+from podling.proxy.routes.context import RoutesContext
 
 
 def managers_config(layout: Layout, cluster: Cluster) -> ManagersConfig:
@@ -21,9 +25,29 @@ def managers_config(layout: Layout, cluster: Cluster) -> ManagersConfig:
     return ManagersConfig(
         _controller_config(layout, cluster),
         load(profiles) if profiles else SchedulerConfig(),
-        while_leading=partial(traffic_controllers.controllers, layout, cluster),
-        always=lambda routes: [traffic_controllers.in_every_replica(cluster, routes)],
+        while_leading=partial(_traffic_controllers, layout, cluster),
+        always=lambda routes: [_in_every_replica(cluster, routes)],
     )
+
+
+def _traffic_controllers(
+    layout: Layout, cluster: Cluster, context: RoutesContext
+) -> Iterator[Component]:
+    from podling.programs.replica import traffic_controllers
+
+    return traffic_controllers.controllers(layout, cluster, context)
+
+
+def _in_every_replica(cluster: Cluster, context: RoutesContext) -> Component:
+    """Build the grant for NetworkPolicies, without which nodes would start no container.
+
+    So it depends neither on --controllers nor on the leader, which may run an older version. It
+    also ignores --disable on several machines, where the others may not have that flag yet.
+    """
+    enabled = optional_parts.NETWORK_POLICY not in optional_parts.parse(cluster.disable)
+    has_nodes = bool(cluster.nodes or cluster.max_nodes)
+    enforced = cluster.machine is not None or (enabled and has_nodes)
+    return policy_controllers.grant(context, enforced=enforced)
 
 
 def _controller_config(layout: Layout, cluster: Cluster) -> ControllerConfig:

@@ -47,8 +47,6 @@ from podling.programs.replica import (
 from podling.programs.replica.external_etcd import ExternalEtcd
 from podling.programs.replica.managers import Election, Managers, ManagersConfig
 
-type_tables.build()
-
 
 def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
     """Run the replica until shutdown; `listener` is the shared API listener."""
@@ -56,6 +54,7 @@ def run(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> in
 
 
 async def _serve(layout: Layout, cluster: Cluster, name: str, listener: int | None) -> int:
+    type_tables.build_after_start()
     stop = Shutdown()
     entry = cluster.replica(name)
     clock = clock_wiring.process_clock(layout, cluster)

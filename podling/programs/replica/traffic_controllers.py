@@ -32,15 +32,3 @@ def controllers(layout: Layout, cluster: Cluster, context: RoutesContext) -> Ite
         yield policy_controllers.DisabledNotice(context)
     secret = partial(certificates.private_value, layout.key("ca"))
     yield MeshActivation(context, MeshConfig(secret, optional_parts.MESH not in disabled, enforced))
-
-
-def in_every_replica(cluster: Cluster, context: RoutesContext) -> Component:
-    """Build the grant for NetworkPolicies, without which nodes would start no container.
-
-    So it depends neither on --controllers nor on the leader, which may run an older version. It
-    also ignores --disable on several machines, where the others may not have that flag yet.
-    """
-    enabled = optional_parts.NETWORK_POLICY not in optional_parts.parse(cluster.disable)
-    has_nodes = bool(cluster.nodes or cluster.max_nodes)
-    enforced = cluster.machine is not None or (enabled and has_nodes)
-    return policy_controllers.grant(context, enforced=enforced)

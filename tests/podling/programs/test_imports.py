@@ -10,7 +10,8 @@ UNUSED = {
     "programs.in_memory.process": (
         "controls.faults.service controls.clock.control controls.snapshots controls.traces "
         "kube.cel.engine proxy.mesh.controller proxy.gateway.controller simulate "
-        "controlplane.apiserver.emulation kube.version_table"
+        "controlplane.apiserver.emulation kube.version_table controlplane.controllers.built_in "
+        "proxy.ingress.controller controlplane.apiserver.strategies.batch.jobs"
     ),
     "programs.node.process": (
         "node.kubelet.csi.node_csi proxy.policy.enforcer proxy.mesh.node_mesh "
@@ -26,6 +27,17 @@ def test_unused_features_are_not_imported(program):
     script = f"import sys, podling.{program}; print(*sys.modules); import {', '.join(unused)}"
     loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()
     assert not unused.intersection(loaded)
+
+
+def test_all_strategies_are_imported_before_a_fork():
+    script = (
+        "import sys; from podling.programs.fork_server import programs; programs.load_kinds()\n"
+        "from podling.controlplane.apiserver.strategies import STRATEGIES\n"
+        "before = set(sys.modules)\n"
+        "assert all(each.default.__self__.kind == kind for kind, each in STRATEGIES.items())\n"
+        "print(*sys.modules.keys() - before)"
+    )
+    assert subprocess.check_output([sys.executable, "-c", script], text=True).split() == []
 
 
 def test_a_process_of_an_earlier_release_can_start_the_fork_server():
