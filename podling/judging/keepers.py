@@ -8,6 +8,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 PROGRAM = Path(__file__).with_name("keeper.py")
 
@@ -36,7 +37,7 @@ class Keeper:
         """The CPU time of its earlier commands."""
         self._received = b""
 
-    def send(self, message: object) -> None:
+    def send(self, message: Any) -> None:
         data = marshal.dumps(message)
         self._socket.settimeout(None)
         with contextlib.suppress(OSError):  # It was killed, as its missing reports will show.
