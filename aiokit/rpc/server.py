@@ -1,4 +1,4 @@
-"""Serves gRPC calls, each in a task that is cancelled when its caller leaves or its time is up."""
+"""Serves gRPC calls, each of which is cancelled when its caller leaves or its time is up."""
 
 import asyncio
 import contextlib
@@ -14,6 +14,7 @@ from podling.aiokit.rpc.connection import METADATA_BYTES, Call, Connection, RpcL
 from podling.aiokit.rpc.framing import Metadata, RpcError
 from podling.aiokit.rpc.listeners import Listener, TlsSource
 from podling.aiokit.rpc.request_budget import Claim, RequestBudget
+from podling.aiokit.tasklets import Tasklet, Tasklets
 from podling.aiokit.tasks import TaskSet, contain
 
 #: Serves a call, or raises RpcError. It returns its only response, or sends any number of them.
@@ -34,7 +35,7 @@ class ServerCall(Call):
 
     connection: "ServerConnection"
     headers: Mapping[bytes, bytes]
-    task: asyncio.Task[None] | None = None
+    task: asyncio.Task[None] | Tasklet | None = None
     """The task of the handler, until that has finished."""
     _begun = False
     _within_message = False
@@ -233,8 +234,12 @@ class RpcServer:
         handlers: Mapping[str, Handler],
         limits: RpcLimits,
         budget: RequestBudget | None = None,
+        batched: Iterable[str] = (),
     ) -> None:
-        """Several servers may share a `budget`. Without one, no request waits."""
+        """Several servers may share a `budget`. Without one, no request waits.
+
+        The handlers of the `batched` paths get no task, and must keep the rules of `tasklets`.
+        """
         self.limits = limits
         self.budget = budget or RequestBudget(sys.maxsize)
         self.calls = 0
@@ -243,6 +248,8 @@ class RpcServer:
         self._handlers = {path.encode(): handler for path, handler in handlers.items()}
         self._listeners: list[Listener] = []
         self._tasks = TaskSet("grpc", contain)
+        self._batched = {path.encode() for path in batched}
+        self._tasklets = Tasklets()
 
     def listen(self, sockets: Iterable[socket.socket], tls: TlsSource | None) -> None:
         """Take over listening sockets. Their clients wait until `start`."""
@@ -268,15 +275,19 @@ class RpcServer:
             connection.transport.abort()
         await self._all_closed()
         await self._tasks.close()
+        await self._tasklets.close()
 
     def serve(self, call: ServerCall) -> None:
         path = call.headers[b":path"]
+        running = len(self._tasks) + len(self._tasklets)
         if (handler := self._handlers.get(path)) is None:
             service, _, method = path.decode(errors="replace").removeprefix("/").rpartition("/")
             text = f"unknown method {method} for service {service}"
             call.finish(RpcError("UNIMPLEMENTED", text).trailers())
-        elif self.calls > self.limits.calls or len(self._tasks) >= self.limits.calls:
+        elif self.calls > self.limits.calls or running >= self.limits.calls:
             call.finish(RpcError("RESOURCE_EXHAUSTED", "too many calls are in progress").trailers())
+        elif path in self._batched:
+            call.task = self._tasklets.spawn(call.run(handler))
         else:
             call.task = self._tasks.spawn(call.run(handler), name="call")
 

@@ -36,6 +36,8 @@ MESSAGE_OVERHEAD = 512 * 1024
 """Bytes by which a gRPC message may be larger than the request in it, as in etcd."""
 WINDOW = 32 << 10
 """The size of a request that needs no room in the budget."""
+BATCHED = tuple(f"/etcdserverpb.KV/{name}" for name in ("Range", "Put", "DeleteRange", "Txn"))
+"""The methods that make up nearly all calls."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +106,7 @@ class GrpcListener:
                 unsent=PIECE_BYTES,
             ),
             budget.requests,
+            BATCHED,
         )
         self._socket_file: Path | None = None
         self._tasks = TaskSet(self.name)

@@ -11,7 +11,7 @@ from podling.controlplane.store.store import Store
 
 
 class KVService:
-    """Implements etcdserverpb.KV."""
+    """Implements etcdserverpb.KV. Except in `compact`, the rules of `aiokit.tasklets` apply."""
 
     def __init__(self, store: Store, writer: ResponseWriter) -> None:
         self._store = store

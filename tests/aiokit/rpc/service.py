@@ -15,7 +15,8 @@ class Service:
         self.waiting = self.sent = 0
         self.proceed = asyncio.Event()
         methods = (self.echo, self.wait, self.flood, self.refuse, self.crash, self.large, self.hold)
-        self.server = RpcServer({f"/t/{each.__name__}": each for each in methods}, limits)
+        handlers = {f"/t/{each.__name__}": each for each in methods}
+        self.server = RpcServer(handlers, limits, batched=("/t/wait", "/t/crash", "/t/large"))
         (listener,) = listeners.bind("127.0.0.1:0")
         self.port = listener.getsockname()[1]
         self.address = f"127.0.0.1:{self.port}"
