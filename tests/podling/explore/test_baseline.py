@@ -1,32 +1,13 @@
 import pytest
 
 from podling.explore import fields, schedules
-from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import ExploreError
 from podling.explore.fields import Key
 from podling.explore.ignoring import Ignored
 from podling.explore.journal import Request
 from podling.explore.states import IDENTITY, PODS, Masking, Snapshot
 from podling.kube.objects.comparison import dotted
-
-
-def site(name="shop", **content):
-    metadata = {"name": name, "namespace": "default"} | content.pop("metadata", {})
-    return {"apiVersion": "example.com/v1", "kind": "Site", "metadata": metadata, **content}
-
-
-def created(*objects, aliases=None):
-    now = {Key.of(each): fields.of(each) for each in objects}
-    return Snapshot(now, dict.fromkeys(now), aliases or {})
-
-
-def learned(*snapshots):
-    return Baseline([[Observation(each, [], set(), 0)] for each in snapshots])
-
-
-def found(baseline, snapshot):
-    differences = baseline.differences(0, baseline.names.state(snapshot))
-    return [f"{key.name} {dotted(path) or change}" for (key, path), change, *_ in differences]
+from tests.podling.explore.observations import created, found, learned, site
 
 
 def test_what_is_missing_left_over_or_different_is_found():

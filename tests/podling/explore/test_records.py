@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.podling.explore.test_baseline import created, found, learned, site
+from tests.podling.explore.observations import created, found, learned, site
 
 TIME = "2026-01-01T00:00:00Z"
 READY = {"type": "Ready", "status": "True"}
