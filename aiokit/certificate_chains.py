@@ -1,11 +1,13 @@
 """Decides whether a server's certificates are trusted, by the rules of Go's crypto/x509. Pure.
 
 Errors have Go's words, which people search for. Certificate policies are not evaluated, and a
-constraint on e-mail addresses or URIs refuses every name of that kind.
+constraint on e-mail addresses or URIs refuses every name of that kind. Decision 33 says why no
+library does this for us.
 """
 
 import datetime
 import ipaddress
+import re
 from collections.abc import Iterator, Sequence
 
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -18,6 +20,7 @@ from podling.aiokit.certificate_fields import DNS, EMAIL, IP, URI, Certificate, 
 SIGNATURE_CHECKS_MAX = 100
 RSA_BITS_MIN = 1024
 _CURVES = ("secp224r1", "secp256r1", "secp384r1", "secp521r1")
+_LABEL = re.compile(rb"[!-~]+")
 _HASHES = (hashes.SHA256(), hashes.SHA384(), hashes.SHA512())
 
 
@@ -201,17 +204,19 @@ def _constraint_problem(chain: Chain) -> str | None:
     """Check the names of each certificate against the name constraints of those above it."""
     for depth, issuer in enumerate(chain):
         for name in (name for below in chain[:depth] for name in below.names or ()):
-            permitted = [tree for kind, tree in issuer.permitted if kind == name[0]]
-            excluded = [tree for kind, tree in issuer.excluded if kind == name[0]]
-            if (permitted or excluded) and not _is_allowed(name, permitted, excluded):
+            if (issuer.permitted or issuer.excluded) and not _is_allowed(name, issuer):
                 return "a root or intermediate certificate is not authorized to sign for this name"
     return None
 
 
-def _is_allowed(name: Name, permitted: list[bytes], excluded: list[bytes]) -> bool:
+def _is_allowed(name: Name, issuer: Certificate) -> bool:
     kind, value = name
+    permitted = [tree for tree_kind, tree in issuer.permitted if tree_kind == kind]
+    excluded = [tree for tree_kind, tree in issuer.excluded if tree_kind == kind]
     if kind not in (DNS, IP):
-        return kind not in (EMAIL, URI)
+        return kind not in (EMAIL, URI) or not (permitted or excluded)
+    if kind == DNS and value and not all(map(_LABEL.fullmatch, value.split(b"."))):
+        return False  # With a final dot, for example, it would escape an exclusion.
     is_within = _is_in_domain if kind == DNS else _is_in_network
     if any(is_within(value, tree) for tree in excluded):
         return False

@@ -9,6 +9,7 @@ import datetime
 import functools
 import os
 import ssl
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -25,9 +26,11 @@ class _Verifying:
 
     def do_handshake(self: Any, *arguments: bool) -> None:
         super().do_handshake(*arguments)  # type: ignore[misc]
-        # Python has a public name for this method only from 3.13 on.
-        chain = self._sslobj.get_unverified_chain() or ()
-        presented = [ssl.PEM_cert_to_DER_cert(one.public_bytes()) for one in chain]
+        if sys.version_info >= (3, 13):
+            presented = self.get_unverified_chain()
+        else:  # These versions have the method under a private name, and get no more changes.
+            chain = self._sslobj.get_unverified_chain() or ()
+            presented = [ssl.PEM_cert_to_DER_cert(one.public_bytes()) for one in chain]
         self.context.verify(presented, self.server_hostname)
         self._verified = True
 

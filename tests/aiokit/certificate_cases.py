@@ -16,6 +16,8 @@ from podling.aiokit import certificate_fields
 HOST = "hook.default.svc"
 UNKNOWN = "certificate signed by unknown authority"
 PEM = serialization.Encoding.PEM
+SHA256 = hashes.SHA256()
+UNKNOWN_EXTENSION = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3.4"), b"\5\0")
 
 
 class Made(NamedTuple):
@@ -44,7 +46,7 @@ class Case(NamedTuple):
         return context
 
 
-def make(name, issuer, *extensions, key=None, years=(2020, 2100), **signing):
+def make(name, issuer, *extensions, key=None, years=(2020, 2100), digest=SHA256, **signing):
     """Every extension is critical. `issuer` is None for a certificate that signs itself."""
     key = key or ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name.from_rfc4514_string(f"CN={name}")
@@ -53,17 +55,17 @@ def make(name, issuer, *extensions, key=None, years=(2020, 2100), **signing):
     builder = x509.CertificateBuilder(signer.name, subject, key.public_key(), 0x55AA55, *period)
     for extension in extensions:
         builder = builder.add_extension(extension, critical=True)
-    digest = None if isinstance(signer.key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
-    signed = builder.sign(signer.key, digest, **signing)
+    is_ed25519 = isinstance(signer.key, ed25519.Ed25519PrivateKey)
+    signed = builder.sign(signer.key, None if is_ed25519 else digest, **signing)
     return Made(signed.public_bytes(serialization.Encoding.DER), key, subject)
 
 
-def edited(made, old, new, signer, digest=None):
+def edited(made, old, new, signer, digest=SHA256):
     """Change bytes that `cryptography` would not write, and sign again with an RSA key."""
     before = certificate_fields.parse(made.der)
     assert old in before.signed
     signed = before.signed.replace(old, new)
-    signature = signer.key.sign(signed, padding.PKCS1v15(), digest or hashes.SHA256())
+    signature = signer.key.sign(signed, padding.PKCS1v15(), digest)
     return made._replace(der=made.der.replace(old, new).replace(before.signature, signature))
 
 
@@ -158,6 +160,9 @@ def _hosts(ca):
         "an excluded wildcard": under(
             constrained(None, [x509.DNSName(HOST)]), refused, hosts=["*.default.svc"]
         ),
+        "an excluded name with a final dot": under(
+            constrained(None, svc), refused, hosts=[HOST + "."], host=HOST + "."
+        ),
         "a permitted address": under(tens, hosts=[HOST, "10.1.2.3"]),
         "an address outside the constraint": under(tens, refused, hosts=[HOST, "11.0.0.1"]),
     }
@@ -165,10 +170,8 @@ def _hosts(ca):
 
 def _usages_and_keys(ca):
     signs, wrong = key_usage(signs_certificates=True), "incompatible key usage"
-    unknown = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3.4"), b"\5\0")
     small = rsa.generate_private_key(65537, 1024)
     weak = authority(key=small)
-    pss = padding.PSS(padding.MGF1(hashes.SHA256()), 32)
     with_rsa = bytes.fromhex("2a864886f70d0101")
     sha1 = edited(leaf(weak), with_rsa + b"\x0b", with_rsa + b"\5", weak, hashes.SHA1())
     default = edited(leaf(weak), b"\1\1\xff", b"\1\1\0", weak)
@@ -181,10 +184,8 @@ def _usages_and_keys(ca):
         "a CA that may not sign": under(
             authority("ca", None, key_usage(signs_certificates=False)), UNKNOWN
         ),
-        "an unknown critical extension": under(ca, "unhandled critical", unknown),
+        "an unknown critical extension": under(ca, "unhandled critical", UNKNOWN_EXTENSION),
         "RSA 1024": under(weak, key=small),
-        "RSA-PSS": under(weak, rsa_padding=pss),
-        "Ed25519": under(authority(key=ed25519.Ed25519PrivateKey.generate())),
         "a curve that Go lacks": under(
             authority(key=ec.generate_private_key(ec.SECP256K1())), UNKNOWN
         ),
@@ -192,6 +193,33 @@ def _usages_and_keys(ca):
         "a default that is spelled out": Case([default], weak.pem),
         "a negative serial number": Case([negative], weak.pem, "negative serial"),
     }
+
+
+def _signatures():
+    """For each algorithm, a true signature and that of another CA with the same name."""
+
+    def with_rsa():
+        return rsa.generate_private_key(65537, 1024)
+
+    def pss(digest):
+        return {"digest": digest, "rsa_padding": padding.PSS(padding.MGF1(digest), 32)}
+
+    algorithms = {
+        "RSA": (with_rsa, {"digest": hashes.SHA512()}),
+        "RSA-PSS": (with_rsa, pss(SHA256)),
+        "ECDSA": (lambda: ec.generate_private_key(ec.SECP384R1()), {"digest": hashes.SHA384()}),
+        "Ed25519": (ed25519.Ed25519PrivateKey.generate, {}),
+    }
+    found = {}
+    for name, (new_key, signing) in algorithms.items():
+        ca = authority(key=new_key())
+        forged = leaf(authority(key=new_key()), **signing)
+        found[name] = under(ca, **signing)
+        found[f"{name} by another CA"] = Case([forged], ca.pem, "verification failure")
+    found["RSA-PSS with a short salt"] = under(
+        authority(key=with_rsa()), UNKNOWN, **pss(hashes.SHA384())
+    )
+    return found
 
 
 def _bundles(ca):
@@ -214,4 +242,4 @@ def _bundles(ca):
 @functools.cache
 def cases():
     ca = authority()
-    return _chains(ca) | _hosts(ca) | _usages_and_keys(ca) | _bundles(ca)
+    return _chains(ca) | _hosts(ca) | _usages_and_keys(ca) | _signatures() | _bundles(ca)

@@ -19,8 +19,10 @@ from hypothesis import strategies as st
 from podling.aiokit import certificate_fields
 from podling.aiokit.tls import verifying_context
 from tests.aiokit.certificate_cases import HOST, cases
+from tests.aiokit.generated_chains import generated
 
 FORGED = "a forged leaf with the CA's subject"
+needs_go = pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
 
 
 def connect(server, context, host=HOST, step=lambda client: client.do_handshake()):
@@ -42,17 +44,37 @@ def test_the_verdict_is_that_of_go(name, tmp_path):
         connect(server, verifying_context(cadata=case.bundle), case.host)
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
-def test_go_agrees_with_the_table():
+def verdicts_of_go(named_cases):
     servers = {
         name: {"Chain": [one.der for one in case.chain], "Bundle": case.bundle, "Host": case.host}
-        for name, case in cases().items()
+        for name, case in named_cases.items()
     }
     text = json.dumps(servers, default=lambda data: base64.b64encode(data).decode())
     program = Path(__file__).parent / "go_verdicts" / "main.go"
-    verdicts = json.loads(subprocess.check_output(["go", "run", program], input=text, text=True))
-    assert verdicts == {name: not case.error for name, case in cases().items()}
+    return json.loads(subprocess.check_output(["go", "run", program], input=text, text=True))
+
+
+def is_trusted(case):
+    try:
+        verifying_context(cadata=case.bundle).verify([one.der for one in case.chain], case.host)
+    except ssl.SSLError:
+        return False
+    return True
+
+
+@pytest.mark.slow
+@needs_go
+def test_go_agrees_with_the_table():
+    assert verdicts_of_go(cases()) == {name: not case.error for name, case in cases().items()}
+
+
+@pytest.mark.slow
+@needs_go
+def test_go_agrees_on_generated_chains():
+    chains = {str(seed): generated(seed) for seed in range(1500)}
+    expected = verdicts_of_go(chains)
+    assert 0.25 < sum(expected.values()) / len(chains) < 0.75
+    assert {seed: is_trusted(case) for seed, case in chains.items()} == expected
 
 
 def test_writing_without_a_handshake_does_not_skip_the_check(tmp_path):
