@@ -1,27 +1,57 @@
-"""Parses and shows durations in Go's flag syntax, such as 1h30m or 500ms. Pure."""
+"""Parses and shows durations in Go's syntax, such as 1h30m or 500ms. Pure."""
 
 import contextlib
 import re
+from collections.abc import Mapping
 
-UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
+SECOND = 10**9
+UNITS = {
+    "ns": 1,
+    "us": 10**3,
+    "\N{MICRO SIGN}s": 10**3,
+    "\N{GREEK SMALL LETTER MU}s": 10**3,
+    "ms": 10**6,
+    "s": SECOND,
+    "m": 60 * SECOND,
+    "h": 3600 * SECOND,
+}
+"""The length of each of Go's units in nanoseconds."""
 DAY = 86400.0
-_NUMBER = r"\d+(?:\.\d*)?|\.\d+"
-_PART = re.compile(rf"({_NUMBER})(ns|us|µs|ms|s|m|h)")
+_NUMBER = r"[0-9]+(?:\.[0-9]*)?|\.[0-9]+"
+_PART = re.compile(rf"({_NUMBER})([^0-9.]+)")
+_PARTS = re.compile(rf"(?:{_PART.pattern})+")
 _OPTION = re.compile(rf"(?P<seconds>{_NUMBER})|(?:(?P<days>{_NUMBER})d)?(?P<rest>.*)")
 LENGTH_MAX = 64
-"""Most characters allowed in a duration, because the pattern backtracks on digits without a
-unit.
-"""
+"""Most characters allowed in a duration that a user gives to Podling itself."""
+
+
+def nanoseconds(text: str, units: Mapping[str, int] = UNITS) -> int:
+    """Parse a duration as Go's `time.ParseDuration` does, or raise ValueError.
+
+    It may have a sign, must fit into 64 bits, and needs no unit if it is a bare 0.
+    """
+    unsigned = text[1:] if text.startswith(("+", "-")) else text
+    if unsigned == "0":
+        return 0
+    parts = _PART.findall(unsigned) if _PARTS.fullmatch(unsigned) else []
+    if not parts or any(unit not in units for _, unit in parts):
+        raise ValueError(f'time: invalid duration "{text}"')
+    total = 0
+    for number, unit in parts:
+        whole, _, fraction = number.partition(".")
+        total += int(whole + fraction) * units[unit] // 10 ** len(fraction)
+    total = -total if text.startswith("-") else total
+    if not -(2**63) <= total < 2**63:
+        raise ValueError(f'time: invalid duration "{text}"')
+    return total
 
 
 def parse(text: str) -> float:
-    """Return the duration in seconds, or raise ValueError. As in Go, a bare 0 needs no unit."""
-    if text == "0":
-        return 0.0
-    parts = _PART.findall(text[:LENGTH_MAX])
-    if not parts or "".join(number + unit for number, unit in parts) != text:
-        raise ValueError(f"{text!r} is not a duration such as 30m, 1h or 1h30m")
-    return sum(float(number) * UNITS[unit] for number, unit in parts)
+    """Return a duration without a sign in seconds, or raise ValueError."""
+    with contextlib.suppress(ValueError):
+        if not text.startswith(("+", "-")):
+            return nanoseconds(text) / SECOND
+    raise ValueError(f"{text!r} is not a duration such as 30m, 1h or 1h30m")
 
 
 def parse_option(text: str) -> float:

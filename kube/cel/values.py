@@ -9,17 +9,15 @@ from typing import Any, Final
 from google.protobuf.duration_pb2 import Duration
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from podling.aiokit import durations
 from podling.kube.cel import identifiers
 from podling.kube.cel.declarations import Declared
 from podling.kube.cel.errors import CelEvaluationError
 from podling.kube.objects.timestamps import parse_time
 
-_NANOS: Final = 10**9
-_UNITS = {
-    "ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": _NANOS, "m": 60 * _NANOS,
-    "h": 3600 * _NANOS, "d": 86400 * _NANOS, "w": 7 * 86400 * _NANOS,
-}  # fmt: skip
-_PART = re.compile(r"([0-9]+)(?:\.([0-9]*))?\s*(ns|us|µs|μs|ms|s|m|h|d|w)", re.ASCII)
+_DAY: Final = 24 * durations.UNITS["h"]
+_UNITS: Final = durations.UNITS | {"d": _DAY, "w": 7 * _DAY}
+_SPACE_BEFORE_UNIT: Final = re.compile(r"(?<=[0-9.])\s+(?![0-9.])", re.ASCII)
 
 
 class Values:
@@ -128,13 +126,11 @@ def _fraction(text: str) -> int:
 
 def duration(text: str) -> Duration:
     """Parse a Go duration, also allowing days and weeks. Raises CelEvaluationError."""
-    sign, unsigned = (-1, text[1:]) if text.startswith("-") else (1, text.removeprefix("+"))
-    parts = list(_PART.finditer(unsigned))
-    if unsigned != "0" and (not parts or "".join(part[0] for part in parts) != unsigned.strip()):
-        raise CelEvaluationError(f"Invalid duration {text}: unable to parse {text} as duration")
-    nanos = 0
-    for whole, fraction, unit in (part.groups() for part in parts):
-        nanos += int(whole) * _UNITS[unit]
-        if fraction:
-            nanos += int(fraction) * _UNITS[unit] // 10 ** len(fraction)
-    return Duration(seconds=sign * (nanos // _NANOS), nanos=sign * (nanos % _NANOS))
+    try:
+        nanoseconds = durations.nanoseconds(_SPACE_BEFORE_UNIT.sub("", text.strip()), _UNITS)
+    except ValueError:
+        message = f"Invalid duration {text}: unable to parse {text} as duration"
+        raise CelEvaluationError(message) from None
+    parsed = Duration()
+    parsed.FromNanoseconds(nanoseconds)
+    return parsed

@@ -4,12 +4,15 @@ Source: the API reference of JSONSchemaProps, `format`. Where the prose leaves r
 decide: net.ParseIP, net/mail, url.ParseRequestURI, time.ParseDuration.
 """
 
+import contextlib
 import ipaddress
 import re
 import unicodedata
 from collections.abc import Callable, Mapping
 from datetime import date
 from functools import partial
+
+from podling.aiokit import durations
 
 Predicate = Callable[[str], object]
 
@@ -147,7 +150,6 @@ def _is_date_time(text: str) -> bool:
     return _is_date(day) and _CLOCK(clock) is not None
 
 
-_GO_DURATION = _full(r"[+-]?(?:0|(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)")
 _WORDED = re.compile(r"\d+\s*([A-Za-zµ]+)")
 _UNITS = frozenset(["ns", "us", "µs", "ms", "s", "m", "h", "hr", "d", "w", "wk"])
 _UNIT_BEGINNINGS = ("nano", "micro", "milli", "sec", "min", "hour", "day", "week")
@@ -157,7 +159,8 @@ def _is_duration(text: str) -> bool:
     """Whether the string is a Go duration such as `1h5m`, or has a spelled-out unit as in `3
     days`.
     """
-    if _GO_DURATION(text):
+    with contextlib.suppress(ValueError):
+        durations.nanoseconds(text)
         return True
     units = [unit.lower() for unit in _WORDED.findall(text)]
     return any(unit in _UNITS or unit.startswith(_UNIT_BEGINNINGS) for unit in units)

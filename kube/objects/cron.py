@@ -13,6 +13,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 
+from podling.aiokit import durations
+
 _NO_NAMES: Mapping[str, int] = {}
 _MONTHS = {
     name: number
@@ -40,9 +42,6 @@ _DESCRIPTORS = {
     "@hourly": "0 * * * *",
 }
 _EVERY = "@every "
-_DURATION = re.compile(r"[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+", re.ASCII)
-_PART = re.compile(r"([\d.]+)(ns|us|µs|μs|ms|s|m|h)", re.ASCII)
-_SECONDS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 
 
 YEARS = 5
@@ -184,7 +183,8 @@ def _number(text: str, names: Mapping[str, int]) -> int:
 
 def _duration(text: str) -> float:
     """Parse the duration of `@every` into whole seconds, at least one."""
-    if _DURATION.fullmatch(text) is None:
-        raise CronError(f'failed to parse duration {_EVERY}{text}: time: invalid duration "{text}"')
-    seconds = sum(float(count) * _SECONDS[unit] for count, unit in _PART.findall(text))
-    return float(max(1, int(-seconds if text.startswith("-") else seconds)))
+    try:
+        seconds = durations.nanoseconds(text) // durations.SECOND
+    except ValueError as error:
+        raise CronError(f"failed to parse duration {_EVERY}{text}: {error}") from None
+    return float(max(1, seconds))

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from podling.aiokit import durations
 from podling.kube.objects.meta import Object
 from podling.proxy.http_core.table import (
     Cors,
@@ -20,8 +21,7 @@ from podling.proxy.http_core.table import (
 )
 
 _DURATION = re.compile(r"(?:[0-9]{1,5}(?:h|ms|m|s)){1,4}")
-_DURATION_PART = re.compile(r"([0-9]+)(h|ms|m|s)")
-_SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 0.001}
+"""The durations that Gateway API allows, which are a subset of Go's."""
 
 HEADER_FILTERS = ("RequestHeaderModifier", "ResponseHeaderModifier")
 
@@ -61,7 +61,7 @@ def _seconds(duration: str | None) -> float:
         return 0.0
     if not _DURATION.fullmatch(duration):
         raise ValueError(f"{duration!r} is not a duration, such as 1m30s")
-    return sum(int(count) * _SECONDS[unit] for count, unit in _DURATION_PART.findall(duration))
+    return durations.parse(duration)
 
 
 def _header_edits(given: Object) -> HeaderEdits:

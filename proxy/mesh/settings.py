@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
+from podling.aiokit import durations
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.proxy.http_core.table import Ejection, Fault, Retry, ServicePort, Timeouts
@@ -19,8 +20,7 @@ NO_TIMEOUTS = Timeouts(idle=0.0)
 FOR_ALL_PORTS = frozenset({"enabled", "mutual-tls", ALLOWED_CALLERS})
 """The annotations that also act on ports that are not HTTP."""
 _NUMBER = r"[0-9]{1,6}(?:\.[0-9]{1,6})?"
-_DURATION_PART = re.compile(rf"({_NUMBER})(h|ms|m|s)")
-_SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 0.001}
+_DURATION = re.compile(rf"0|(?:{_NUMBER}(?:h|ms|m|s))+")
 _COLLECTOR = re.compile(r"(?:([a-z0-9-]{1,63})/)?([a-z0-9-]{1,63})(?::([0-9]{1,5}))?")
 _OTLP_PORT = 4318
 _flag = one_of({"true": True, "false": False})
@@ -132,9 +132,9 @@ def _fault(reader: _Reader) -> Fault | None:
 
 
 def _duration(text: str) -> float:
-    if text != "0" and (not text or _DURATION_PART.sub("", text)):
+    if not _DURATION.fullmatch(text):
         raise ValueError(f"{text!r} is not a duration, such as 250ms or 1m30s")
-    return sum(float(count) * _SECONDS[unit] for count, unit in _DURATION_PART.findall(text))
+    return durations.parse(text)
 
 
 def _fraction(text: str) -> float:

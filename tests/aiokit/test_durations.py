@@ -17,3 +17,29 @@ def test_a_duration_is_a_sum_of_numbers_with_units(text: str, seconds: float) ->
 def test_what_is_none_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="is not a duration"):
         durations.parse(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "nanoseconds"),
+    [
+        ("-1.5us", -1500),
+        ("+0", 0),
+        ("1\N{MICRO SIGN}s1\N{GREEK SMALL LETTER MU}s1ns", 2001),
+        ("1.s", 10**9),
+        ("0.0000000019s", 1),
+        ("9223372036854775807ns", 2**63 - 1),
+        ("-9223372036854775808ns", -(2**63)),
+    ],
+)
+def test_go_reads_a_sign_and_is_exact_to_the_nanosecond(text, nanoseconds):
+    assert durations.nanoseconds(text) == nanoseconds
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["9223372036854775808ns", "--1s", ".s", "1s ", "1..s", "\u0661s", "00", "1" * 200_000],
+    ids=lambda text: text[:30],
+)
+def test_what_go_refuses_is_refused(text):
+    with pytest.raises(ValueError, match="time: invalid duration"):
+        durations.nanoseconds(text)

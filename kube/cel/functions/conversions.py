@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final
 
+from podling.aiokit import durations
 from podling.kube.cel.functions.function import Function
 
 _DIGITS = r"[0-9]+(?:_[0-9]+)*"
@@ -18,8 +19,6 @@ _OTHER_DOUBLE = re.compile(r"[-+]?(?:inf|infinity|0x[0-9a-f.]+p[-+]?[0-9]+)|nan"
 _TIMESTAMP = re.compile(
     r"\d{4}-\d\d-\d\dT\d\d?:\d\d:[0-5]\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)", re.ASCII
 )
-_DURATION_PART = re.compile(r"([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|ms|s|m|h)")
-_NANOSECONDS = {"ns": 1, "us": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3600e9}
 _BOOLEANS = {
     **dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), "true"),
     **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), "false"),
@@ -43,10 +42,10 @@ def _timestamp(text: str) -> str | None:
 
 
 def _duration(text: str) -> str | None:
-    text = re.sub("[\u00b5\u03bc]s", "us", text)
-    parts = _DURATION_PART.findall(text)
-    total = sum(float(number) * _NANOSECONDS[unit] for number, unit in parts)
-    return text if total <= 2**63 else None
+    try:
+        return f"{durations.nanoseconds(text)}ns"
+    except ValueError:
+        return None
 
 
 _READERS: Final[Mapping[str, tuple[str, Callable[[str], str | None]]]] = {
