@@ -17,6 +17,7 @@ from podling.controlplane.controllers import selection
 from podling.kube.client.client import Client
 from podling.launcher.chaos import Chaos
 from podling.launcher.local_cluster import LocalCluster
+from podling.testing.access import KubeconfigPath
 from podling.testing.handle import KUBECTL_SECONDS as KUBECTL_SECONDS
 from podling.testing.handle import NAME_LETTERS as NAME_LETTERS
 from podling.testing.handle import ClusterFork as ClusterFork
@@ -24,7 +25,6 @@ from podling.testing.handle import ClusterHandle
 from podling.testing.handle import ClusterNamespace as ClusterNamespace
 from podling.testing.handle import KubectlError as KubectlError
 from podling.testing.manifests import ManifestError as ManifestError
-from podling.testing.objects import KubeconfigPath
 from podling.testing.objects import WaitError as WaitError
 from podling.testing.served_kinds import UnknownKind as UnknownKind
 

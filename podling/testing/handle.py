@@ -31,9 +31,9 @@ from podling.kube.client.http_transport import HttpTransport
 from podling.kube.objects import errors
 from podling.preview.report import Report
 from podling.testing import previews
+from podling.testing.access import KubeconfigPath, Watched
 from podling.testing.clock import Clock
-from podling.testing.objects import POLL_SECONDS, KubeconfigPath, ObjectHelpers
-from podling.testing.operators import Operator
+from podling.testing.objects import POLL_SECONDS, ObjectHelpers
 from podling.testing.pods import Pods
 
 NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
@@ -110,7 +110,7 @@ class ClusterHandle(ObjectHelpers):
         return Layout.at(self.kubeconfig.parent)
 
     @functools.cached_property
-    def _operators(self) -> dict[Operator, None]:
+    def _operators(self) -> dict[Watched, None]:
         return {}
 
     def preview(
@@ -305,7 +305,7 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
         return self.cluster._layout
 
     @property
-    def _operators(self) -> dict[Operator, None]:
+    def _operators(self) -> dict[Watched, None]:
         return self.cluster._operators
 
     def _fills_namespaces(self) -> bool:

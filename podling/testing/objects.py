@@ -1,28 +1,23 @@
 """The blocking helpers that clusters and their namespaces both have."""
 
 import contextlib
-import json
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path, PosixPath
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from podling.cluster.clients.admin_client import AdminClient
-from podling.cluster.layout import Layout
-from podling.cluster.private_files import write_private
 from podling.cluster.waiting import Deadline, WaitTimeout
 from podling.kube import kinds
-from podling.kube.encoding import config_files
 from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, errors, label_selectors, meta
 from podling.kube.objects.meta import Object
 from podling.testing import manifests, port_forward, reports, served_kinds
+from podling.testing.access import ClusterAccess
 from podling.testing.operators import Operator
 
 WAIT_SECONDS = 30.0
 POLL_SECONDS = 0.02
-TOKEN_SECONDS = 365 * 24 * 3600
 MANAGER = "podling-test"
 INSTEAD_OF_READY = {
     ("apps/v1", "Deployment"): '"Available"',
@@ -35,58 +30,17 @@ INSTEAD_OF_READY = {
 Condition = str | Callable[[Object], object]
 
 
-class KubeconfigPath(PosixPath):
-    """A path that the official client's `load_kube_config` accepts, though it expects a string."""
-
-    def split(self, separator: str) -> list[str]:
-        return [str(self)]
-
-
 class WaitError(AssertionError):
     """A condition did not come true in time. The message shows the object and its Events."""
 
 
-class ObjectHelpers(ABC):
+class ObjectHelpers(ClusterAccess):
     """Reads and writes objects as the administrator. Failed requests raise ApiError.
 
     A `reference` names an object as kubectl does, such as `deployment/web`.
     """
 
     __slots__ = ()
-
-    @property
-    @abstractmethod
-    def kubeconfig(self) -> Path:
-        """The path of the administrator's kubeconfig, which works with any client."""
-
-    @property
-    @abstractmethod
-    def api(self) -> AdminClient:
-        """A blocking client of the API, authenticated as administrator."""
-
-    @property
-    @abstractmethod
-    def directory(self) -> Path:
-        """A private directory for files that are removed together with the cluster."""
-
-    @abstractmethod
-    def environment(self) -> dict[str, str]:
-        """Return this process's environment, changed so that clients reach only this cluster."""
-
-    @property
-    @abstractmethod
-    def _layout(self) -> Layout:
-        """The files of the cluster, or of the one from which it was forked."""
-
-    @property
-    @abstractmethod
-    def _operators(self) -> dict[Operator, None]:
-        """The cluster's operators in their order. A wait fails as soon as one has died."""
-
-    @property
-    def default_namespace(self) -> str:
-        """The namespace of the calls and manifests that name none."""
-        return "default"
 
     def apply(self, *sources: manifests.Source, namespace: str = "") -> list[Object]:
         """Apply files, directories, YAML text, dicts or models, and return the stored objects.
@@ -165,16 +119,6 @@ class ObjectHelpers(ABC):
         query = urlencode({"container": container, "previous": str(previous).lower()})
         return str(self.api.request("GET", f"{path}?{query}"))
 
-    def kubeconfig_for(self, service_account: str, *, namespace: str = "") -> Path:
-        """Return a kubeconfig with only the rights of a ServiceAccount, which must exist."""
-        namespace = namespace or self.default_namespace
-        path = kinds.SERVICE_ACCOUNT.path(namespace, service_account, "token")
-        request = {"spec": {"expirationSeconds": TOKEN_SECONDS}}
-        token = self.api.request("POST", path, request)["status"]["token"]
-        file = self.directory / f"kubeconfig_{namespace}_{service_account}"
-        user = {"name": service_account, "user": {"token": token}}
-        return self._write_kubeconfig(file, namespace, user)
-
     def operator(
         self,
         command: str | Sequence[str],
@@ -218,15 +162,6 @@ class ObjectHelpers(ABC):
         path = kinds.POD.path(meta.namespace(pod), meta.name(pod), "portforward")
         return port_forward.forwarding(self.api, f"{path}?ports={port}")
 
-    def _write_kubeconfig(self, file: Path, namespace: str, user: Object | None = None) -> Path:
-        """Write the administrator's kubeconfig with another namespace, and perhaps another user."""
-        content = config_files.parse(self.kubeconfig.read_bytes())
-        content["users"] = [user] if user else content["users"]
-        for entry in content["contexts"]:
-            entry["context"] |= {"user": content["users"][0]["name"], "namespace": namespace}
-        write_private(file, json.dumps(content))
-        return KubeconfigPath(file)
-
     def _get(self, path: str) -> Object:
         return dict(self.api.request("GET", path))
 
@@ -266,10 +201,6 @@ class ObjectHelpers(ABC):
     @abstractmethod
     def _fills_namespaces(self) -> bool:
         """Return whether a controller gives each namespace its ServiceAccount and CA bundle."""
-
-    def _check_operators(self) -> None:
-        for operator in list(self._operators):
-            operator.check()
 
     def _wait(
         self,

@@ -7,7 +7,7 @@ import shlex
 import socket
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Self
+from typing import Self
 from urllib.parse import urlencode
 
 from podling.aiokit import ids
@@ -22,10 +22,8 @@ from podling.judging.other_clusters import VARIABLES
 from podling.kube import kinds
 from podling.kube.objects import errors
 from podling.kube.objects.meta import Object
+from podling.testing.access import ClusterAccess
 from podling.testing.webhooks import Redirection
-
-if TYPE_CHECKING:
-    from podling.testing.objects import ObjectHelpers
 
 POLL_SECONDS = 0.025
 PORTS = range(12_000, 20_000)
@@ -53,7 +51,7 @@ class Operator:
 
     def __init__(
         self,
-        cluster: "ObjectHelpers",
+        cluster: ClusterAccess,
         command: str | Sequence[str],
         *,
         user: str = "operator",
