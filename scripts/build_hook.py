@@ -1,4 +1,4 @@
-"""Hatch build hook: adds the version and the gRPC API's `.proto` file to sdists and wheels."""
+"""Hatch hook: adds the version to sdists and wheels, and the gRPC API's `.proto` to wheels."""
 
 import tempfile
 from pathlib import Path
@@ -18,11 +18,14 @@ class AddedFiles(BuildHookInterface):
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory()
-        is_sdist = Path(self.root, VERSION).exists()
-        if version != "editable" and not is_sdist:
+        if version == "editable":
+            return
+        if self.target_name == "wheel":
+            build_data["force_include"][f"proto/{PROTO}"] = PROTO
+        if not Path(self.root, VERSION).exists():  # An sdist has it already.
             source = Path(self._scratch.name, "VERSION")
             source.write_text(f"{self.metadata.version}\n")
-            build_data["force_include"] |= {str(source): VERSION, f"proto/{PROTO}": PROTO}
+            build_data["force_include"][str(source)] = VERSION
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._scratch.cleanup()

@@ -170,6 +170,8 @@ e2e/test_network_policy.py::policies_stay_in_force_without_the_node_process_and_
 
 # The package, the in-memory cluster, upgrades, the page, and the tests themselves
 releases/test_packages.py::the_wheel_runs_a_pod
+releases/test_packages.py::a_source_without
+releases/test_packages.py::a_checkout_without
 e2e/test_in_memory.py::the_command_starts_a_cluster
 e2e/test_buggy_operator.py::each_planted_bug_is_found
 e2e/test_status_problems.py

@@ -53,6 +53,35 @@ def test_the_wheel_of_the_sdist_has_every_file_and_the_version(wheel):
     assert wheel.name.startswith(f"podling-{podling.__version__}-")
 
 
+@pytest.fixture(scope="module")
+def without_links(tmp_path_factory):
+    """The working tree as pip unpacks a source zip: each symbolic link is a small text file."""
+    source = tmp_path_factory.mktemp("source")
+    for name in run("git", "ls-files", cwd=ROOT).split():
+        (source / name).parent.mkdir(parents=True, exist_ok=True)
+        if (ROOT / name).is_symlink():
+            (source / name).write_text(str((ROOT / name).readlink()))
+        else:
+            shutil.copy(ROOT / name, source / name)
+    return source
+
+
+@pytest.mark.slow
+def test_a_source_without_symbolic_links_gives_the_same_wheel(wheel, without_links, tmp_path):
+    def package(built):
+        with zipfile.ZipFile(built) as archive:
+            return sorted(name for name in archive.namelist() if name.startswith("podling/"))
+
+    assert package(build(without_links, "wheel", tmp_path)) == package(wheel)
+
+
+@pytest.mark.slow
+def test_a_checkout_without_symbolic_links_can_be_imported(without_links):
+    code = "from podling.kube import kinds; print(kinds.__file__, kinds.POD.plural)"
+    printed = run(sys.executable, "-B", "-c", code, cwd=without_links)
+    assert printed.split() == [str(without_links / "kube/kinds.py"), "pods"]
+
+
 def test_the_version_rises_with_every_commit(tmp_path):
     def git(*arguments):
         run("git", "-c", "user.name=a", "-c", "user.email=a@example.com", *arguments, cwd=tmp_path)

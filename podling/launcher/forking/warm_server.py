@@ -240,8 +240,7 @@ def _follow_client(connection: socket.socket) -> None:
 def _imported_files() -> set[str]:
     """Return the files of all imported modules and the package's data files."""
     files = {getattr(module, "__file__", None) for module in tuple(sys.modules.values())}
-    package = Path(podling.__file__).parent
-    files.update(map(str, package.glob("*/data/*")))
+    files.update(str(file) for root in podling.__path__ for file in Path(root).glob("*/data/*"))
     return {str(file) for file in files if file}
 
 
