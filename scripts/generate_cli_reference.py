@@ -24,6 +24,8 @@ HEADER = """\
 
 This page has the same text as `podling COMMAND --help`. The option `--dir` is listed only once;
 commands that work on a cluster also accept it after their name."""
+ESCAPED = {"*": r"\*", "\\": r"\\", "<": "&lt;"}
+"""GitHub also accepts a backslash before `<`, but the site would show it."""
 
 
 def render(command: click.Command, name: str) -> str:
@@ -38,11 +40,12 @@ def _blocks(context: click.Context) -> Iterator[str]:
     usage = " ".join([context.command_path, *command.collect_usage_pieces(context)])
     yield f"```text\n{usage}\n```"
     yield from _paragraphs(command.help)
-    if children:
-        rows = [(_link(child), _summary(child.command)) for child in children]
-        yield _table("Command", rows)
+    if children and context.parent is None:
+        yield _list([(_link(child), _summary(child.command)) for child in children])
     for section, rows in _options(context).items():
-        yield _table(section, rows)
+        if section:
+            yield f"**{section}**"
+        yield _list(rows)
     yield from _paragraphs(command.epilog)
     for child in children:
         yield from _blocks(child)
@@ -61,7 +64,7 @@ def _options(context: click.Context) -> dict[str, list[tuple[str, str]]]:
     sections: dict[str, list[tuple[str, str]]] = {
         section: [] for section in getattr(context.command, "sections", ())
     }
-    default = "Other options" if sections else "Option"
+    default = "Other options" if sections else ""
     for parameter in context.command.params:
         is_repeated = parameter.opts == ["--dir"] and context.parent is not None
         is_option = isinstance(parameter, click.Option)
@@ -82,11 +85,8 @@ def _paragraphs(text: str | None) -> Iterator[str]:
 
 def _prose(text: str) -> str:
     """Return the text on one line, with Markdown's special characters escaped outside code."""
-    return re.sub(
-        r"`[^`]*`|([*<\\])",
-        lambda found: f"\\{found[1]}" if found[1] else found[0],
-        " ".join(text.split()),
-    )
+    pattern = r"`[^`]*`|[*<\\]"
+    return re.sub(pattern, lambda found: ESCAPED.get(found[0], found[0]), " ".join(text.split()))
 
 
 def _summary(command: click.Command) -> str:
@@ -97,11 +97,8 @@ def _link(context: click.Context) -> str:
     return f"[`{context.info_name}`](#{context.command_path.replace(' ', '-')})"
 
 
-def _table(heading: str, rows: list[tuple[str, str]]) -> str:
-    lines = [(heading, "Description"), ("---", "---"), *rows]
-    return "\n".join(
-        "| " + " | ".join(cell.replace("|", "\\|") for cell in line) + " |" for line in lines
-    )
+def _list(rows: list[tuple[str, str]]) -> str:
+    return "\n".join(f"* {term}: {description}" for term, description in rows)
 
 
 def main() -> None:

@@ -14,11 +14,11 @@ def test_the_committed_reference_is_current():
 
 def test_hidden_commands_and_options_are_left_out_and_markdown_is_escaped():
     options = [
-        click.Option(["--mode"], type=click.Choice(["a", "b"]), help="Use '*' or `<x>`."),
+        click.Option(["--mode"], type=click.Choice(["a", "b"]), help="Use '*', <y or `<x>`."),
         click.Option(["--secret"], hidden=True),
     ]
     commands = [click.Command("shown", params=options), click.Command("secret", hidden=True)]
     page = generate_cli_reference.render(click.Group(commands=commands), "tool")
     assert "## tool shown\n" in page
-    assert r"| `--mode [a\|b]` | Use '\*' or `<x>`. |" in page
+    assert r"* `--mode [a|b]`: Use '\*', &lt;y or `<x>`." in page
     assert "secret" not in page
