@@ -69,6 +69,24 @@ def edited(made, old, new, signer, digest=SHA256):
     return made._replace(der=made.der.replace(old, new).replace(before.signature, signature))
 
 
+def _encoded(tag, content):
+    size = len(content).to_bytes(2).lstrip(b"\0")
+    return (
+        bytes([tag]) + (size if len(content) < 128 else bytes([128 + len(size)]) + size) + content
+    )
+
+
+def resized(made, old, new, signer):
+    """Like `edited`, for a change of length among the certificate's own fields."""
+    before = certificate_fields.parse(made.der)
+    assert old in before.signed
+    header = 2 + (before.signed[1] & 0x7F)
+    signed = _encoded(0x30, before.signed[header:].replace(old, new))
+    signature = signer.key.sign(signed, padding.PKCS1v15(), SHA256)
+    rest = made.der.partition(before.signed)[2].replace(before.signature, signature)
+    return made._replace(der=_encoded(0x30, signed + rest))
+
+
 def authority(name="ca", issuer=None, *extensions, length=None, **options):
     return make(name, issuer, x509.BasicConstraints(True, length), *extensions, **options)
 
@@ -106,9 +124,15 @@ def alone(made, error=""):
     return Case([made], made.pem, error)
 
 
+def _namesakes(count):
+    key = ed25519.Ed25519PrivateKey.generate()
+    return b"".join(authority(key=key, length=number).pem for number in range(count))
+
+
 def _chains(ca):
     rotated, old, short = authority(), authority(years=(2020, 2021)), authority(length=0)
     renewed, middle, pinned = authority(key=old.key), authority("middle", ca), leaf(ca)
+    one_below = authority(length=1)
     return {
         "ordinary": under(ca),
         "CA and leaf have one subject": under(ca, name="ca"),
@@ -125,10 +149,17 @@ def _chains(ca):
         "a chain out of order": Case([leaf(middle), ca, rotated, middle], ca.pem),
         "a leaf as an intermediate": through(ca, leaf(ca, name="other"), UNKNOWN),
         "a root that is no CA": under(make("ca", None), UNKNOWN),
+        "the longest path": through(one_below, authority("middle", one_below, length=0)),
+        "the CA's key under another name": Case(
+            [leaf(authority("a", key=ca.key))], ca.pem, UNKNOWN
+        ),
+        "the right CA after 99 others": Case([pinned], _namesakes(99) + ca.pem),
+        "the right CA after 100 others": Case([pinned], _namesakes(100) + ca.pem, "limit reached"),
+        "dates with two digits": under(ca, years=(1950, 2049)),
         "too long a path": through(short, authority("middle", short), UNKNOWN),
         "the leaf as the root": alone(pinned),
         "a self-signed leaf": alone(leaf(None)),
-        "an expired leaf": under(ca, "has expired", years=(2020, 2021)),
+        "an expired leaf": under(ca, "has expired.* is after 2021", years=(2020, 2021)),
         "a future leaf": under(ca, "is before 2090", years=(2090, 2100)),
         "an expired leaf as the root": alone(leaf(None, years=(2020, 2021)), "has expired"),
     }
@@ -138,7 +169,13 @@ def _hosts(ca):
     def constrained(permitted=None, excluded=None):
         return authority("ca", None, x509.NameConstraints(permitted, excluded))
 
-    svc, refused = [x509.DNSName("svc")], "not authorized to sign for this name"
+    def with_uri(root, error=""):
+        listed = x509.SubjectAlternativeName([x509.DNSName(HOST), uri("spiffe://mesh/hook")])
+        return Case([make("leaf", root, listed)], root.pem, error)
+
+    uri = x509.UniformResourceIdentifier
+    svc = [x509.DNSName("svc")]
+    refused = "not authorized to sign for this name"
     tens = constrained([x509.IPAddress(ipaddress.ip_network("10.0.0.0/8"))])
     return {
         "Common Name only": Case([make(HOST, ca)], ca.pem, "legacy Common Name"),
@@ -163,6 +200,26 @@ def _hosts(ca):
         "an excluded name with a final dot": under(
             constrained(None, svc), refused, hosts=[HOST + "."], host=HOST + "."
         ),
+        "one of two permitted domains": under(constrained([x509.DNSName("a"), *svc])),
+        "the permitted domain itself": under(constrained([x509.DNSName(HOST.upper())])),
+        "a permitted subdomain": under(constrained([x509.DNSName(".svc")])),
+        "the domain of permitted subdomains": under(
+            constrained([x509.DNSName("." + HOST)]), refused
+        ),
+        "every name is excluded": under(constrained(None, [x509.DNSName("")]), refused),
+        "a final dot without constraints": under(ca, hosts=[HOST, HOST + "."]),
+        "an address outside a constraint for IPv6": under(
+            constrained([x509.IPAddress(ipaddress.ip_network("::/0"))]),
+            refused,
+            hosts=[HOST, "1.1.1.1"],
+        ),
+        "a URI under a constraint for hosts": with_uri(constrained(svc)),
+        "an excluded URI": with_uri(constrained(None, [uri("mesh")]), refused),
+        "a URI that is not permitted": with_uri(constrained([uri("other")]), refused),
+        "a constraint of an unknown kind": under(
+            constrained([*svc, x509.DirectoryName(ca.name)]), "unhandled critical"
+        ),
+        "a wildcard for a single label": under(ca, "valid for", hosts=["*."], host="hook"),
         "a permitted address": under(tens, hosts=[HOST, "10.1.2.3"]),
         "an address outside the constraint": under(tens, refused, hosts=[HOST, "11.0.0.1"]),
     }
@@ -170,6 +227,7 @@ def _hosts(ca):
 
 def _usages_and_keys(ca):
     signs, wrong = key_usage(signs_certificates=True), "incompatible key usage"
+    policy = x509.PolicyInformation(x509.ObjectIdentifier("1.2.3"), None)
     small = rsa.generate_private_key(65537, 1024)
     weak = authority(key=small)
     with_rsa = bytes.fromhex("2a864886f70d0101")
@@ -181,11 +239,16 @@ def _usages_and_keys(ca):
         "a client's certificate": under(ca, wrong, usages(Usage.CLIENT_AUTH)),
         "a CA for clients": under(authority("ca", None, usages(Usage.CLIENT_AUTH)), wrong),
         "a sign-only CA serves itself": alone(authority("ca", None, signs, names(HOST))),
+        "a CA that may sign": under(authority("ca", None, signs)),
+        "a critical policy": under(
+            ca, "", x509.CertificatePolicies([policy]), x509.InhibitAnyPolicy(0)
+        ),
         "a CA that may not sign": under(
             authority("ca", None, key_usage(signs_certificates=False)), UNKNOWN
         ),
         "an unknown critical extension": under(ca, "unhandled critical", UNKNOWN_EXTENSION),
         "RSA 1024": under(weak, key=small),
+        "P-521": under(authority(key=ec.generate_private_key(ec.SECP521R1()))),
         "a curve that Go lacks": under(
             authority(key=ec.generate_private_key(ec.SECP256K1())), UNKNOWN
         ),
@@ -216,10 +279,41 @@ def _signatures():
         forged = leaf(authority(key=new_key()), **signing)
         found[name] = under(ca, **signing)
         found[f"{name} by another CA"] = Case([forged], ca.pem, "verification failure")
+        other_kind = authority(key=algorithms["ECDSA" if "RSA" in name else "RSA"][0]())
+        found[f"{name} for another kind of key"] = Case([forged], other_kind.pem, "unsuitable")
+    long_salt = padding.PSS(padding.MGF1(hashes.SHA384()), 48)
+    found["RSA-PSS with SHA-384"] = under(
+        authority(key=with_rsa()), digest=hashes.SHA384(), rsa_padding=long_salt
+    )
+    found["ECDSA with SHA-224"] = under(authority(), "unsuitable", digest=hashes.SHA224())
+    found["ECDSA for an Ed25519 key"] = Case(
+        [leaf(authority())], authority(key=ed25519.Ed25519PrivateKey.generate()).pem, "unsuitable"
+    )
     found["RSA-PSS with a short salt"] = under(
         authority(key=with_rsa()), UNKNOWN, **pss(hashes.SHA384())
     )
     return found
+
+
+def _encodings():
+    """Certificates that `cryptography` does not write."""
+    ca = authority(key=rsa.generate_private_key(65537, 1024))
+    version_3 = bytes.fromhex("a003020102")
+    old_root = resized(make("ca", None, key=ca.key), version_3, b"", ca)
+    old_middle = resized(make("middle", ca), version_3, b"", ca)
+    old_leaf = resized(leaf(ca), version_3, b"", ca)
+    zero = resized(ca, b"\2\3\x55\xaa\x55", b"\2\1\0", ca)
+    optional = edited(leaf(ca, UNKNOWN_EXTENSION), b"\1\1\xff", b"\1\1\0", ca)
+    sha256 = bytes.fromhex("2a864886f70d01010b")
+    mismatch = resized(leaf(ca), sha256, sha256[:-1] + b"\x0c", ca)
+    return {
+        "a root of version 1": under(old_root),
+        "an intermediate of version 1": through(ca, old_middle, UNKNOWN),
+        "names in a leaf of version 1": Case([old_leaf], ca.pem, "legacy Common Name"),
+        "a CA with serial number 0": under(zero),
+        "an unknown extension that is not critical": Case([optional], ca.pem),
+        "two algorithms": Case([mismatch], ca.pem, "don't match"),
+    }
 
 
 def _bundles(ca):
@@ -242,4 +336,11 @@ def _bundles(ca):
 @functools.cache
 def cases():
     ca = authority()
-    return _chains(ca) | _hosts(ca) | _usages_and_keys(ca) | _signatures() | _bundles(ca)
+    return (
+        _chains(ca)
+        | _hosts(ca)
+        | _usages_and_keys(ca)
+        | _signatures()
+        | _encodings()
+        | _bundles(ca)
+    )

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import contextlib
+import datetime
 import json
 import shutil
 import socket
@@ -10,15 +11,18 @@ import ssl
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import uvloop
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from hypothesis import given
 from hypothesis import strategies as st
 
-from podling.aiokit import certificate_fields
+from podling.aiokit import certificate_chains, certificate_fields
 from podling.aiokit.tls import verifying_context
-from tests.aiokit.certificate_cases import HOST, cases
+from tests.aiokit.certificate_cases import HOST, authority, cases, leaf
 from tests.aiokit.generated_chains import generated
 
 FORGED = "a forged leaf with the CA's subject"
@@ -84,6 +88,51 @@ def test_writing_without_a_handshake_does_not_skip_the_check(tmp_path):
         connect(case.server(tmp_path), context, step=lambda client: client.write(b"secret"))
 
 
+def test_a_server_cannot_renegotiate():
+    assert verifying_context().options & ssl.OP_NO_RENEGOTIATION
+
+
+@pytest.mark.parametrize(
+    "public",
+    [
+        ec.generate_private_key(ec.SECP256K1()).public_key(),
+        rsa.RSAPublicNumbers(65537, 2**1023 - 1).public_key(),
+    ],
+)
+def test_a_leaf_with_a_weak_key_is_refused(public):
+    ca = authority()
+    weak = leaf(ca, key=SimpleNamespace(public_key=lambda: public))
+    with pytest.raises(ssl.SSLCertVerificationError, match="insecure or unsupported"):
+        verifying_context(cadata=ca.pem).verify([weak.der], HOST)
+
+
+@pytest.mark.parametrize(
+    ("now", "is_valid"),
+    [
+        ("2019-12-31T23:59:59Z", False),
+        ("2020-01-01T00:00:00Z", True),
+        ("2021-01-01T00:00:00Z", True),
+        ("2021-01-01T00:00:01Z", False),
+    ],
+)
+def test_a_certificate_is_valid_from_its_first_second_to_its_last(now, is_valid):
+    chain = [certificate_fields.parse(leaf(None, years=(2020, 2021)).der)]
+    with contextlib.nullcontext() if is_valid else pytest.raises(certificate_chains.Untrusted):
+        certificate_chains.verify(chain, chain, HOST, datetime.datetime.fromisoformat(now))
+
+
+def test_a_certificate_that_is_cut_off_is_malformed():
+    with pytest.raises(ValueError, match="malformed"):
+        certificate_fields.parse(cases()["ordinary"].chain[0].der[:-1])
+
+
+def test_a_certificate_cannot_have_two_lists_of_names():
+    other = x509.UnrecognizedExtension(x509.ObjectIdentifier("2.5.29.99"), b"\x30\0")
+    twice = leaf(None, other).der.replace(b"\6\3\x55\x1d\x63", b"\6\3\x55\x1d\x11")
+    with pytest.raises(ValueError, match="duplicate extension"):
+        certificate_fields.parse(twice)
+
+
 def test_the_system_is_trusted_only_without_a_bundle(tmp_path, monkeypatch):
     case = cases()["ordinary"]
     (tmp_path / "system.pem").write_bytes(case.bundle)
@@ -96,6 +145,11 @@ def test_the_system_is_trusted_only_without_a_bundle(tmp_path, monkeypatch):
 def send_blocking(plain, context):
     with context.wrap_socket(plain, server_hostname=HOST) as wrapped:
         wrapped.sendall(b"secret")
+
+
+def send_without_handshake(plain, context):
+    with context.wrap_socket(plain, server_hostname=HOST, do_handshake_on_connect=False) as wrapped:
+        wrapped.send(b"secret")
 
 
 def send_on(loop_factory):
@@ -112,7 +166,13 @@ def send_on(loop_factory):
 
 
 @pytest.mark.parametrize(
-    "send", [send_blocking, send_on(asyncio.SelectorEventLoop), send_on(uvloop.new_event_loop)]
+    "send",
+    [
+        send_blocking,
+        send_without_handshake,
+        send_on(asyncio.SelectorEventLoop),
+        send_on(uvloop.new_event_loop),
+    ],
 )
 def test_an_unverified_server_receives_nothing(send, tmp_path):
     case = cases()[FORGED]
