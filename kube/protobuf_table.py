@@ -3,7 +3,8 @@
 The table maps each field number to [JSON name, `one`|`list`|`map`, type, flags]. The type is a
 protobuf scalar or a message name; for a map it is the type of the values. The flags describe Go's
 JSON encoding, which the wire format cannot: `p` is a pointer, so present and zero differ; `o` is
-omitted from JSON when empty; `i` has the message's fields inlined in the parent object.
+omitted from JSON when empty; `i` has the message's fields inlined in the parent object; `?`
+belongs to a type with a JSON form of its own.
 """
 
 import pkgutil

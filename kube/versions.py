@@ -7,8 +7,11 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from podling.kube.version_table import Feature
 
-OLDEST, NEWEST = 30, 37
-"""Minor versions. Podling implements the newest."""
+OLDEST = 30
+NEWEST = 37
+"""The minor version that Podling implements. See docs/internals/next-kubernetes.md."""
+RELEASE = f"v1.{NEWEST}.0"
+"""The release from which the tables of types are generated, and that components report."""
 
 _VERSION = re.compile(r"v?1\.([0-9]{1,3})(?:\.([0-9]{1,3}))?")
 _GATE = re.compile(r"([A-Za-z0-9]+) *= *(true|false)", re.IGNORECASE)

@@ -7,7 +7,7 @@
 From                                                come
 kubernetes-validate (a PyPI package, test extra)    kube/data/schema.json
 scripts/data/kubernetes-enums.json                  the enumerations in them
-scripts/data/kubernetes-protobuf-1.37.json          kube/data/protobuf.json
+scripts/data/kubernetes-protobuf.json               kube/data/protobuf.json
 lightkube-models (a PyPI package, test extra)       kube/data/kinds.json
 
 Structure only: names, types, extensions, field numbers. No descriptions.
@@ -27,10 +27,11 @@ from typing import Any
 import lightkube.resources
 from lightkube.core.resource import NamespacedResource
 
+from podling.kube.versions import RELEASE
+
 ROOT = Path(__file__).resolve().parent.parent
-RELEASE = "v1.37.0"
 DEFINITIONS = f"kubernetes-json-schema/{RELEASE}-local/_definitions.json"
-PROTOBUF_FACTS = ROOT / "scripts" / "data" / "kubernetes-protobuf-1.37.json"
+PROTOBUF_FACTS = ROOT / "scripts" / "data" / "kubernetes-protobuf.json"
 ENUMS = ROOT / "scripts" / "data" / "kubernetes-enums.json"
 DATA = Path("kube/data")
 STABLE = re.compile(r"v[0-9]+")

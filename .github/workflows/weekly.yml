@@ -41,6 +41,18 @@ jobs:
           name: schedules-${{ strategy.job-index }}
           path: simulation-*.json
           if-no-files-found: ignore
+  tables:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: source scripts/environment test && .venv/bin/python scripts/kubernetes_api.py table --check
   foreign:
     runs-on: ubuntu-24.04
     timeout-minutes: 180

@@ -8,6 +8,7 @@ import grpc.aio
 
 from podling.aiokit import clock_jumps
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.kube import versions
 from podling.kube.objects.quantity import Quantity
 from podling.node.host_paths import Mount
 from podling.node.kubelet.csi.context import CsiTimings
@@ -84,7 +85,7 @@ class KubeletConfig:
     max_pods: int = 110
     pod_pids_limit: int = 4096
     """The most processes and threads in one pod; -1, upstream's default, means no limit."""
-    version: str = "v1.37.0"
+    version: str = versions.RELEASE
     """kubeletVersion, as `kubectl get nodes` shows it."""
     lease_duration: float = 40.0
     lease_renew_interval: float = 10.0

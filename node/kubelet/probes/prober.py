@@ -19,12 +19,13 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from podling.aiokit.low_ports import actual_port
 from podling.aiokit.tls_contexts import unverified_context
+from podling.kube import versions
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
 from podling.node.kubelet.planning import pod_spec
 from podling.node.kubelet.planning.pod_view import Health
 
-USER_AGENT: Final = "kube-probe/1.37"
+USER_AGENT: Final = f"kube-probe/1.{versions.NEWEST}"
 DEFAULT_HEADERS: Final = {"User-Agent": USER_AGENT, "Accept": "*/*", "Accept-Encoding": ""}
 REDIRECTS: Final = 10
 OUTPUT_LIMIT: Final = 10 * 1024

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from podling.kube import versions
 from tests.controlplane.apiserver.server import Certificates, Kubectl, running_server
 
 PROGRAM = Path(sys.executable).with_name("kubectl")
@@ -97,7 +98,7 @@ async def test_create_sends_protobuf(kubectl: Kubectl) -> None:
 async def test_api_resources_and_explain_what_is_served(kubectl: Kubectl) -> None:
     resources = await kubectl("api-resources", "-o", "name")
     assert {"pods", "deployments.apps", "leases.coordination.k8s.io"} <= set(resources.split())
-    assert "v1.37" in await kubectl("version")
+    assert f"Server Version: {versions.RELEASE}" in await kubectl("version")
     assert await kubectl("get", "--raw", "/readyz") == "ok"
     assert "apiserver_request_total" in await kubectl("get", "--raw", "/metrics")
 

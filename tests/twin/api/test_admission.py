@@ -13,6 +13,7 @@ import orjson
 import pytest
 from aiohttp import web
 
+from podling.kube import versions
 from podling.kube.client.client import JSON
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.admission.dynamic.hooks import (
@@ -97,7 +98,7 @@ async def hooks(tmp_path: Path) -> AsyncIterator[Hooks]:
 
 @pytest.fixture
 async def pair(hooks: Hooks) -> AsyncIterator[Admitted]:
-    newest = partial(sides.podling_cluster, version="1.37")
+    newest = partial(sides.podling_cluster, version=f"1.{versions.NEWEST}")
     async with sides.both_sides(controllers=False, candidate=newest, flags=FLAGS) as both:
         yield Admitted(both, hooks)
 

@@ -78,7 +78,7 @@ async def test_the_later_rows_change_the_responses_in_the_version_that_the_table
     assert seen[37]["absent resources"] == seen[37]["absent fields"] == []
 
 
-@pytest.mark.parametrize("version", ["", "1.37"])
+@pytest.mark.parametrize("version", ["", versions.RELEASE])
 async def test_the_newest_version_has_no_emulation_in_the_path_of_a_request(version, monkeypatch):
     for name in [name for name in sys.modules if name.startswith(rules.__package__)]:
         monkeypatch.setitem(sys.modules, name, None)  # Importing it now fails.
@@ -141,7 +141,7 @@ async def test_raising_the_version_leaves_the_stored_objects_as_they_are():
         await api.create(DEPLOYMENTS, cases.workload("Deployment"))
         assert (await api.patch(f"{DEPLOYMENTS}/a/scale", {"spec": {"replicas": 2}})).status == 200
         before = (await own.get(f"{DEPLOYMENTS}/a")).json
-    async with serving("1.37", storage=storage) as (api, _):
+    async with serving(versions.RELEASE, storage=storage) as (api, _):
         assert (await api.put(f"{DEPLOYMENTS}/a", before)).json == before
 
 

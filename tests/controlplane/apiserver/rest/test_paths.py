@@ -6,6 +6,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from podling.controlplane.apiserver.storage.interface import Unavailable
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.controlplane.apiserver.users import AUTHENTICATED, User
+from podling.kube import versions
 from tests.controlplane.apiserver.api import CONFIG_MAPS, Api, config_map, running_api
 from tests.waiting import until
 
@@ -57,8 +58,8 @@ async def test_a_document_at_its_own_address_is_kept_for_ever(api: Api) -> None:
 
 async def test_the_version_is_text(api: Api) -> None:
     version = (await api.get("/version")).json
-    assert (version["major"], version["minor"]) == ("1", "37")
-    assert version["gitVersion"].startswith("v1.37.")
+    assert (version["major"], version["minor"]) == ("1", str(versions.NEWEST))
+    assert version["gitVersion"].startswith(versions.RELEASE)
 
 
 async def test_documents_are_not_sent_twice(api: Api) -> None:

@@ -11,6 +11,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_health.v1.health import aio as health
 
 from podling.aiokit.clock import system_wall_clock
+from podling.kube import versions
 from podling.node.kubelet.cri.runtime_client import RuntimeClient
 from podling.node.kubelet.probes.prober import Prober, Target, http_url
 from tests.node.kubelet.builders import container_spec
@@ -36,7 +37,7 @@ def target(port: int = 0) -> Target:
 @pytest.fixture
 async def web_port() -> AsyncIterator[int]:
     async def answer(request: web.Request) -> web.Response:
-        if request.headers.get("User-Agent") != "kube-probe/1.37":
+        if request.headers.get("User-Agent") != f"kube-probe/1.{versions.NEWEST}":
             return web.Response(status=418)
         if request.path == "/slow":
             await asyncio.sleep(60)
