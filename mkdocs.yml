@@ -1,11 +1,23 @@
 # scripts/build_site builds this. The hook makes all paths start at the root of the repository.
 site_name: Podling
 hooks: [scripts/site_hook.py]
+site_url: !ENV [SITE_URL, ""] # The workflow that publishes the site sets these two.
+repo_url: !ENV [REPOSITORY_URL, ""]
+edit_uri: ""
 theme:
-  name: readthedocs
-  highlightjs: false # It would be loaded from another site.
+  name: material
+  font: false # The fonts would be loaded from another site.
+  features: [content.code.copy, navigation.footer, navigation.top, search.highlight]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/weather-night, name: Switch to the dark theme}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/weather-sunny, name: Switch to the light theme}
 extra_css: [docs/site.css]
 markdown_extensions:
+  - pymdownx.highlight
   - pymdownx.superfences
   - pymdownx.tasklist
   - toc: {permalink: true}
@@ -16,13 +28,17 @@ validation:
   anchors: warn
 not_in_nav: |
   /CONTRIBUTING.md
+  /docs/README.md
   /docs/internals/decisions/[0-9]*
 nav:
   - Home: README.md
   - First steps:
+      - docs/guide/install.md
       - docs/guide/getting-started.md
+      - docs/guide/concepts.md
       - docs/guide/macos.md
       - docs/guide/develop.md
+      - docs/guide/offline.md
       - examples/README.md
       - docs/guide/troubleshooting.md
   - Learning:
@@ -55,6 +71,7 @@ nav:
       - docs/guide/security-checklist.md
   - Interfaces:
       - docs/reference/cli.md
+      - docs/reference/environment.md
       - docs/reference/python-api.md
       - docs/reference/grpc.md
       - docs/reference/compatibility.md
@@ -90,5 +107,6 @@ nav:
   - Internals:
       - docs/internals/architecture.md
       - docs/internals/contributing.md
+      - docs/internals/next-kubernetes.md
       - docs/internals/dependencies.md
       - docs/internals/decisions/README.md

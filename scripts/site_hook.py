@@ -14,6 +14,9 @@ from mkdocs.structure.files import File, Files, InclusionLevel
 
 ROOT = Path(__file__).resolve().parents[1]
 RELATIVE_LINK = re.compile(r"(?<=\]\()[\w./-]+(?=\))")
+TABLE_ROW = re.compile(r"^\|.*", re.MULTILINE)
+CODE = re.compile(r"`[^`]*`")
+LANGUAGES = {".go": "go", ".proto": "proto", ".py": "python", ".yaml": "yaml", ".yml": "yaml"}
 SHOWN_AS_THEY_ARE = (".md", ".png", ".svg")
 
 
@@ -26,6 +29,15 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
         if file.is_documentation_page():
             link_to_listings(file, site, config)
     return site
+
+
+def on_page_markdown(markdown: str, **_: object) -> str:
+    """GitHub needs a backslash before a `|` in a table's code, but the site would show it."""
+
+    def unescape(row: re.Match[str]) -> str:
+        return CODE.sub(lambda code: code[0].replace(r"\|", "|"), row[0])
+
+    return TABLE_ROW.sub(unescape, markdown)
 
 
 def link_to_listings(page: File, site: Files, config: MkDocsConfig) -> None:
@@ -50,7 +62,8 @@ def listing(target: str) -> str:
     for name in repository_files(target):
         if name != target:
             parts.append(f"## `{Path(name).relative_to(target)}`")
-        parts.append(f"````text\n{(ROOT / name).read_text()}\n````")
+        language = LANGUAGES.get(Path(name).suffix, "text")
+        parts.append(f"````{language}\n{(ROOT / name).read_text()}\n````")
     return "\n\n".join(parts)
 
 
