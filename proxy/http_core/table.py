@@ -321,7 +321,9 @@ class ClientVerification(NamedTuple):
 
     authorities: bytes
     optional: bool = False
-    """Whether clients without a valid certificate are accepted too."""
+    """Whether clients without a valid certificate are accepted too. None is then asked for one,
+    because Python's `ssl` module cannot ask for a certificate and accept an invalid one.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
