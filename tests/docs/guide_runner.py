@@ -3,6 +3,7 @@
 * A block that starts with a comment such as `# web.yaml` is saved under that name.
 * In a `console` block, `$ ` starts a command, which must succeed. Each line after it must appear
   in its output, apart from what differs between runs (`VARYING`); `...` stands for anything.
+* A command whose output shows a finding must exit with 1 instead.
 * Other blocks are illustrations.
 """
 
@@ -20,8 +21,10 @@ COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 QUERY = re.compile(r"curl |grep |podling status|kubectl (get|logs) |kubectl exec \S+ -- pwd")
 """Commands that change nothing. They are repeated until the cluster has caught up."""
 VARYING = {
+    "REPORT": r"\S*/podling-(drill|explore)-\S+",
+    "RAFT": r"( +\d+){5}$",  # A replica's term, indexes and process IDs in `podling status`.
     "ADDRESS": r"\b\d+(\.\d+){3}\b",
-    "AGE": r"\b(\d+m)?[\d.]+s\b",
+    "AGE": r"\b(\d+m)?[\d.]+s\b( \(\d+:\d\d:\d\d\))?",
     "COUNT": r"\b[1-9]\d*(?= of \d+ requests| requests| failed the| times)|\b[\d.]+(?= s\b)",
     "MEMBER": r"\b(replica|node)-\d\b",
     "SUFFIX": r"(-[b-df-hj-np-tv-z2-9]{5,10})+\b",
@@ -41,6 +44,10 @@ class File:
 class Command:
     text: str
     expected: str
+
+    @property
+    def exit_status(self) -> int:
+        return 1 if "Finding 1:" in self.expected else 0
 
 
 def steps(markdown: str) -> Iterator[File | Command]:
@@ -104,7 +111,7 @@ class Reader:
             timeout=PATIENCE_SECONDS + 60,
             check=False,
         )
-        if done.returncode:
+        if done.returncode != command.exit_status:
             return f"$ {command.text}\nexited with {done.returncode}:\n{done.stdout}"
         if missing := missing_lines(command.expected, done.stdout):
             return f"$ {command.text}\ndid not print {missing}, but:\n{done.stdout}"

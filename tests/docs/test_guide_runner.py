@@ -16,7 +16,11 @@ def test_files_are_saved_and_variables_last_between_commands(tmp_path):
 
 @pytest.mark.parametrize(
     ("block", "problem"),
-    [("$ false", "exited with 1"), ("$ echo version 1\nversion 2", "did not print")],
+    [
+        ("$ false", "exited with 1"),
+        ("$ echo version 1\nversion 2", "did not print"),
+        ("$ echo Finding 1: a bug\nFinding 1: a bug", "exited with 0"),
+    ],
 )
 def test_a_guide_that_is_wrong_fails(tmp_path, block, problem):
     with pytest.raises(AssertionError, match=problem):
@@ -28,3 +32,29 @@ def test_only_what_differs_between_runs_is_ignored():
     assert not missing_lines(shown, "web-b8c9d4f7-q2w4z 1/1 Running 1m2s 127.9.1.7 node-3")
     assert not missing_lines("web... Running ...", shown)
     assert missing_lines(shown, shown.replace("1/1", "0/1")) == [shown]
+
+
+def test_a_command_that_shows_a_finding_exits_with_1(tmp_path):
+    block = "$ echo Finding 1: a bug; exit 1\nFinding 1: a bug"
+    Reader(tmp_path, os.environ).follow(f"```console\n{block}\n```\n")
+
+
+@pytest.mark.parametrize(
+    ("shown", "same", "different"),
+    [
+        (
+            "replica-1   leader   2   241   241   10603   10557",
+            "replica-3   leader   3   98    97    512     498",
+            "replica-1   follower 2   241   241   10603   10557",
+        ),
+        ("3 passed in 9.10s", "3 passed in 67.54s (0:01:07)", "2 passed in 9.10s"),
+        (
+            "Timeline: /tmp/podling-drill-5ynarkz7/Drills-in-shop-d6417b62.html",
+            "Timeline: /var/tmp/podling-drill-a_1/Drills-in-shop-00ff00ff.html",
+            "Timeline: none",
+        ),
+    ],
+)
+def test_real_output_matches_that_of_another_run(shown, same, different):
+    assert not missing_lines(shown, same)
+    assert missing_lines(shown, different) == [shown]
