@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Benchmark Podling beside real Kubernetes, in turns, and print each ratio with its goal.
+"""Benchmark Podling beside real Kubernetes, in turns, and print each ratio.
 
     benchmarks/beside_kubernetes.py DIRECTORY [--only start,envtest,...] [--rounds 3]
 
@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from beside import workloads
-from beside.servers import PROGRAMS, Podling, Programs, Server, WarmServers, stand_ins
+from beside.servers import PROGRAMS, Podling, Programs, Server, WarmServers, envtest_programs
 
 from podling.testing.clusters import Clusters
 
@@ -33,47 +33,35 @@ FORKS = 10
 
 @dataclass(frozen=True)
 class Row:
-    """One line of the result: the ratio of two figures, and its goal."""
+    """One line of the result: the ratio of two figures."""
 
     title: str
     unit: str
     ours: str
     reference: str
-    goal: float
-    at_least: bool = False
 
 
 ROWS = [
-    Row("The next cluster in a test suite, with 20 CRDs", "ms", "fork", "real start", 0.02),
-    Row("A restore after 200 changes, in memory", "ms", "restore in memory", "real start", 0.01),
-    Row("A restore after 200 changes, stored", "ms", "stored restore", "real start", 0.01),
-    Row("The first cluster in memory", "ms", "in memory, cold", "real start", 0.25),
-    Row("The first cluster by envtest", "ms", "our envtest", "real envtest", 0.25),
-    Row("The next cluster by `podling up`", "ms", "one replica, warm", "real start", 0.10),
+    Row("The next cluster in a test suite, with 20 CRDs", "ms", "fork", "real start"),
+    Row("A restore after 200 changes, in memory", "ms", "restore in memory", "real start"),
+    Row("A restore after 200 changes, stored", "ms", "stored restore", "real start"),
+    Row("The first cluster in memory", "ms", "in memory, cold", "real start"),
+    Row("The first cluster by envtest", "ms", "our envtest", "real envtest"),
+    Row("The next cluster by `podling up`", "ms", "one replica, warm", "real start"),
     *(
-        Row(f"CPU to {write}, {where}", "µs", f"{where} {write}", f"real {write}", goal)
-        for where, goal in (("stored", 0.5), ("in memory", 0.33))
+        Row(f"CPU to {write}, {where}", "µs", f"{where} {write}", f"real {write}")
+        for where in ("stored", "in memory")
         for write in workloads.WRITES
     ),
-    Row("CPU of a scheduled pod", "µs", "our pod CPU", "real pod CPU", 0.33),
-    Row("Scheduled pods", "a second", "our pod rate", "real pod rate", 2, at_least=True),
-    Row("Their Events, beside the number of pods", "", "our events", "pods", 1, at_least=True),
-    Row("Memory at rest", "MB", "our memory", "real memory", 0.33),
-    Row("CPU at rest", "%", "our idle CPU", "real idle CPU", 0.2),
+    Row("CPU of a scheduled pod", "µs", "our pod CPU", "real pod CPU"),
+    Row("Scheduled pods", "a second", "our pod rate", "real pod rate"),
+    Row("Their Events, beside the number of pods", "", "our events", "pods"),
+    Row("Memory at rest", "MB", "our memory", "real memory"),
+    Row("CPU at rest", "%", "our idle CPU", "real idle CPU"),
     Row(
-        "The first default cluster, beside one replica",
-        "ms",
-        "default, cold",
-        "one replica, cold",
-        2,
+        "The first default cluster, beside one replica", "ms", "default, cold", "one replica, cold"
     ),
-    Row(
-        "The next default cluster, beside one replica",
-        "ms",
-        "default, warm",
-        "one replica, warm",
-        2,
-    ),
+    Row("The next default cluster, beside one replica", "ms", "default, warm", "one replica, warm"),
 ]
 
 
@@ -101,7 +89,7 @@ class Comparison:
 
     async def envtest(self) -> None:
         self.warm.end()
-        for side, programs in (("real", self._programs), ("our", stand_ins())):
+        for side, programs in (("real", self._programs), ("our", envtest_programs())):
             with Programs(programs, self._folder(), fsync=False) as server:
                 began = time.monotonic()
                 server.ask_for_help()
@@ -173,15 +161,13 @@ MEASUREMENTS = "start", "envtest", "suite", "writes", "scheduling", "rest"
 
 def show(figures: dict[str, list[float]]) -> None:
     """Print the rows whose figures were measured, as a Markdown table."""
-    print("| Measurement | Podling | Reference | Ratio | Goal | |\n" + "| --- " * 6 + "|")
+    print("| Measurement | Podling | Reference | Ratio |\n" + "| --- " * 4 + "|")
     for row in ROWS:
         if figures.get(row.ours) and figures.get(row.reference):
             medians = [statistics.median(figures[name]) for name in (row.ours, row.reference)]
             ratio = medians[0] / medians[1]
-            met = ratio >= row.goal if row.at_least else ratio <= row.goal
             cells = [f"{each:,.{0 if each >= 10 else 2}f} {row.unit}".strip() for each in medians]
-            cells += [f"{ratio:.3g}", f"{row.goal:g}", "met" if met else "missed"]
-            print(f"| {row.title} | {' | '.join(cells)} |")
+            print(f"| {row.title} | {' | '.join(cells)} | {ratio:.3g} |")
 
 
 def main() -> None:

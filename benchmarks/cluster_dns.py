@@ -25,7 +25,6 @@ from measuring import fresh_cluster
 
 from podling.testing.cluster import TestCluster
 
-GOAL = 1.5
 PEER_PORT = 18053
 SUFFIX = "default.svc.cluster.local."
 UNBOUND = """
@@ -96,7 +95,7 @@ def main() -> None:
             Server("unbound", peer, node.address, PEER_PORT),
         )
         wait_until(lambda: all(knows(server, zone) for server in servers))
-        compare("answers", partial(dnsperf, queries, options.seconds), servers, GOAL, options.runs)
+        compare("answers", partial(dnsperf, queries, options.seconds), servers, options.runs)
 
 
 if __name__ == "__main__":

@@ -4,14 +4,13 @@
     benchmarks/edit_loop.py [--runs 10]
 
 The program is a web server that ignores SIGTERM, behind a Service. Its own start is measured
-outside the cluster, and is added to the goal of one second.
+outside the cluster, because every edit includes it.
 """
 
 import argparse
 import contextlib
 import http.client
 import socket
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -19,7 +18,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from measuring import Goal, fresh_cluster, report
+from measuring import fresh_cluster, report
 
 SECONDS_MAX = 60.0
 PORT = 8000
@@ -120,9 +119,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="podling-") as scratch:
         starts = [own_start(Path(scratch)) for _ in range(runs)]
         report("the program's own start", starts, "s")
-        goal = Goal(round(1 + statistics.median(starts), 2), "s")
         for name, (kind, probe) in CASES.items():
-            report(name, edits(Path(scratch), kind, probe, runs), "s", goal)
+            report(name, edits(Path(scratch), kind, probe, runs), "s")
 
 
 if __name__ == "__main__":

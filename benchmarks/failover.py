@@ -19,7 +19,7 @@ import signal
 import time
 
 import uvloop
-from measuring import Goal, fresh_cluster, report
+from measuring import fresh_cluster, report
 
 from podling.aiokit.tasks import TaskSet
 from podling.cluster.config.timings import PROFILES
@@ -33,8 +33,6 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher import status
 from podling.testing.cluster import TestCluster
 
-ELECTIONS = 1.45
-"""The goal for the failover time, in election timeouts."""
 NAMESPACE = "default"
 MODES = {"kill": signal.SIGKILL, "pause": signal.SIGSTOP}
 PAUSE = 0.01
@@ -130,7 +128,6 @@ async def hit_leader(
 async def run(cluster: TestCluster, options: argparse.Namespace) -> None:
     layout, described = cluster.launcher.layout, cluster.launcher.load()
     limit = PROFILES[described.timings].election_timeout
-    goal = Goal(ELECTIONS * limit, "s")
     endpoints = [f"https://{r.address}:{r.api_port}" for r in described.replicas]
     async with contextlib.AsyncExitStack() as stack:
         writers = []
@@ -154,8 +151,8 @@ async def run(cluster: TestCluster, options: argparse.Namespace) -> None:
                 ]
                 each = [outage for run in outages for outage in run]
                 print(f"-- {name}, election time-out {limit:g} s, {options.runs} times --")
-                report("first writer to write on", [min(run) for run in outages], "s", goal)
-                report("every writer", each, "s", goal)
+                report("first writer to write on", [min(run) for run in outages], "s")
+                report("every writer", each, "s")
         for writer in writers:
             await writer.check()
         print(f"nothing acknowledged was lost; failed attempts: {[w.errors for w in writers]}")

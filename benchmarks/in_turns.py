@@ -64,7 +64,7 @@ def number(pattern: str, output: str) -> int:
 
 
 def compare(
-    what: str, load: Callable[[Server], int], servers: tuple[Server, Server], goal: float, runs: int
+    what: str, load: Callable[[Server], int], servers: tuple[Server, Server], runs: int
 ) -> None:
     """Load ours and the peer in turns, and print the medians. `load` returns the units of work."""
     costs: dict[Server, list[float]] = {server: [] for server in servers}
@@ -77,7 +77,7 @@ def compare(
     ratios = [ours / theirs for ours, theirs in zip(*costs.values(), strict=True)]
     print(
         f"{what}: {statistics.median(ratios):.2f} of the CPU time of {servers[1].name} "
-        f"(from {min(ratios):.2f} to {max(ratios):.2f}; goal {goal:g})"
+        f"(from {min(ratios):.2f} to {max(ratios):.2f})"
     )
     for server in servers:
         cost, rate = statistics.median(costs[server]), statistics.median(rates[server])

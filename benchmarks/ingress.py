@@ -22,14 +22,13 @@ from pathlib import Path
 
 import aiohttp
 from in_turns import Server, compare, create, node_process, number, running, wait_until
-from measuring import Goal, fresh_cluster, memory, patient_client, report
+from measuring import fresh_cluster, memory, patient_client, report
 from service_proxy import PEER_PORT, SERVER_PORT, SERVICE_PORT, cluster_ip, haproxy
 
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.testing.cluster import TestCluster
 
-CPU_GOAL, IN_FORCE_GOAL = 0.8, Goal(30, "ms")
 CHANGES_A_SECOND, CHURN_SECONDS = 200, 10
 SAMPLES = 50
 
@@ -107,8 +106,8 @@ async def time_changes(cluster: TestCluster, server: Server) -> None:
             write = client.create(kinds.ENDPOINT_SLICE, model | {"metadata": late}, "default")
             endpoints.append(await until_served(server, f"{name}-late", write))
             await asyncio.sleep(0.1)
-    report("a new route is in force", routes, "ms", IN_FORCE_GOAL)
-    report("a new endpoint is in force", endpoints, "ms", IN_FORCE_GOAL)
+    report("a new route is in force", routes, "ms")
+    report("a new endpoint is in force", endpoints, "ms")
 
 
 async def change_routes(cluster: TestCluster, routes: int) -> float:
@@ -174,11 +173,11 @@ def main() -> None:
             for server in servers:
                 wait_until(lambda at=server: asyncio.run(until_served(at, last, asyncio.sleep(0))))
             for what, load in ("HTTP/1.1 requests", http1), ("HTTP/2 requests", http2):
-                compare(what, partial(load, options.seconds), servers, CPU_GOAL, options.runs)
+                compare(what, partial(load, options.seconds), servers, options.runs)
             (used, _), (theirs, _) = memory(ours.pid), memory(pid)
         print(
             f"memory: the proxy adds {used - unused:.0f} MB to the node process, "
-            f"{(used - unused) / theirs:.2f} of Traefik's {theirs:.0f} MB (goal 0.33); "
+            f"{(used - unused) / theirs:.2f} of Traefik's {theirs:.0f} MB; "
             f"the whole process has {used:.0f} MB, {used / theirs:.2f} of it"
         )
         asyncio.run(time_changes(cluster, ours))

@@ -1,13 +1,10 @@
-"""Shared helpers of the whole-cluster benchmarks: a test cluster, and reports against goals."""
+"""Shared helpers of the whole-cluster benchmarks: a test cluster, its usage, and reports."""
 
-import asyncio
 import contextlib
 import os
 import statistics
-import sys
 import time
 from collections.abc import AsyncIterator, Iterator, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -19,16 +16,6 @@ from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
 
 TICKS = os.sysconf("SC_CLK_TCK")
-IDLE = 0.3
-"""A cluster counts as idle when it uses fewer CPU cores than this."""
-
-
-@dataclass(frozen=True)
-class Goal:
-    """A performance goal: an upper limit or, for a rate, a lower limit."""
-
-    limit: float
-    unit: str
 
 
 @contextlib.contextmanager
@@ -54,23 +41,6 @@ async def patient_client(cluster: TestCluster) -> AsyncIterator[Client]:
         await transport.close()
 
 
-@contextlib.asynccontextmanager
-async def served_page(cluster: TestCluster) -> AsyncIterator[tuple[str, int]]:
-    """Yield the link and the process ID of a new `podling ui`."""
-    program, root = Path(sys.executable).with_name("podling"), cluster.launcher.layout.root
-    process = await asyncio.create_subprocess_exec(
-        *(program, "ui", "--no-browser", "--dir", root),
-        stdout=asyncio.subprocess.PIPE,
-        start_new_session=True,  # As in a terminal of its own: Linux shares the CPU by sessions.
-    )
-    try:
-        assert process.stdout is not None
-        yield (await process.stdout.readline()).decode().split()[-1], process.pid
-    finally:
-        process.terminate()
-        await process.wait()
-
-
 def memory(pid: int) -> tuple[float, float]:
     """Return a process's proportional set size and private memory, in megabytes."""
     pss = private = 0
@@ -90,14 +60,11 @@ def cpu_seconds(pid: int) -> tuple[float, float]:
 
 
 class ProcessorTime:
-    """Measures the CPU time that each process of a cluster has used since `restart`."""
+    """Measures the CPU time that each process of a cluster has used since its creation."""
 
     def __init__(self, cluster: TestCluster) -> None:
         names = cluster.launcher.load().process_names
         self.pids = {name: pid for name in names if (pid := cluster.launcher.pid(name))}
-        self.restart()
-
-    def restart(self) -> None:
         self._began = time.perf_counter()
         self._before = {name: sum(cpu_seconds(pid)) for name, pid in self.pids.items()}
 
@@ -107,36 +74,17 @@ class ProcessorTime:
     def seconds(self) -> dict[str, float]:
         return {name: sum(cpu_seconds(pid)) - self._before[name] for name, pid in self.pids.items()}
 
-    def wait_until_idle(self, patience: int = 30) -> float:
-        """Wait up to `patience` seconds for the cluster to go idle, then call `restart`.
-
-        Return the number of cores in use at that point.
-        """
-        for _ in range(patience):
-            self.restart()
-            time.sleep(1)
-            if (cores := sum(self.seconds().values()) / self.wall()) < IDLE:
-                break
-        self.restart()
-        return cores
-
-    def report(self, count: int, what: str) -> None:
-        each = (f"{name} {used / count * 1e3:.2f}" for name, used in self.seconds().items())
-        print(f"    ms of processor time a {what}: {', '.join(each)}", flush=True)
-
 
 def percentile(values: Sequence[float], share: float) -> float:
     """Return the value below which the fraction `share` of all lie: `percentile(times, 0.9)`."""
     return sorted(values)[min(len(values) - 1, int(len(values) * share))]
 
 
-def report(what: str, values: Sequence[float], unit: str, goal: Goal | None = None) -> None:
-    """Print one line with the median, p90, minimum, maximum, and the median's ratio to the goal."""
+def report(what: str, values: Sequence[float], unit: str) -> None:
+    """Print one line with the median, p90, minimum and maximum."""
     p50 = statistics.median(values)
     line = (
         f"{what:<44} p50 {p50:8.2f} {unit:<2}  p90 {percentile(values, 0.9):8.2f}  "
         f"min {min(values):8.2f}  max {max(values):8.2f}  n {len(values)}"
     )
-    if goal is not None:
-        line += f"   {p50 / goal.limit:.2f} of the goal of {goal.limit:g} {goal.unit}"
     print(line, flush=True)

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 
 import aiohttp
 import uvloop
-from measuring import Goal, fresh_cluster, memory, patient_client, report
+from measuring import fresh_cluster, memory, patient_client, report
 
 from podling.aiokit.tasks import TaskSet
 from podling.cluster.identity import tls
@@ -32,9 +32,8 @@ from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.testing.cluster import TestCluster
 
-STARTED = {"process": Goal(50, "ms"), "sandboxed": Goal(100, "ms"), "container": Goal(150, "ms")}
-EXEC, RESTART = Goal(60, "ms"), Goal(2, "s")
-IDLE_PODS, IDLE_CPU, IDLE_MEMORY = 100, Goal(2, "% of a core"), Goal(120, "MB")
+LEVELS = "process", "sandboxed", "container"
+IDLE_PODS = 100
 NAMESPACE, NODE = "default", "node-1"
 CLIENTS = 8
 PATIENCE = 300.0
@@ -92,7 +91,7 @@ class Benchmark:
         """
         status = (await self._client.get(kinds.NODE, NODE))["status"]
         found = [
-            name for name in STARTED if name in (h.get("name") for h in status["runtimeHandlers"])
+            name for name in LEVELS if name in (h.get("name") for h in status["runtimeHandlers"])
         ]
         for level in found:
             wanted = {"metadata": {"name": f"benchmark-{level}"}, "handler": level}
@@ -106,7 +105,7 @@ class Benchmark:
             for number in range(runs):
                 times.append(await self._start(f"{level}-{number}", level))
                 await asyncio.sleep(0.05)  # For its Events.
-            report(f"level {level}: create to running", times, "ms", STARTED[level])
+            report(f"level {level}: create to running", times, "ms")
             await self._all_ready()
 
     async def execs(self, name: str, runs: int) -> None:
@@ -126,7 +125,7 @@ class Benchmark:
                         received = b"".join([message.data async for message in ws])
                     assert b"hello" in received and b"Success" in received, received
                     times.append((time.perf_counter() - began) * 1e3)
-                report("exec round trip", times, "ms", EXEC)
+                report("exec round trip", times, "ms")
 
     async def fill(self, total: int, level: str, rate: float) -> None:
         """Add `rate` pods per second until there are `total`."""
@@ -156,8 +155,8 @@ class Benchmark:
         await asyncio.sleep(seconds)
         spent = sum(self._cpu()[name] - before[name] for name in names)
         size = sum(memory(self._pid(name))[0] for name in names)
-        report(f"{len(self.watcher.pods)} idle pods: CPU", [100 * spent / seconds], "%", IDLE_CPU)
-        report(f"{len(self.watcher.pods)} idle pods: PSS", [size], "MB", IDLE_MEMORY)
+        report(f"{len(self.watcher.pods)} idle pods: CPU", [100 * spent / seconds], "%")
+        report(f"{len(self.watcher.pods)} idle pods: PSS", [size], "MB")
 
     async def restart(self) -> None:
         """Measure an agent restart. All pods are marked unready meanwhile, and it must correct
@@ -173,7 +172,7 @@ class Benchmark:
         await self._all_ready()
         pods, took = self.watcher.pods.values(), time.perf_counter() - began
         assert not any(each["status"]["containerStatuses"][0]["restartCount"] for each in pods)
-        report(f"agent restarted, {len(pods)} pods reconciled", [took], "s", RESTART)
+        report(f"agent restarted, {len(pods)} pods reconciled", [took], "s")
         print(f"  CPU of the agent: {self._cpu()[NODE]:.2f} s")
 
     async def delete_all(self) -> None:
@@ -235,11 +234,11 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=20, help="single starts and execs")
     parser.add_argument("--rate", type=float, default=50.0, help="pods a second")
     parser.add_argument("--pods", type=int, default=200, help=f"in the end; above {IDLE_PODS}")
-    parser.add_argument("--level", choices=STARTED, default="process", help="of those above")
+    parser.add_argument("--level", choices=LEVELS, default="process", help="of those above")
     parser.add_argument("--idle", type=float, default=20.0, help="seconds")
     parser.add_argument("--replicas", type=int, default=1)
     options = parser.parse_args()
-    room = max(options.pods, len(STARTED) * (options.runs + 1))
+    room = max(options.pods, len(LEVELS) * (options.runs + 1))
     with fresh_cluster(options.replicas, 1, max_pods=room) as cluster:
         ImageTable(cluster.launcher.layout).add("sleeper:1", ("sleep", "3600"))
         uvloop.run(run(cluster, options))

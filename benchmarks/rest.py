@@ -17,16 +17,12 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from measuring import Goal, cpu_seconds, fresh_cluster, memory, report
+from measuring import cpu_seconds, fresh_cluster, memory, report
 
 from benchmarks.store_beside_etcd import cpu_of, leader, running
 from podling.launcher.forking import fork_client
 from podling.testing.cluster import TestCluster
 from tests.faults.members import Members
-
-MEMORY = Goal(350, "MB")
-CPU = Goal(8, "% of a core")
-RATIO = Goal(2, "x")
 
 
 @dataclass(frozen=True)
@@ -106,10 +102,10 @@ def main() -> None:
                 ratios.append(used * options.seconds / 100 / (cpu_of(etcd) - before))
     show(rounds[-1])
     totals = [sum(usages.values(), Usage()) for usages in rounds]
-    report("proportional set size", [usage.pss for usage in totals], "MB", MEMORY)
-    report("CPU", [usage.user + usage.system for usage in totals], "%", CPU)
+    report("proportional set size", [usage.pss for usage in totals], "MB")
+    report("CPU", [usage.user + usage.system for usage in totals], "%")
     if ratios:
-        report("CPU beside three idle members of etcd", ratios, "x", RATIO)
+        report("CPU beside three idle members of etcd", ratios, "x")
     system = statistics.median(usage.system for usage in totals)
     print(f"of which system time: {system:.1f} %")
 

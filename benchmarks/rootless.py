@@ -12,14 +12,16 @@ import asyncio
 import contextlib
 import os
 import statistics
+import time
 
 import uvloop
-from hanging_driver import pod, start
 from measuring import fresh_cluster, patient_client, report
 
-from node import NODE, Watcher
+from node import NAMESPACE, NODE, Watcher
 from podling.aiokit.tasks import TaskSet
 from podling.cluster.images import ImageTable
+from podling.kube import kinds
+from podling.kube.client.client import Client
 from podling.testing.cluster import TestCluster
 
 BASELINE = "one ID"
@@ -30,6 +32,17 @@ MODES = {
 }
 
 
+async def start(client: Client, watcher: Watcher, name: str) -> float:
+    """Return the milliseconds from creating a pod until it runs."""
+    container = {"name": "main", "image": "sleeper:1"}
+    spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 1, "containers": [container]}
+    pod = {"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec}
+    began = time.perf_counter()
+    await client.create(kinds.POD, pod)
+    await watcher.until(lambda: name in watcher.running)
+    return (watcher.running[name] - began) * 1e3
+
+
 async def run(clusters: dict[str, TestCluster], runs: int) -> None:
     times: dict[str, list[float]] = {mode: [] for mode in clusters}
     async with contextlib.AsyncExitStack() as stack, TaskSet("benchmark") as tasks:
@@ -38,11 +51,11 @@ async def run(clusters: dict[str, TestCluster], runs: int) -> None:
             ImageTable(cluster.launcher.layout).add("sleeper:1", ("sleep", "3600"))
             client, watcher = await stack.enter_async_context(patient_client(cluster)), Watcher()
             tasks.spawn(watcher.follow(client), name=mode)
-            await start(client, watcher, pod("warm", NODE))
+            await start(client, watcher, "warm")
             watched[mode] = client, watcher
         for number in range(runs):
             for mode, found in times.items():
-                found.append(await start(*watched[mode], pod(f"pod-{number}", NODE)))
+                found.append(await start(*watched[mode], f"pod-{number}"))
                 await asyncio.sleep(0.1)  # For its Events.
     for mode, found in times.items():
         ratio = statistics.median(found) / statistics.median(times[BASELINE])

@@ -23,11 +23,11 @@ from podling.testing.cluster import TestCluster
 
 SERVICE_PORT, PEER_PORT, SERVER_PORT = 18090, 18091, 18092
 BULK_BYTES = 1_000_000
-#: What is measured -> the path, the options of wrk, and the goal.
+#: What is measured -> the path and the options of wrk.
 WORK = {
-    "bulk, per MB": ("/bulk", ("-c8",), 0.8),
-    "requests on kept connections": ("/", ("-c64",), 1.2),
-    "a connection for each request": ("/", ("-c64", "-HConnection: close"), 2.0),
+    "bulk, per MB": ("/bulk", ("-c8",)),
+    "requests on kept connections": ("/", ("-c64",)),
+    "a connection for each request": ("/", ("-c64", "-HConnection: close")),
 }
 HAPROXY = """
 global
@@ -107,8 +107,8 @@ def main() -> None:
             Server("haproxy", peer, address, PEER_PORT),
         )
         wait_until(lambda: all(map(answers, servers)))
-        for what, (path, flags, goal) in WORK.items():
-            compare(what, partial(wrk, path, flags, options.seconds), servers, goal, options.runs)
+        for what, (path, flags) in WORK.items():
+            compare(what, partial(wrk, path, flags, options.seconds), servers, options.runs)
 
 
 if __name__ == "__main__":

@@ -7,8 +7,6 @@ Both run at the same time, with three members each and the same timeouts, among 
 processes. Writers put values sequentially into each cluster. A failed write is retried on the next
 member, and its latency counts from the first attempt. For each cluster the output shows the number
 of new terms, the time without a leader, and the write latencies.
-
-Goals: no more elections than etcd, and no write that takes over three times etcd's slowest.
 """
 
 import argparse
@@ -33,8 +31,6 @@ ATTEMPT_SECONDS = 10.0
 """The timeout of one write attempt, in seconds."""
 LOOK_INTERVAL = 0.25
 """Seconds between two polls for the leader."""
-MOST_WAIT = 3.0
-"""Goal: the slowest write takes at most this many times as long as etcd's slowest."""
 
 
 @dataclass
@@ -151,7 +147,7 @@ def main() -> None:
         )
     ours, theirs = found["podling"], found["etcd"]
     ratio = max(ours.waits) / max(theirs.waits)
-    print(f"longest write {ratio:.1f} x etcd's (goal {MOST_WAIT:g})", flush=True)
+    print(f"longest write {ratio:.1f} x etcd's", flush=True)
 
 
 if __name__ == "__main__":

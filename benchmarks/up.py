@@ -6,7 +6,7 @@
 Each run creates a cluster without a warm fork server, stops it, restarts it with its data, and
 purges it. It then creates two more with a warm fork server: one of the same size, and one with a
 single replica and node, as tests use. The first run is not counted, because it compiles bytecode
-and fills the page cache. The goals for starting are in `beside_kubernetes.py`.
+and fills the page cache.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""Stand-ins for kubelets, which load any API server as real ones do, and time their writes."""
+"""Simulated kubelets, which load any API server as real ones do, and time their writes."""
 
 import asyncio
 import itertools

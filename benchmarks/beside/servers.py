@@ -80,7 +80,7 @@ class Server(ABC):
 
 
 class Programs(Server):
-    """Kubernetes' programs, or Podling's stand-ins for them, started as envtest starts them.
+    """Kubernetes' programs, or Podling's replacements for them, started as envtest starts them.
 
     With `controllers`, the controller manager and the scheduler run too.
     """
@@ -250,7 +250,7 @@ class Podling(Server):
         _podling("--dir", str(self.root), "down", "--purge")
 
 
-def stand_ins() -> dict[str, str]:
+def envtest_programs() -> dict[str, str]:
     """Return the programs that `podling envtest` puts in place of the real ones."""
     exports = dict(word.split("=", 1) for word in shlex.split(_podling("envtest")) if "=" in word)
     return {
