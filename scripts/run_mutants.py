@@ -15,6 +15,7 @@ import inspect
 import os
 import pickle
 import random
+import re
 import resource
 import signal
 import sys
@@ -30,60 +31,49 @@ from types import CodeType, FunctionType
 import libcst as cst
 import libcst.matchers as match
 import pytest
-from libcst.metadata import MetadataWrapper, PositionProvider
+from libcst.metadata import MetadataWrapper, WhitespaceInclusivePositionProvider
 from mutmut.mutation.mutators import mutation_operators
 
 MEMORY_BYTES = 4 << 30
-NOISY_OPERATORS = {"argument.removal", "assignment", "string.lower", "string.upper"}
+NOISY_OPERATORS = {"argument.removal", "assignment", "match", "string.lower", "string.upper"}
 """Nearly all of their mutants crash at once, or repeat another one."""
+LEFT_ALONE = (cst.Annotation, cst.Assert, cst.Decorator, cst.Parameters, cst.Raise)
 LOGGING = match.Call(match.Attribute(match.Name("log") | match.Name("logger")))
-LEFT_ALONE = (
-    match.Annotation()
-    | match.Assert()
-    | match.Decorator()
-    | match.Parameters()
-    | match.Raise()
-    | match.Expr(LOGGING | match.SimpleString())
-)
-STEP = (
-    match.Expr(match.Call() | match.Await())
-    | match.Del()
-    | match.Assign([match.AssignTarget(match.Attribute() | match.Subscript())])
-)
 OPPOSITES = {"any": "all", "all": "any", "min": "max", "max": "min"}
 
 
-def slips(node: cst.CSTNode) -> Iterator[cst.CSTNode]:
+def slips(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
     """What mutmut lacks: a forgotten check, step or half of a condition, and a wrong built-in."""
-    if isinstance(node, cst.If):
-        yield node.with_changes(
-            test=cst.Name("False"), whitespace_before_test=cst.SimpleWhitespace(" ")
-        )
-    elif isinstance(node, cst.CompIf):
-        yield node.with_changes(test=cst.Name("True"))
-    elif isinstance(node, cst.BooleanOperation):
-        for half in (node.left, node.right):
-            yield half.with_changes(lpar=[cst.LeftParen()], rpar=[cst.RightParen()])
-    elif match.matches(node, STEP):
-        yield cst.Pass()
-    elif isinstance(node, cst.Name) and node.value in OPPOSITES:
-        yield cst.Name(OPPOSITES[node.value])
+    match node:
+        case cst.If():
+            yield node.test, cst.Name("False")
+        case cst.CompIf():
+            yield node.test, cst.Name("True")
+        case cst.BooleanOperation():
+            for half in (node.left, node.right):
+                yield node, half.with_changes(lpar=[cst.LeftParen()], rpar=[cst.RightParen()])
+        case (
+            cst.Expr(value=cst.Call() | cst.Await() | cst.Yield())
+            | cst.Del()
+            | cst.Assign(targets=[cst.AssignTarget(target=cst.Attribute() | cst.Subscript())])
+        ):
+            yield node, cst.Pass()
+        case cst.Name(value=name) if name in OPPOSITES:
+            yield node, cst.Name(OPPOSITES[name])
 
 
-def replacements(node: cst.CSTNode) -> Iterator[cst.CSTNode]:
-    if isinstance(node, cst.SimpleString) and " " in node.value:
-        return  # It is a message.
+def changes(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
+    """Yield parts of a tree, each with a replacement. Messages and the log stay as they are."""
+    is_message = isinstance(node, cst.SimpleString) and " " in node.value
+    is_logging = isinstance(node, cst.Expr) and match.matches(node.value, LOGGING)
+    if is_message or is_logging or isinstance(node, LEFT_ALONE):
+        return
     for kind, name, operator in mutation_operators:
         if isinstance(node, kind) and name not in NOISY_OPERATORS:
-            yield from operator(node)
+            yield from ((node, replacement) for replacement in operator(node))
     yield from slips(node)
-
-
-def walk(node: cst.CSTNode) -> Iterator[cst.CSTNode]:
-    if not match.matches(node, LEFT_ALONE):
-        yield node
-        for child in node.children:
-            yield from walk(child)
+    for child in node.children:
+        yield from changes(child)
 
 
 def outer_functions(code: CodeType) -> Iterator[CodeType]:
@@ -95,8 +85,7 @@ def outer_functions(code: CodeType) -> Iterator[CodeType]:
 
 @dataclass
 class Mutant:
-    node: cst.CSTNode
-    replacement: cst.CSTNode
+    text: str
     line: int
     lines_to_run: set[int]
     constant: str = ""
@@ -115,7 +104,7 @@ class Source:
         )
         self.path = self.module.__file__
         self.text = Path(self.path).read_text()
-        self.tree = cst.parse_module(self.text)
+        self.code = compile(self.text, self.path, "exec")
         self.functions = [
             each
             for each in gc.get_objects()
@@ -123,34 +112,38 @@ class Source:
         ]
 
     def mutants(self) -> Iterator[Mutant]:
-        positions = MetadataWrapper(self.tree, unsafe_skip_copy=True).resolve(PositionProvider)
+        tree = cst.parse_module(self.text)
+        wrapper = MetadataWrapper(tree, unsafe_skip_copy=True)
+        spans = wrapper.resolve(WhitespaceInclusivePositionProvider)
         statements = [each for each in ast.walk(ast.parse(self.text)) if isinstance(each, ast.stmt)]
-        for node in walk(self.tree):
-            for replacement in replacements(node):
-                line = positions[node].start.line
-                if not self.first <= line <= self.last:
-                    continue
-                around = [each for each in statements if each.lineno <= line <= each.end_lineno]
-                if any(isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef) for each in around):
-                    yield Mutant(node, replacement, line, set(range(around[-1].lineno, line + 1)))
-                elif constant := assigned_name(around[0]):
-                    lines = enumerate(self.text.splitlines(), 1)
-                    uses = {number for number, text in lines if constant in text}
-                    yield Mutant(node, replacement, line, uses, constant)
+        lines = self.text.splitlines(keepends=True)
+        for node, replacement in changes(tree):
+            line = spans[node].start.line
+            if not self.first <= line <= self.last:
+                continue
+            end = spans[node].end
+            head = "".join(lines[: line - 1]) + lines[line - 1][: spans[node].start.column]
+            tail = "".join(lines[end.line - 1 :])[end.column :]
+            text = head + tree.code_for_node(replacement) + tail
+            around = [each for each in statements if each.lineno <= line <= each.end_lineno]
+            if any(isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef) for each in around):
+                yield Mutant(text, line, set(range(around[-1].lineno, line + 1)))
+            elif constant := assigned_name(around[0]):
+                uses = {number for number, each in enumerate(lines, 1) if constant in each}
+                yield Mutant(text, line, uses, constant)
 
-    def describe(self, mutant: Mutant, text: str) -> str:
-        difference = list(difflib.unified_diff(self.text.splitlines(), text.splitlines(), n=0))[2:]
-        old, new = (
-            " ".join(line[1:].strip() for line in difference if line[0] == sign) for sign in "-+"
-        )
-        return f"{self.name}:{mutant.line}: {old}  =>  {new}"
+    def describe(self, mutant: Mutant) -> str:
+        versions = (list(map(str.strip, each.splitlines())) for each in (self.text, mutant.text))
+        difference = list(difflib.unified_diff(*versions, n=0))[2:]
+        old, new = (" ".join(line[1:] for line in difference if line[0] == sign) for sign in "-+")
+        return f"{old}  =>  {new}"
 
-    def plant(self, mutant: Mutant, text: str) -> None:
+    def plant(self, mutant: Mutant) -> None:
         if mutant.constant:
-            self._plant_constant(mutant.constant, text)
+            self._plant_constant(mutant.constant, mutant.text)
             return
-        old, new = (outer_functions(compile(each, self.path, "exec")) for each in (self.text, text))
-        for original, changed in zip(old, new, strict=True):
+        mutated = outer_functions(compile(mutant.text, self.path, "exec"))
+        for original, changed in zip(outer_functions(self.code), mutated, strict=True):
             for function in self.functions:
                 if function.__code__ == original and original.co_freevars == changed.co_freevars:
                     function.__code__ = changed
@@ -212,7 +205,9 @@ class Mutation:
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
-        self.again = options.again.read_text() if options.again else None
+        self.again = None
+        if options.again:
+            self.again = set(re.findall(r"(?m)^\w+ (\S+):\d+: (.*)$", options.again.read_text()))
         self.output = os.fdopen(os.dup(1), "w", buffering=1)
         self.kills: Counter[int] = Counter()
 
@@ -275,16 +270,13 @@ class Mutation:
         chosen = random.Random(self.options.seed).sample(mutants, count)
         outcomes: Counter[str] = Counter()
         for mutant in sorted(chosen, key=lambda each: each.line):
-            if self.again is not None and f"{source.name}:" not in self.again:
-                break
-            text = source.tree.deep_replace(mutant.node, mutant.replacement).code
-            description = source.describe(mutant, text)
-            if self.again is not None and description.split(": ", 1)[1] + "\n" not in self.again:
+            change = source.describe(mutant)
+            if self.again is not None and (source.name, change) not in self.again:
                 continue
-            outcome = self.judge(source, mutant, text, self.choose(source, mutant, tests))
+            outcome = self.judge(source, mutant, self.choose(source, mutant, tests))
             outcomes[outcome] += 1
             if outcome != "killed":
-                self.say(f"{outcome} {description}")
+                self.say(f"{outcome} {source.name}:{mutant.line}: {change}")
         counts = ", ".join(
             f"{outcomes[each]} {each}" for each in ("killed", "survived", "unreached")
         )
@@ -307,9 +299,9 @@ class Mutation:
                 chosen.append(test)
         return chosen
 
-    def judge(self, source: Source, mutant: Mutant, text: str, tests: list[Test]) -> str:
+    def judge(self, source: Source, mutant: Mutant, tests: list[Test]) -> str:
         def work(note: Callable[[int], None]) -> None:
-            source.plant(mutant, text)
+            source.plant(mutant)
             for test, following in zip(tests, [*tests[1:], None], strict=True):
                 note(test.index)
                 # Either signal ends the fork: one if it spins, the other if it waits forever.
@@ -320,6 +312,8 @@ class Mutation:
         if not tests:
             return "unreached"
         passed, started = in_fork(work)
+        if not (started or mutant.constant):
+            return "invalid"
         if passed:
             return "survived"
         self.kills.update(started[-1:])
