@@ -1,0 +1,64 @@
+"""A report as text and as JSON."""
+
+import pytest
+
+from podling.kube import kinds
+from podling.preview.report import Report
+from tests.podling.preview.states import compared, controlled_by, item, pod
+
+
+def secret(password):
+    return item(kinds.SECRET, "db", stringData={"password": password})
+
+
+def test_no_change_is_one_line():
+    assert str(compared({}, {})) == "Objects: no change. Pods: no change."
+
+
+def test_the_text_and_the_json_have_every_change():
+    report = compared(secret("old one") | pod("a"), secret("new one"))
+    report.not_imitated = ["Nothing ran."]
+    assert str(report).splitlines() == [
+        "Objects:",
+        "  changed Secret default/db",
+        '    stringData.password: "(hidden)" -> "(hidden)"',
+        "",
+        "Pods:",
+        "  Pod default/a: 1 pod deleted (a)",
+        "    because the Pod is deleted",
+        "",
+        "Not imitated:",
+        "  Nothing ran.",
+        "",
+        "Objects: 1 changed. Pods: 1 deleted.",
+    ]
+    data = report.to_json()
+    assert [each["object"]["name"] for each in data["objects"]] == ["db"]
+    assert [(each["action"], each["workload"]["kind"]) for each in data["pods"]] == [
+        ("deleted", "Pod")
+    ]
+    assert (data["warnings"], data["notImitated"]) == ([], ["Nothing ran."])
+
+
+@pytest.mark.parametrize(("count", "end"), [(10, "9)"), (11, "9, ...)")])
+def test_only_ten_pods_are_named(count, end):
+    before = {}
+    for name in "0123456789x"[:count]:
+        before |= pod(name, controlled_by(kinds.JOB))
+    assert f"{count} pods deleted (0, 1, 2, 3, 4, 5, 6, 7, 8, {end}\n" in str(compared(before, {}))
+
+
+def test_old_and_new_secrets_are_hidden_in_objects_pods_and_warnings():
+    condition = {"type": "PodScheduled", "status": "False", "message": "no node has new-password"}
+    before = secret("old-password") | pod("a", hostname="old-password")
+    after = secret("new-password")
+    after |= pod("a", {"uid": "2"}, {"conditions": [condition]}, hostname="new-password")
+    report = compared(before, after)
+    assert 'because spec.hostname: "(hidden)" -> "(hidden)"' in str(report)
+    assert "Warnings:\n  Pod default/a: 1 pod cannot be scheduled: no node has (hid" in str(report)
+    assert "-password" not in f"{report} {report.to_json()}"
+
+
+def test_a_report_cannot_be_read_before_it_is_filled():
+    with pytest.raises(AttributeError, match="only after the `with` block"):
+        _ = Report().interrupted
