@@ -34,6 +34,11 @@ def test_only_a_control_plane_with_other_nodes_is_tainted():
     assert [node.labels.get("ingress-ready") for node in plan.nodes] == ["true", None, None]
 
 
+def test_one_worker_is_enough_for_the_control_plane_to_keep_its_taint():
+    control_plane, _ = read(nodes=[{}, {"role": "worker"}]).nodes
+    assert control_plane.taints == [{"key": ROLE, "effect": "NoSchedule"}]
+
+
 @pytest.mark.parametrize(
     "arguments",
     [
