@@ -205,6 +205,7 @@ class Mutation:
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
+        self.pid = os.getpid()
         self.again = None
         if options.again:
             self.again = set(re.findall(r"(?m)^\w+ (\S+):\d+: (.*)$", options.again.read_text()))
@@ -217,7 +218,8 @@ class Mutation:
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_makereport(self, call: pytest.CallInfo) -> None:
         """End the fork at the first failure, before pytest spends time on a traceback."""
-        if call.excinfo and not call.excinfo.errisinstance(pytest.skip.Exception):
+        has_failed = call.excinfo and not call.excinfo.errisinstance(pytest.skip.Exception)
+        if has_failed and os.getpid() != self.pid:
             os._exit(1)
 
     @pytest.hookimpl(tryfirst=True)
@@ -229,6 +231,8 @@ class Mutation:
         if session.testsfailed:
             raise session.Interrupted("the tests could not be collected")
         self.items = [item for item in session.items if not item.get_closest_marker("xfail")]
+        for index in range(len(self.items)) if self.options.warm else ():
+            self.run(index)
         gc.unfreeze()  # Frozen functions could not be found.
         sources = [Source(argument) for argument in self.options.files]
         gc.freeze()
@@ -327,6 +331,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--seconds", type=float, default=float("inf"))
     parser.add_argument("--again", type=Path)
+    parser.add_argument("--warm", action="store_true")
     split = sys.argv.index("--")
     plugin = Mutation(parser.parse_args(sys.argv[1:split]))
     quiet = ["-qq", "--timeout=0", "-p", "no:cacheprovider", "-o", "console_output_style=classic"]
