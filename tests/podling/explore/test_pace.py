@@ -19,3 +19,26 @@ def test_many_writes_are_a_hot_loop_only_if_they_reach_no_new_object():
         working.advance(50, is_progress=True, is_busy=True)
         looping.advance(50, is_progress=False, is_busy=True)
     assert (working.is_hot(5), looping.is_hot(5)) == (False, True)
+
+
+def test_a_change_ends_a_pause_and_only_a_new_object_ends_a_stall():
+    pace = Pace(idle=4, stalled=6)
+    pace.advance(0, is_progress=False, is_busy=False)
+    assert pace == Pace(elapsed=1, idle=5, stalled=7)
+    pace.advance(2, is_progress=False, is_busy=True)
+    assert pace == Pace(elapsed=2, longest_pause=6, stalled=8, repeats=2, changes=2)
+    pace.advance(1, is_progress=True, is_busy=False)
+    assert pace == Pace(elapsed=2.2, longest_pause=6, changes=3)
+
+
+def test_beginning_again_keeps_the_longest_pause():
+    pace = Pace(idle=1, longest_pause=2, stalled=3, repeats=4)
+    pace.begin_again()
+    assert pace == Pace(longest_pause=2)
+
+
+def test_a_hot_loop_needs_enough_writes_enough_time_and_no_pause():
+    assert Pace(repeats=100, stalled=5).is_hot(5)
+    assert not Pace(repeats=99, stalled=5).is_hot(5)
+    assert not Pace(repeats=100, stalled=4).is_hot(5)
+    assert not Pace(repeats=100, stalled=5, idle=1).is_hot(5)

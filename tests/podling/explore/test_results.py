@@ -1,10 +1,11 @@
-"""Which findings are reported as one."""
+"""Which findings are reported as one, and the verdict."""
 
 from pathlib import Path
 
 from podling.explore.fields import Key
 from podling.explore.problems import Problem
-from podling.explore.results import Finding
+from podling.explore.results import Finding, Report
+from podling.explore.scenario import Scenario
 from podling.explore.schedules import Fault, Schedule, Write
 from podling.explore.states import CLAIM, IDENTITY, Difference, Place
 
@@ -49,3 +50,27 @@ def test_the_fields_of_one_section_that_do_not_reach_one_object_share_a_finding(
     assert ignored("service.port").is_like(ignored("service.type"))
     assert not ignored("service.port").is_like(ignored("service.type", "ConfigMap"))
     assert not ignored("port").is_like(ignored("type"))
+
+
+def test_findings_outweigh_an_error_in_the_status():
+    found = [finding(Schedule(1, Fault.RESTART), LOST)]
+    assert Report(Scenario()).status == 0
+    assert Report(Scenario(), findings=found, error="too late").status == 1
+    assert Report(Scenario(), error="too late").status == 2
+
+
+def test_a_schedule_is_untried_unless_it_has_passed_failed_or_been_dismissed():
+    schedules = [Schedule(step, Fault.RESTART) for step in range(4)]
+    passed, failed, dismissed, untried = schedules
+    report = Report(Scenario(), schedules, [passed], findings=[finding(failed, LOST)])
+    report.dismiss(dismissed, Problem(2))
+    assert report.failed == [failed]
+    assert report.untried == [untried]
+    assert list(report.unconfirmed) == [dismissed]
+
+
+def test_the_same_occasion_is_not_enough_without_the_same_headline():
+    failed = finding(Schedule(2, Fault.ERROR, DELETION), LEFT_OVER)
+    assert not failed.is_like(finding(Schedule(2, Fault.CRASH, DELETION), LOST))
+    assert not failed.is_like(finding(Schedule(1, Fault.CRASH, DELETION), LEFT_OVER))
+    assert failed.is_like(finding(Schedule(1, Fault.ERROR, DELETION), LEFT_OVER))
