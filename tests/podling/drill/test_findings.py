@@ -6,39 +6,8 @@ from podling.cluster.config.timings import PROFILES
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.drill import findings
-from podling.drill.drills import Drill
-from podling.drill.record import Life, Record, Request
-
-WEB = "deployment/web"
-
-
-def life(name, ready=0.0, workload=WEB, node="node-1", **later):
-    return Life(name, workload, ready, node, f"ip-{name}", readiness=[(ready, True)], **later)
-
-
-def leaving(name, deleted=10.1, pre_stop=0.0, **rest):
-    return life(name, deleted=deleted, signals={"main": deleted + pre_stop}, **rest)
-
-
-def round_of(kind, *lives, node="", ended=10.0):
-    record = Record(Drill("id", kind, WEB), 2.0, 30.0, 0.0, node, began=10.0, ended=ended, now=99.0)
-    record.lives = {each.name: each for each in lives}
-    record.serving = {each.workload for each in lives}
-    record.client_address = "client"
-    return record
-
-
-def request(record, start, failure, at="", seen=sightings.CONNECTED, seconds=0.01, **rest):
-    port = len(record.requests) + 1
-    record.requests.append(
-        Request("url", start, start + seconds, start, failure, failure, port=port, **rest)
-    )
-    if at:  # A proxy's clock is coarse.
-        record.traffic.append(Sighting(start - 0.001, seen, f"ip-{at}", f"client:{port}"))
-
-
-def found(record):
-    return [(each.cause, each.workload) for each in findings.of_failures(record)]
+from podling.drill.record import Request
+from tests.podling.drill.records import WEB, found, leaving, life, request, round_of
 
 
 def test_refusals_after_sigterm_are_counted_at_their_pod():
@@ -249,3 +218,124 @@ def test_standbys_that_are_unready_during_a_failover_do_not_wait_for_a_new_pod()
     record = round_of("kill-node", *members, life("new", 35), node="node-1", ended=40)
     request(record, 33, "refused")
     assert findings.upstream_outage(record, PROFILES["local"]) is None
+
+
+def test_a_kill_counts_beside_a_lost_node_but_not_for_a_pod_that_was_never_ready():
+    elsewhere = leaving("a", kills={"main": 12.1}, node="node-2")
+    starting = leaving("b", kills={"main": 12.1}, node="node-2")
+    starting.readiness = [(1, False)]
+    (finding,) = findings.of_kills(round_of("cut-node", elsewhere, starting, node="node-1"))
+    assert "main of a" in finding.summary
+
+
+def test_failures_during_the_search_for_a_cause_do_not_count():
+    record = round_of("rollout", life("a"))
+    record.judged_until = 20
+    request(record, 21, "refused")
+    assert found(record) == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "causes", "is_doubtful"),
+    [
+        ("rollout", ["unknown", "no-prestop", "cut-off-by-sigterm"], True),
+        ("rollout", ["unknown", "lost-data"], False),
+        ("rollout", [], False),
+        ("command", ["unknown"], False),
+    ],
+)
+def test_a_round_is_repeated_only_if_all_its_findings_are_doubtful(kind, causes, is_doubtful):
+    some = [findings.Finding(cause, WEB, "") for cause in causes]
+    assert findings.are_doubtful(round_of(kind), some) == is_doubtful
+
+
+def test_an_unknown_cause_may_be_ignored_but_lost_data_may_not():
+    assert {"unknown", "one-replica"} <= set(findings.IGNORABLE)
+    assert "lost-data" not in findings.IGNORABLE
+
+
+@pytest.mark.parametrize(
+    ("times", "period"),
+    [
+        ((12, 12), "2.0 s after"),
+        ((8, 9), "from 2.0 to 1.0 s before"),
+        ((8, 13), "from 2.0 s before to 3.0 s after"),
+    ],
+)
+def test_lost_values_are_named_with_when_they_were_acknowledged(times, period):
+    record = round_of("crash", leaving("a", 12, pre_stop=1), life("b", 11))
+    finding = findings.of_lost(record, {7: times[0], 5: times[1]})
+    assert finding.lost == [5, 7]
+    assert finding.summary == (
+        f"The application lost 2 values that it had acknowledged {period} the start of the fault."
+    )
+    assert finding.seen == [
+        "the first is 5, and the last is 7",
+        "at 1.0 s, b was Ready",
+        "at 2.0 s, a was deleted",
+        "at 3.0 s, a got SIGTERM",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("kind", "lives", "start", "summary"),
+    [
+        (
+            "evict",
+            [leaving("a", 40), life("b", 44)],
+            43,
+            f"1 request failed while {WEB} had no Ready pod for 4.0 s. It has only one replica.",
+        ),
+        (
+            "crash",
+            [leaving("a", 40), life("b", 44)],
+            43,
+            f"Requests did not succeed again within 30 s: {WEB} had no Ready pod. It has only one "
+            "replica.",
+        ),
+        (
+            "rollout",
+            [life("a", 11), life("b")],
+            14,
+            "1 request was refused by a for up to 3.0 s after it had become Ready.",
+        ),
+        (
+            "rollout",
+            [leaving("a", kills={"main": 20.1}), life("b")],
+            20,
+            "The container main of a still ran 10 s after its SIGTERM, and was killed at the end "
+            "of its grace period.",
+        ),
+    ],
+)
+def test_each_cause_has_its_own_summary(kind, lives, start, summary):
+    record = round_of(kind, *lives)
+    request(record, start, "refused", "a", sightings.REFUSED)
+    (finding,) = findings.of_failures(record)
+    assert (finding.summary, finding.seen) == (summary, ["url: refused (1 time)"])
+
+
+@pytest.mark.parametrize(
+    ("kind", "cause", "claims", "words"),
+    [
+        ("rollout", "no-prestop", {"data"}, "Add a `preStop` sleep of at least 5 seconds"),
+        ("crash", "one-replica", set(), "Run at least two replicas"),
+        ("crash", "lost-data", {"data"}, "Acknowledge a write only"),
+        ("rollout", "lost-data", {"other"}, "Acknowledge a write only"),
+        ("rollout", "unknown", set(), ""),
+    ],
+)
+def test_the_usual_remedy_is_given_unless_the_round_contradicts_it(kind, cause, claims, words):
+    old = leaving("a", 12, gone=13, claims=claims, kills={"main": 13})
+    other = life("c", 11, workload="statefulset/db", claims={"other"})
+    record = round_of(kind, old, life("b", 11, claims=claims & {"data"}), other)
+    remedy = findings.remedy(findings.Finding(cause, WEB, ""), record, 1.5)
+    assert remedy.startswith(words) if words else not remedy
+
+
+def test_an_outage_that_was_short_enough_is_still_put_down_to_one_node():
+    record = round_of("kill-node", leaving("a"), leaving("b"), node="node-1")
+    assert findings.outage(record) == 0
+    request(record, 15, "refused")
+    assert findings.weakness(record) == f"all replicas of {WEB} were on node-1"
+    assert findings.upstream_outage(round_of("crash"), PROFILES["local"]) is None

@@ -1,0 +1,48 @@
+"""Made-up records of a round, in which the fault begins at time 10."""
+
+from podling.cluster.state import sightings
+from podling.cluster.state.sightings import Sighting
+from podling.drill import findings
+from podling.drill.drills import Drill
+from podling.drill.record import Life, Record, Request
+
+WEB = "deployment/web"
+
+
+def life(name, ready=0.0, workload=WEB, node="node-1", **later):
+    return Life(name, workload, ready, node, f"ip-{name}", readiness=[(ready, True)], **later)
+
+
+def leaving(name, deleted=10.1, pre_stop=0.0, **rest):
+    return life(name, deleted=deleted, signals={"main": deleted + pre_stop}, **rest)
+
+
+def round_of(kind, *lives, node="", ended=10.0):
+    record = Record(Drill("id", kind, WEB), 2.0, 30.0, 0.0, node, began=10.0, ended=ended, now=99.0)
+    record.lives = {each.name: each for each in lives}
+    record.serving = {each.workload for each in lives}
+    record.client_address = "client"
+    return record
+
+
+def request(record, start, failure, at="", seen=sightings.CONNECTED, seconds=0.01, **rest):
+    port = len(record.requests) + 1
+    record.requests.append(
+        Request("url", start, start + seconds, start, failure, failure, port=port, **rest)
+    )
+    if at:  # A proxy's clock is coarse.
+        record.traffic.append(Sighting(start - 0.001, seen, f"ip-{at}", f"client:{port}"))
+
+
+def found(record):
+    return [(each.cause, each.workload) for each in findings.of_failures(record)]
+
+
+def pod(name, kind="StatefulSet", ready=True, metadata=None, status=None, **spec):
+    owners = [{"kind": kind, "name": "web", "controller": True}] if kind else []
+    conditions = [{"type": "Ready", "status": str(ready)}]
+    return {
+        "metadata": {"name": name, "uid": name, "ownerReferences": owners} | (metadata or {}),
+        "spec": {"containers": [{"name": "main"}]} | spec,
+        "status": {"conditions": conditions} | (status or {}),
+    }
