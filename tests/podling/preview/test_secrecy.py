@@ -71,3 +71,53 @@ def test_keys_and_numbers_repeat_values_too():
 )
 def test_a_command_loses_its_literals_only_if_it_is_about_a_secret(command, shown):
     assert SECRECY.command(command) == (shown or command)
+
+
+def knowing(*values, public_names=()):
+    secrecy = Secrecy()
+    secrecy.public_names = list(public_names)
+    secrecy.add(values)
+    return secrecy
+
+
+@pytest.mark.parametrize("path", ["data.a", "stringData.a", "metadata.annotations.a"])
+def test_the_content_of_a_secret_is_hidden_even_if_it_is_unknown(path):
+    fields = [Field(path, None, "1"), Field("metadata.labels.a", "1", "2")]
+    shown = Secrecy().fields(fields, key_of(kinds.SECRET, "default", "db"), {})
+    assert shown == (Field(path, None, "(hidden)"), fields[1])
+
+
+def test_the_secrets_of_every_state_are_learned():
+    key = key_of(kinds.SECRET, "default", "db")
+    states = ({key: {"stringData": {"a": value}}} for value in ("first one", "second one"))
+    assert Secrecy(*states).values == {b"first one", b"second one"}
+
+
+def test_a_long_value_that_is_part_of_a_public_name_is_shown():
+    secrecy = knowing(b"wordpr", b"word", b"sesame", public_names=["wordpress", "db"])
+    assert secrecy.output("wordpress, word, sesame") == "wordpress, (hidden), (hidden)"
+
+
+def test_an_object_keeps_what_identifies_it_and_loses_every_other_mention():
+    def mentioning(text):
+        metadata = {"name": "sesame", "labels": {"a": text}, "annotations": {"a": text}}
+        identity = {"apiVersion": "sesame/v1", "kind": "sesame"}
+        return identity | {"metadata": metadata, "data": {"a": text}, "status": [text]}
+
+    assert knowing(b"sesame").object(mentioning("sesame")) == mentioning("(hidden)")
+
+
+@pytest.mark.parametrize(("kind", "shown"), [("ConfigMap", "(hidden)"), ("Site", "H4sI")])
+def test_the_data_of_a_helm_release_is_hidden_in_the_object(kind, shown):
+    release = {"kind": kind, "metadata": {"labels": {"owner": "helm"}}, "data": {"a": "H4sI"}}
+    assert Secrecy().object(release)["data"] == {"a": shown}
+
+
+def test_every_secret_that_an_output_quotes_is_hidden():
+    printed = "--from-literal=a=one\n---\nkind: Secret\ndata: {a: two}\n---\nkind: Secret\ndata: {}"
+    assert Secrecy().output(printed).count("(hidden)") == 3
+
+
+def test_values_that_touch_or_overlap_leave_one_gap():
+    secrecy = knowing(b"sesame", b"open sesame now", b"barley")
+    assert secrecy.hide("open sesame now, sesamebarley.") == "(hidden), (hidden)."
