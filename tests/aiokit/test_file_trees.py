@@ -51,3 +51,45 @@ def test_a_directory_that_is_moved_does_not_lead_out_of_the_tree(tmp_path: Path)
     (tmp_path / "tree/a").rename(tmp_path / "a")
     with pytest.raises(OSError, match="was moved"):
         next(entries)
+
+
+def test_links_are_removed_and_their_targets_are_not(tmp_path: Path) -> None:
+    (tmp_path / "mine/thesis").mkdir(parents=True)
+    (tmp_path / "tree").mkdir()
+    for link in (tmp_path / "link", tmp_path / "tree/link"):
+        link.symlink_to(tmp_path / "mine")
+    assert not file_trees.remove_tree(tmp_path / "link")
+    assert not file_trees.remove_tree(tmp_path / "link", keep=tmp_path / "tree")
+    assert file_trees.remove_tree(tmp_path / "tree")
+    assert os.listdir(tmp_path / "mine") == ["thesis"]
+
+
+def test_a_directory_that_becomes_a_link_during_the_walk_is_not_entered(tmp_path: Path) -> None:
+    for name in ("mine/thesis", "tree/a", "tree/b"):
+        (tmp_path / name).mkdir(parents=True)
+    entries = file_trees.walk(tmp_path / "tree")
+    (other,) = {"a", "b"} - {next(entries).name}
+    (tmp_path / "tree" / other).rmdir()
+    (tmp_path / "tree" / other).symlink_to(tmp_path / "mine")
+    assert list(entries) == []
+
+
+def test_only_the_directory_to_keep_stays(tmp_path: Path) -> None:
+    tree = tmp_path / "tree"
+    for name in ("a/kept/row", "a/other", "b/other"):
+        (tree / name).mkdir(parents=True)
+    (tree / "a/file").touch()
+    assert not file_trees.remove_tree(tree, keep=tree / "a/kept")
+    assert [each.name for each in tree.rglob("*")] == ["a", "kept", "row"]
+    assert file_trees.remove_tree(tree, keep=tree / "absent")
+
+
+def test_a_walk_changes_permissions_only_if_asked_and_leaves_nothing_open(tmp_path: Path) -> None:
+    (tmp_path / "a").mkdir(0o500)
+    descriptors = len(os.listdir("/dev/fd"))
+    for unlock, mode in (False, 0o500), (True, 0o700):
+        assert [each.name for each in file_trees.walk(tmp_path, unlock=unlock)] == ["a"]
+        assert (tmp_path / "a").stat().st_mode & 0o777 == mode
+    assert not file_trees.is_mount_point(tmp_path / "a")
+    assert not file_trees.is_mount_point(tmp_path / "absent")
+    assert len(os.listdir("/dev/fd")) == descriptors

@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from podling.cluster import ownership
 from podling.cluster.layout import FOLDERS, DirectoryError, Layout
+from podling.launcher import purging
 from podling.launcher.local_cluster import LocalCluster
 
 RELEASES = sorted(Path(__file__).parents[2].glob("releases/*/cluster.tar.gz"))
@@ -118,3 +120,37 @@ def test_purge_removes_a_tree_of_any_depth_and_follows_no_link(tmp_path: Path) -
     purge(layout.root)
     assert not layout.root.exists()
     assert (tmp_path / "mine").stat().st_mode & 0o777 == 0o500
+
+
+def names(root):
+    return {str(path.relative_to(root)) for path in root.rglob("*") if not path.is_dir()}
+
+
+@pytest.mark.parametrize("volumes", [(), ("data/volumes/other/row",)])
+def test_kept_volumes_stay_with_their_ids_and_with_nothing_else(tmp_path, volumes):
+    layout = Layout.at(tmp_path)
+    layout.create()
+    write(tmp_path, *volumes, *ownership.FILES, "images.yaml", "data/replica-1/wal", "pki/ca.key")
+    purging.purge(layout, print, keep_volumes=True)
+    marks = [ownership.KEPT_VOLUMES] if volumes else []
+    assert names(tmp_path) == {"user-ids.json", *volumes, *marks}
+
+
+def test_a_purge_that_must_leave_a_folder_says_so_and_can_be_repeated(tmp_path):
+    layout = Layout.at(tmp_path / "c")
+    layout.create()
+    write(tmp_path, "mine/cat.png", "c/cluster.yaml", "c/logs/a.log")
+    (layout.root / "images").symlink_to(tmp_path / "mine")
+    said = []
+    purging.purge(layout, said.append, keep_volumes=False)
+    assert said == [f"kept in {layout.root / 'images'}: mounts, and what this user may not remove"]
+    assert names(tmp_path) == {"mine/cat.png", f"c/{ownership.MARK}"}
+
+
+def test_the_ids_stay_as_long_as_files_that_may_need_them(tmp_path):
+    layout = Layout.at(tmp_path / "c")
+    layout.create()
+    write(layout.root, "user-ids.json")
+    (layout.root / "images").symlink_to(tmp_path / "gone")
+    purging.purge(layout, print, keep_volumes=False)
+    assert layout.user_ids.exists()
