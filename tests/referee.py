@@ -1,4 +1,4 @@
-"""Runs a real kube-apiserver on a real etcd, for tests and benchmarks that compare with it.
+"""Runs a real kube-apiserver on a real etcd, for tests that compare with it.
 
 `KUBERNETES_PROGRAMS` names a directory with the programs; conda-forge has them as the packages
 kubernetes-server and etcd.
