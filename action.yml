@@ -1,5 +1,5 @@
 name: Podling
-description: Starts a Kubernetes cluster in seconds, and provides stand-ins for kind and envtest.
+description: Starts a Kubernetes cluster in seconds, and provides replacements for kind and envtest.
 branding: {icon: box, color: green}
 inputs:
   cluster:

@@ -18,7 +18,7 @@ VERSION = "podling"
 """
 SCRIPT = """\
 #!/bin/sh
-case $1 in -h | --help) echo "A stand-in for {name}; see: podling envtest --help"; exit; esac
+case $1 in -h | --help) echo "A replacement for {name}; see: podling envtest --help"; exit; esac
 {setting}exec {command} "$PPID" "$@"
 """
 SETUP = "podling.cli.envtest_setup"

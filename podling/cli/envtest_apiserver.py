@@ -1,4 +1,4 @@
-"""The command line of the stand-in for kube-apiserver that `podling envtest` installs.
+"""The command line of the replacement for kube-apiserver that `podling envtest` installs.
 
 python -m podling.cli.envtest_apiserver PARENT_PID [FLAGS OF KUBE-APISERVER]
 """

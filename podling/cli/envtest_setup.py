@@ -1,4 +1,4 @@
-"""The stand-in for `setup-envtest`. Its script adds two arguments: its directory and version."""
+"""The replacement for `setup-envtest`. Its script adds its directory and version as arguments."""
 
 import re
 import shlex
@@ -19,7 +19,7 @@ from podling.node.images import descriptors
 )
 @click.pass_obj
 def setup(installed: list[str], words: tuple[str, ...], form: str | None) -> None:
-    """A stand-in for setup-envtest, which downloads nothing; see: podling envtest --help"""
+    """A replacement for setup-envtest, which downloads nothing; see: podling envtest --help"""
     folder, chosen = installed
     action, *selectors = [word for word in words if not word.startswith("-")] or ["use"]
     follows_makefile = chosen == envtest.MAKEFILE
