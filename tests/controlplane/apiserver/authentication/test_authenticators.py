@@ -50,3 +50,17 @@ async def test_a_token_that_is_not_good_is_unauthorized_and_a_review_says_why() 
         await ALL.token("x", ())
     with pytest.raises(InvalidToken, match=r"^\[invalid bearer token, not ab, not ac\]$"):
         await ALL.token("ax", ())
+
+
+async def test_a_certificate_of_a_revoked_group_is_refused_even_beside_a_good_token() -> None:
+    callers = Authenticators([Known("b")], ["api"], {"old"})
+    assert await callers.request(certificate(commonName="a", organizationName="new"), "")
+    with pytest.raises(errors.Unauthorized):
+        await callers.request(certificate(commonName="a", organizationName="old"), "Bearer b")
+
+
+async def test_anonymous_callers_can_be_refused() -> None:
+    callers = Authenticators([Known("b")], ["api"], anonymous=False)
+    assert (await callers.request(None, "Bearer  b")).name == "b"
+    with pytest.raises(errors.Unauthorized):
+        await callers.request(None, "")

@@ -31,10 +31,11 @@ CLAIMS = {"iss": ISSUER, "aud": "podling", "exp": NOW + 60, "sub": "jane", "emai
         ({}, {}, User(f"{ISSUER}#jane", (AUTHENTICATED,))),
         ({"username_prefix": "-"}, {"aud": ["a", "podling"]}, User("jane", (AUTHENTICATED,))),
         ({"username_prefix": "-"}, {"nbf": NOW + 60}, User("jane", (AUTHENTICATED,))),
+        ({"username_prefix": "-"}, {"email_verified": False}, User("jane", (AUTHENTICATED,))),
         ({"username_claim": "email"}, {}, User("j@x.org", (AUTHENTICATED,))),
         (
             {"username_prefix": "oidc:", "groups_claim": "roles", "groups_prefix": "oidc:"},
-            {"roles": ["a", "b"]},
+            {"roles": ["a", 1, "b"]},
             User("oidc:jane", ("oidc:a", "oidc:b", AUTHENTICATED)),
         ),
     ],
@@ -49,7 +50,11 @@ def test_claims_become_a_user(config: Any, claims: Any, user: User) -> None:
     [
         ({}, {"aud": "another"}, "expected audience"),
         ({}, {"exp": NOW}, "expired"),
+        ({}, {"exp": None}, "expired"),
+        ({}, {"aud": {"podling": 1}}, "expected audience"),
         ({}, {"nbf": NOW + 61}, "not valid yet"),
+        ({}, {"nbf": "soon"}, "not valid yet"),
+        ({}, {"sub": ""}, "parse username"),
         ({}, {"sub": None}, "parse username"),
         ({"username_claim": "email"}, {"email_verified": False}, "email not verified"),
         ({"required_claims": {"org": "x"}}, {}, "required claim org"),
@@ -65,6 +70,7 @@ async def test_a_provider_s_keys_verify_its_tokens(provider: OidcConfig) -> None
     text = TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": provider.issuer_url})
     found = await tokens.authenticate(text, ["api"])
     assert found is not None and found.user.name == f"{provider.issuer_url}#jane"
+    assert await tokens.authenticate(text, ["vault"]) is None
     another = TokenKeys(TOKEN_KEY).sign(CLAIMS)
     assert await tokens.authenticate(another, ["api"]) is None
     mixed = ".".join([*text.split(".")[:2], another.split(".")[2]])
@@ -145,3 +151,11 @@ async def test_the_provider_is_reached_through_the_proxy(monkeypatch, issuer, cl
         with pytest.raises(InvalidToken, match=r"the proxy returned 403$"):
             await tokens.authenticate(TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": claimed}), [])
     assert asked == [f"{issuer.removeprefix('https://')}:443"]
+
+
+def test_groups_are_fetched_only_if_the_token_refers_to_them_and_lacks_them() -> None:
+    config = replace(CONFIG, groups_claim="groups")
+    referring = {"_claim_names": {"groups": "a"}, "_claim_sources": {"a": {"endpoint": ISSUER}}}
+    assert oidc_claims.groups_source(referring, config) == (ISSUER, "")
+    assert oidc_claims.groups_source(referring | {"groups": []}, config) is None
+    assert oidc_claims.groups_source({}, config) is None

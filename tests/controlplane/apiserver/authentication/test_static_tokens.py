@@ -37,3 +37,26 @@ async def test_a_file_lists_tokens_with_their_users() -> None:
 def test_a_line_that_cannot_be_understood_is_named(text: str, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         token_file.parse(text)
+
+
+def test_a_file_from_a_spreadsheet_is_read() -> None:
+    text = '\ufeff,,\nsecret, jane, 42, "admins,,people"\n'
+    token_file.check(text)
+    assert token_file.parse(text) == {"secret": JANE}
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("Token,User,UID", "line 1 is a header"),
+        ("a,b,c\ntoken,username,uid", "line 2 is a header"),
+        ("a;b;c,d,e", "must have commas"),
+        ("a\tb\tc,d,e", "must have commas"),
+        ('a,b,c,"d\ne,f,g"', "not closed on that line"),
+        ('a,b,c\nd,e,"f', "line 2 is not CSV"),
+        ("a,b,c\na,d,e", "line 2 repeats the token"),
+    ],
+)
+def test_a_file_that_would_let_the_wrong_caller_in_is_refused(text: str, reason: str) -> None:
+    with pytest.raises(ValueError, match=reason):
+        token_file.check(text)
