@@ -1,3 +1,5 @@
+import contextlib
+
 import pytest
 
 from podling.controlplane.apiserver.authorization import impersonation
@@ -180,3 +182,69 @@ def test_other_users_cannot_impersonate(
     with pytest.raises(errors.Forbidden) as caught:
         act(user(who), wanted, request_text)
     assert message in caught.value.message
+
+
+def allowed_to(*rules: Object) -> RbacAuthorizer:
+    """Let ann list pods as anyone whom the rules let her be."""
+    modes = "user-info", "serviceaccount", "arbitrary-node", "associated-node"
+    listing = allow(" ".join(f"impersonate-on:{mode}:list" for mode in modes), "core", "pods")
+    index = RbacIndex()
+    index.load(grant("ann", listing, *rules))
+    return RbacAuthorizer(index)
+
+
+BOB = allow("impersonate:user-info", AUTHN, "users", "bob")
+NODE_1 = allow("impersonate:arbitrary-node", AUTHN, "nodes", "n1")
+APP = allow("impersonate:serviceaccount", AUTHN, "serviceaccounts", "app")
+SCOPES = {"example.com/scopes": ("a", "b", "c", "d")}
+
+
+@pytest.mark.parametrize(
+    ("rules", "wanted", "is_allowed"),
+    [
+        ([APP], User("system:serviceaccount:web:app"), True),
+        ([APP], User("system:serviceaccount:web:other"), False),
+        ([APP, allow("*", AUTHN, "uids")], User("system:serviceaccount:web:app", uid="1"), False),
+        ([NODE_1], User("system:node:n1"), True),
+        ([NODE_1], User("system:node:n2"), False),
+        ([BOB], User("bob"), True),
+        ([BOB], User("carol"), False),
+        ([BOB], User("bob", tuple("abcd")), False),
+        ([BOB, allow("*", AUTHN, "groups", "a b c")], User("bob", tuple("abcd")), False),
+        ([BOB, allow("*", AUTHN, "groups", "*")], User("bob", tuple("abcd")), True),
+        ([BOB, allow("*", AUTHN, "groups", "*")], User("bob", tuple("abc")), False),
+        ([BOB], User("bob", extra=SCOPES), False),
+        ([BOB, allow("*", AUTHN, "userextras/*", "*")], User("bob", extra=SCOPES), True),
+        (
+            [BOB, allow("*", AUTHN, "userextras/*", "*")],
+            User("bob", extra={"a.io/b": ("c",)}),
+            False,
+        ),
+        ([allow("impersonate:user-info", AUTHN, "*")], User("bob", extra={"a.io/b": ("",)}), False),
+        ([allow("impersonate", "core", "users uids")], User("bob", uid="1"), False),
+        (
+            [allow("impersonate:arbitrary-node", AUTHN, "*")],
+            User("system:node:n1", extra=SCOPES),
+            False,
+        ),
+        ([allow("impersonate:arbitrary-node", AUTHN, "*")], User("system:node:No Name"), False),
+    ],
+)
+def test_each_part_of_the_other_user_needs_a_permission(
+    rules: list[Object], wanted: User, is_allowed: bool
+) -> None:
+    request = attributes_of("ann", "list pods web/")
+    with contextlib.nullcontext() if is_allowed else pytest.raises(errors.Forbidden):
+        impersonation.impersonate(wanted, request, allowed_to(*rules))
+
+
+def test_only_a_service_account_has_an_associated_node() -> None:
+    request = attributes_of(User("ann", extra=AGENT.extra), "list pods web/")
+    authorizer = allowed_to(allow("impersonate:associated-node", AUTHN, "nodes"))
+    with pytest.raises(errors.Forbidden):
+        impersonation.impersonate(User("system:node:n1"), request, authorizer)
+
+
+def test_the_first_of_repeated_names_and_uids_counts() -> None:
+    headers = [(f"Impersonate-{part}", value) for value in "ab" for part in ("User", "Uid")]
+    assert impersonation.wanted_user(headers) == User("a", uid="a")

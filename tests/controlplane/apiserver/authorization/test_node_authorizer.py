@@ -6,7 +6,11 @@ from hypothesis import strategies as st
 
 from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
 from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
-from podling.controlplane.apiserver.authorization.pod_references import Reference
+from podling.controlplane.apiserver.authorization.pod_references import (
+    Reference,
+    first_api_object,
+    references,
+)
 from podling.kube.objects.meta import MIRROR, Object
 from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
 
@@ -279,3 +283,130 @@ def test_a_graph_that_followed_every_event_is_as_good_as_new(
     for name in "vw":
         reference = Reference("persistentvolumes", "", name)
         assert followed.relates("n1", reference) == new.relates("n1", reference)
+
+
+VERBS = ("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection")
+OF_A_NODE = {
+    "VolumeAttachment": "volumeattachments.storage.k8s.io",
+    "ResourceSlice": "resourceslices.resource.k8s.io",
+    "PodCertificateRequest": "podcertificaterequests.certificates.k8s.io",
+}
+
+
+def of_node(kind: str, node: str) -> Object:
+    return {"kind": kind, "metadata": {"name": node}, "spec": {"nodeName": node}}
+
+
+def verbs_on(graph: NodeGraph, target: str, selector: str = "") -> str:
+    authorizer = NodeAuthorizer(graph)
+    requests = (attributes_of(NODE, f"{verb} {target}", selector) for verb in VERBS)
+    return " ".join(each.verb for each in requests if authorizer.authorize(each).allowed)
+
+
+@pytest.mark.parametrize(
+    ("target", "verbs"),
+    [
+        ("secrets web/pull", "get list watch"),
+        ("serviceaccounts web/account", "get"),
+        ("serviceaccounts web/other", ""),
+        ("serviceaccounts/token web/account", "create"),
+        ("persistentvolumeclaims web/claim", "get"),
+        ("persistentvolumeclaims/status web/claim", "update patch"),
+        ("persistentvolumeclaims/status web/other", ""),
+        ("pods web/mine", "get list watch create delete"),
+        ("pods web/others", "create delete"),
+        ("pods/status web/mine", "update patch"),
+        ("pods/eviction web/mine", "create"),
+        ("pods/exec web/mine", ""),
+        ("nodes n1", "get list watch create update patch"),
+        ("nodes/status n1", "update patch"),
+        ("nodes/proxy n1", ""),
+        ("leases.coordination.k8s.io kube-node-lease/n1", "get create update patch delete"),
+        ("csinodes.storage.k8s.io n1", "get create update patch delete"),
+        ("csinodes.storage.k8s.io n2", "create"),
+        ("csinodes/status.storage.k8s.io n1", ""),
+        ("volumeattachments.storage.k8s.io n1", "get"),
+        ("resourceslices.resource.k8s.io n1", "get create update patch delete"),
+        ("resourceslices.resource.k8s.io n2", "create"),
+        ("resourceslices/status.resource.k8s.io n1", ""),
+        ("podcertificaterequests.certificates.k8s.io n1", "get create"),
+        ("podcertificaterequests.certificates.k8s.io n2", "create"),
+        ("podcertificaterequests/status.certificates.k8s.io n1", ""),
+    ],
+)
+def test_a_node_has_exactly_these_verbs(target: str, verbs: str) -> None:
+    graph = NodeGraph()
+    graph.load(of_node(kind, node) for kind in OF_A_NODE for node in ("n1", "n2"))
+    graph.put(pod("mine", "n1", **EVERY_REFERENCE))
+    graph.put(pod("others", "n2"))
+    assert verbs_on(graph, target) == verbs
+
+
+@pytest.mark.parametrize(
+    ("target", "verbs"),
+    [
+        ("pods web/others", "list watch create delete"),
+        (OF_A_NODE["ResourceSlice"], "list watch create deletecollection"),
+        (OF_A_NODE["PodCertificateRequest"], "list watch create"),
+    ],
+)
+def test_a_selector_of_its_own_name_opens_only_collections(target: str, verbs: str) -> None:
+    assert verbs_on(NodeGraph(), target, "spec.nodeName=n1") == verbs
+    assert "list" not in verbs_on(NodeGraph(), target, "spec.nodeName=n2")
+
+
+@pytest.mark.parametrize("kind", OF_A_NODE)
+def test_access_ends_with_an_object_that_names_the_node(kind: str) -> None:
+    graph = NodeGraph()
+    graph.put(of_node(kind, "n1"))
+    graph.remove(of_node(kind, "n1"))
+    assert not graph.relates("n1", Reference(OF_A_NODE[kind], "", "n1"))
+
+
+def test_a_volume_that_names_another_secret_gives_up_the_first() -> None:
+    graph = NodeGraph()
+    graph.put(pod("a", "n1", volumes=[{"persistentVolumeClaim": {"claimName": "c"}}]))
+    graph.put({"kind": "PersistentVolume", "metadata": {"name": "unbound"}, "spec": {}})
+    for name in "old", "new":
+        graph.put(volume("pv", "web/c", azureFile={"secretNamespace": "vault", "secretName": name}))
+    assert verbs_on(graph, "secrets vault/old") == verbs_on(graph, "secrets web/new") == ""
+    assert verbs_on(graph, "secrets vault/new") == "get list watch"
+
+
+def test_each_reference_of_a_pod_is_found() -> None:
+    made = {"resourceClaimStatuses": [{"name": "made", "resourceClaimName": "d-1"}]}
+    found = references(pod("mine", "n1", **EVERY_REFERENCE) | {"status": made})
+    names = {
+        "serviceaccounts": "account",
+        "secrets": "pull env env-from debug volume projected publish rbd",
+        "configmaps": "env env-from volume projected",
+        "persistentvolumeclaims": "claim mine-scratch",
+        "resourceclaims.resource.k8s.io": "device d-1",
+    }
+    assert found == {(kind, "web", name) for kind in names for name in names[kind].split()}
+
+
+@pytest.mark.parametrize(
+    ("spec", "kind"),
+    [
+        ({"volumes": [{"emptyDir": {}}, {"projected": {"sources": [{"downwardAPI": {}}]}}]}, ""),
+        ({"serviceAccountName": "a"}, "serviceaccounts"),
+        ({"volumes": [{"azureFile": {"secretName": "a"}}]}, "secrets"),
+        ({"volumes": [{"configMap": {"name": "a"}}]}, "configmaps"),
+        ({"resourceClaims": [{"name": "a"}]}, "resourceclaims"),
+        ({"volumes": [{"csi": {}}]}, "csidrivers"),
+        ({"volumes": [{"glusterfs": {}}]}, "endpoints"),
+        ({"volumes": [{"persistentVolumeClaim": {}}]}, "persistentvolumeclaims"),
+        ({"volumes": [{"ephemeral": {}}]}, "persistentvolumeclaims"),
+        *(
+            ({"volumes": [{"projected": {"sources": [{source: {}}]}}]}, kind)
+            for source, kind in [
+                ("serviceAccountToken", "serviceaccounts"),
+                ("clusterTrustBundle", "clustertrustbundles"),
+                ("podCertificate", "podcertificates"),
+            ]
+        ),
+    ],
+)
+def test_whatever_a_mirror_pod_may_not_refer_to_is_named(spec: Object, kind: str) -> None:
+    assert first_api_object(pod("static", "n1", **spec)).partition(" ")[0] == kind

@@ -164,3 +164,23 @@ def test_an_index_that_followed_every_event_is_as_good_as_new(
                 found.name for found in new.bindings(who, namespace)
             }
             assert followed.rules_for(who, namespace) == new.rules_for(who, namespace)
+
+
+@pytest.mark.parametrize("namespace", ["", "web"])
+def test_access_ends_with_its_role_and_with_a_new_load(namespace: str) -> None:
+    reader = role("reader", READ_PODS, namespace=namespace)
+    bound = binding("ann", f"{reader['kind']}/reader", "User/ann", namespace=namespace)
+    index = RbacIndex()
+
+    def may() -> bool:
+        return RbacAuthorizer(index).authorize(attributes_of("ann", "get pods web/a")).allowed
+
+    for remaining in [reader], [bound]:
+        index.load([reader, bound])
+        assert may()
+        index.load(remaining)
+        assert not may()
+    index.load([reader])
+    index.put(bound)
+    index.remove(reader)
+    assert not may()
