@@ -154,3 +154,16 @@ def test_hints_find_the_agreement_without_skipping_it(mine: list[int], theirs: l
 
     assert previous >= agreed
     assert rounds <= 5
+
+
+def test_compaction_keeps_the_later_entries_and_stops_at_the_snapshot() -> None:
+    log = log_of(1, 2, 3, 3, snapshot=SnapshotMeta(2, 2))
+
+    with pytest.raises(AssertionError, match="beyond snapshot 2"):
+        log.compact(3)
+    log.compact(2)
+    assert all_of(log) == entries(3, 3, first=3)
+    assert log.find_conflict_by_term(1, 1) == (1, 0)
+    assert log.find_conflict_by_term(2, 3) == (2, 2)
+    assert log.find_conflict_by_term(3, 3) == (3, 3)
+    assert log.maybe_append(2, 1, entries(3, first=3)) is None
