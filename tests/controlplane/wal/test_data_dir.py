@@ -266,3 +266,11 @@ def test_two_snapshots_are_kept(data_dir: DataDir) -> None:
     assert data_dir.remove_old_snapshots() == 6
     found = snapshot_file.names(DISK, data_dir.snapshots_path)
     assert [name.index for name in found] == [8, 6]
+
+
+def test_a_single_entry_between_the_snapshot_and_the_log_is_missed(data_dir: DataDir) -> None:
+    write_entries(data_dir.recover(FIRST), 7, 9)
+    write_snapshot(data_dir, 5)
+
+    with pytest.raises(DataDirectoryError, match="the log begins with 7"):
+        data_dir.recover(FIRST)

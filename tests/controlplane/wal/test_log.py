@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from podling.controlplane.raft.messages import Entry, EntryKind, HardState
-from podling.controlplane.wal import log_reader
+from podling.controlplane.wal import log_reader, records
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import Damaged
 from podling.controlplane.wal.log_reader import LogContents, read_log
@@ -207,3 +207,49 @@ def test_the_base_term_is_that_of_the_entry_given_up() -> None:
     )
     assert log_reader.with_base(entries(7, 8), snapshot) == (tuple(entries(7, 8)), 0)
     assert log_reader.with_base(entries(1, 8), snapshot) == (tuple(entries(1, 8)), 0)
+
+
+def test_a_segment_that_lacks_its_last_whole_record_is_noticed_by_the_next(tmp_path: Path) -> None:
+    writer = open_log(tmp_path, segment_bytes=200)
+    for term in range(1, 7):
+        writer.append(HardState(term), [])()
+    writer.close()()
+    first = files(tmp_path)[0]
+    data = first.read_bytes()
+    *_, last = records.decode(data, None)
+    first.write_bytes(data[: last.offset])
+
+    with pytest.raises(Damaged, match="does not follow the one before it"):
+        read(tmp_path)
+
+
+def test_the_vote_of_a_reset_outlives_the_segments_before_it(tmp_path: Path) -> None:
+    writer = open_log(tmp_path)
+    writer.append(HardState(1), entries(1, 5))()
+    writer.reset(HardState(3, 2), 100)()
+    writer.remove_before(101)()
+    writer.close()()
+
+    contents = read(tmp_path)
+    assert contents.hard_state == HardState(3, 2, 100)
+    assert [segment.first_index for segment in contents.segments] == [101]
+
+
+def test_a_torn_tail_is_cut_even_if_nothing_more_is_written(tmp_path: Path) -> None:
+    writer = open_log(tmp_path)
+    writer.append(HardState(1), entries(1, 3))()
+    writer.close()()
+    (path,) = files(tmp_path)
+    path.write_bytes(path.read_bytes()[: read(tmp_path).end - 1])
+    assert read(tmp_path).torn is not None
+
+    open_log(tmp_path).close()()
+    assert read(tmp_path).torn is None
+
+
+def test_a_log_that_begins_at_the_snapshots_last_entry_must_agree_with_it() -> None:
+    snapshot = log_reader.SnapshotMeta(6, 2)
+
+    assert not log_reader.continues(entries(6, 8, term=1), snapshot)
+    assert log_reader.continues(entries(6, 8, term=2), snapshot)
+    assert log_reader.with_base(entries(6, 6, term=2), snapshot) == ((), 2)
