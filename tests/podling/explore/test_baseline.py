@@ -121,3 +121,13 @@ def test_deletions_and_missed_steps_are_tried_before_other_writes():
     ids = [each.id for each in schedules.plan([[], made, []])]
     early = ids[: ids.index("1:crash:create:pods:default/a:1")]
     assert {"1:outage:two-steps", "1:error:delete:pods:default/a:1"} <= set(early)
+
+
+def test_a_random_name_stands_only_for_objects_of_its_own_kind():
+    baseline = learned(*(created(site(f"shop-{word}")) for word in ("k3j", "p0x", "zz1")))
+    secret = site("shop-key", kind="Secret")
+    assert found(baseline, created(site("shop-new"), secret)) == ["shop-key left over"]
+
+
+def test_the_longest_alias_is_masked_first():
+    assert Masking({"a1": "*", "a1-b2": "*-*"}).text("a1-b2") == "*-*"
