@@ -14,7 +14,8 @@ PLAIN = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"n
 OBJECTS = [
     PLAIN | {"handler": "sandboxed"},
     pod("a", "node-1", PORT),
-    pod("b", "node-2", PORT, HOST_PORT),
+    # It must outlast a test that kills its node, however long the restart takes.
+    pod("b", "node-2", PORT, HOST_PORT, tolerations=[{"operator": "Exists"}]),
     pod("shared", "node-1", PORT, runtimeClassName="plain"),
     service("b", PORT, type="NodePort"),
     service("all", PORT, selector={"app": "echo"}),
