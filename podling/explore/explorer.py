@@ -52,8 +52,8 @@ class Explorer:
         text = self._search.activity if self._search else self._activity
         if self._runs and self._runs.total:
             text += f": {self._runs.done} of {self._runs.total} runs"
-        if self._search and self._search.suspects:
-            text += f", {len(self._search.suspects)} differed so far"
+        if self._search and (suspects := self._search.verdicts.suspects):
+            text += f", {len(suspects)} differed so far"
         return text
 
     def explore(self, cluster: ClusterHandle) -> Report:

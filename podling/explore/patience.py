@@ -26,5 +26,10 @@ class Patience:
         longest = max([0.0, *self.back_offs, *list(self.awaited.values())])
         return self._given or max(self._least, min(PATIENCE_MAX, MARGIN * longest))
 
+    def in_step(self, longest_pause: float, *, awaits_repeat: bool) -> float:
+        """Return `seconds`, or more if the operator has paused in this step or owes a write."""
+        own = PATIENCE_MAX if awaits_repeat else MARGIN * longest_pause
+        return self._given or max(self.seconds, own)
+
     def assume_the_longest(self) -> None:
         self.back_offs.append(PATIENCE_MAX)

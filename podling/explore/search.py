@@ -9,13 +9,14 @@ from podling.explore import schedules
 from podling.explore.baseline import Baseline
 from podling.explore.confirmation import Confirmation
 from podling.explore.errors import ExploreError, Interrupted, Skipped, Stuck
-from podling.explore.patience import PATIENCE_MAX, TAKEOVER_MAX
+from podling.explore.patience import TAKEOVER_MAX
 from podling.explore.problems import Problem
 from podling.explore.results import Report
 from podling.explore.runs import Runs
 from podling.explore.schedules import Fault, Schedule
 from podling.explore.transitions import Transitions
 from podling.explore.trials import Trial
+from podling.explore.verdicts import Verdicts
 
 _RESTARTS = (Fault.CRASH, Fault.RESTART, Fault.OUTAGE, Fault.OLD_VIEW)
 
@@ -32,8 +33,7 @@ class Search:
         elapsed: Callable[[], float],
     ) -> None:
         self.activity = "trying faults"
-        self.suspects: dict[Schedule, Problem] = {}
-        """The schedules that have differed, until they are confirmed or dismissed."""
+        self.verdicts = Verdicts(report, baseline, runs.patience)
         self._runs = runs
         self._baseline = baseline
         self._transitions = transitions
@@ -42,8 +42,6 @@ class Search:
         self._budget = report.scenario.budget
         self._learning = elapsed()
         """How long the runs without faults have taken."""
-        self._unsteady: list[Schedule] = []
-        """The schedules that were skipped because their runs went differently each time."""
         existing = [baseline.existing(step) for step in range(len(baseline.writes))]
         self._plan = schedules.plan(baseline.writes, existing)
         if transitions:  # They take turns, so that a short budget has some of each.
@@ -59,23 +57,16 @@ class Search:
             self._try_all()
             self.activity = "confirming"
             self._runs.is_out_of_time = lambda: self._elapsed() >= self._budget
-            Confirmation(self._runs, self._baseline, self._transitions, report).judge(self.suspects)
+            Confirmation(self._runs, self._baseline, self._transitions, self.verdicts).run()
             report.is_out_of_time |= self._runs.is_out_of_time()
         finally:
-            for schedule, problem in self.suspects.items():  # They were left by an early end.
-                report.dismiss(schedule, problem)
-            report.races = [(step, each) for (step, _), each in self._baseline.races.items()]
-        if report.findings:
-            return
-        if report.unconfirmed and self._runs.is_out_of_time():
-            raise ExploreError("the budget ended before the differences could be confirmed")
-        if len(report.passed) <= len(self._unsteady) + len(report.unconfirmed):
-            raise ExploreError("too few of the schedules ran as planned")
+            self.verdicts.close()
+        self.verdicts.check(is_out_of_time=self._runs.is_out_of_time())
 
     def _try_all(self) -> None:
         report = self._report
         runs = self._runs
-        runs.is_out_of_time = lambda: self._elapsed() + self._reserve() >= self._budget
+        runs.is_out_of_time = self._has_only_reserve_left
         work: list[Callable[[], None]] = [partial(self._try, each) for each in report.schedules]
         if any(each.fault in _RESTARTS for each in report.schedules):
             # Restarted operators wait until this has found out how long they need.
@@ -83,23 +74,16 @@ class Search:
             work.insert(0, self._time_takeover)
         runs.each(lambda each: each(), work)
         self.activity = "trying again with more patience"
-        seconds = runs.patience.seconds
-        runs.each(
-            self._try, [each for each, it in self.suspects.items() if it.needs_longer(seconds)]
-        )
-        if not (tried := {*report.passed, *report.skipped, *self.suspects}):
+        runs.each(self._try, self.verdicts.hasty())
+        if not (tried := self.verdicts.tried):
             raise ExploreError(
                 f"the budget ended too soon; the runs without faults took {self._learning:.0f} s"
             )
         if any(each.fault is Fault.ERROR and each not in tried for each in self._plan):
             runs.patience.assume_the_longest()  # Its longest back-off may not have been seen.
 
-    def _reserve(self) -> float:
-        """Return the part of the budget that is kept for repeating the suspects."""
-        if not self.suspects:
-            return 0.0
-        waiting = (self._report.scenario.patience or PATIENCE_MAX) + self._runs.patience.takeover
-        return min(self._budget / 2, 1.5 * (self._learning + waiting))
+    def _has_only_reserve_left(self) -> bool:
+        return self._elapsed() + self.verdicts.reserve(self._learning) >= self._budget
 
     def _time_takeover(self) -> None:
         seconds: float | None = 0.0
@@ -125,21 +109,12 @@ class Search:
             return Trial(run, self._baseline).attempt(schedule)
 
     def _try(self, schedule: Schedule, *, is_last: bool = False) -> None:
-        report = self._report
         try:
-            problem = self._attempt(schedule)
+            self.verdicts.note_attempt(schedule, self._attempt(schedule))
         except Interrupted:
-            report.is_out_of_time |= self._runs.is_out_of_time()
+            self._report.is_out_of_time |= self._runs.is_out_of_time()
         except Skipped as skipped:
             if skipped.is_chance and not is_last:
                 self._try(schedule, is_last=True)
-            elif schedule not in self.suspects:
-                report.skipped[schedule] = str(skipped)
-                if skipped.is_chance:
-                    self._unsteady.append(schedule)
-        else:
-            if problem:
-                self.suspects[schedule] = problem
             else:
-                self.suspects.pop(schedule, None)
-                report.passed.append(schedule)
+                self.verdicts.note_skip(schedule, skipped)

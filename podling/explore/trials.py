@@ -7,7 +7,7 @@ from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import Exited, Skipped, Stuck
 from podling.explore.expectations import Expectations
 from podling.explore.ignoring import Ignored
-from podling.explore.patience import MARGIN, PATIENCE_MAX, TAKEOVER_MAX
+from podling.explore.patience import PATIENCE_MAX, TAKEOVER_MAX
 from podling.explore.problems import Problem
 from podling.explore.run import Run, StepState
 from podling.explore.schedules import Fault, Schedule, Write
@@ -210,9 +210,7 @@ class Trial:
             return False
         if run.supervised.is_coming_up:
             return False  # It has until the step's timeout.
-        patience = run.patience.seconds
-        if run.scenario.patience is None:
-            patience = max(patience, PATIENCE_MAX if self._failed else MARGIN * pace.longest_pause)
+        patience = run.patience.in_step(pace.longest_pause, awaits_repeat=bool(self._failed))
         if not run.is_step_done:
             patience += 2 * run.usual_seconds[run.step]
         return pace.idle >= patience or (pace.stalled >= 2 * patience and not self._is_final())

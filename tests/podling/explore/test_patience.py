@@ -38,3 +38,11 @@ def test_the_longest_back_off_is_assumed_unless_the_user_has_chosen(given, secon
 )
 def test_a_run_needs_longer_only_if_it_has_waited_much_too_little(waited, needed, expected):
     assert Problem(1, patience=waited).needs_longer(needed) == expected
+
+
+@pytest.mark.parametrize(
+    ("given", "pause", "awaits_repeat", "seconds"),
+    [(None, 0, False, 10), (None, 20, False, 30), (None, 0, True, 90), (3, 20, True, 3)],
+)
+def test_a_step_gets_more_after_a_pause_or_a_failed_write(given, pause, awaits_repeat, seconds):
+    assert Patience(Scenario(patience=given)).in_step(pause, awaits_repeat=awaits_repeat) == seconds
