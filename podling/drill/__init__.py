@@ -2,5 +2,5 @@
 
 `runner` goes through the `drills`, and `rehearsal` carries out each round. Requests come from a
 `client` pod and from `command_loops`. The `observer` keeps what happens in a `record`, from which
-`causes` and `findings` make the `report`.
+`causes` makes the `findings`. The `tally` adds the rounds up to the `report`.
 """

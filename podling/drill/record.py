@@ -144,6 +144,27 @@ class Record:
         troubled = max([since, *(each.start for each in requests if each.failure)])
         return min(settled.get(source, 0.0) for source in sources) - troubled
 
+    def last_change(self) -> float:
+        """Return when the fault or a pod last changed, counting the time until proxies hear it."""
+        times = [self.began, self.ended]
+        for life in self.lives.values():
+            times += [time + self.lag for time, _ in life.readiness]
+            times += [life.deleted + self.lag, life.gone]
+        return max(time for time in times if time != NEVER)
+
+    def last_progress(self) -> float:
+        """Return when a pod last became Ready for the first time, or ended."""
+        times = [time for each in self.lives.values() for time in (each.first_ready, each.gone)]
+        return max((time for time in times if time != NEVER), default=0.0)
+
+    def hit(self) -> set[str]:
+        """Return the workloads that the fault has hit."""
+        return {self.drill.workload} - {""} | {
+            each.workload
+            for each in self.lives.values()
+            if each.created > self.began or (self.node and each.node == self.node)
+        }
+
     def ready(self, workload: str, time: float) -> list[Life]:
         own = (each for each in self.lives.values() if each.workload == workload)
         return [each for each in own if each.ready_since(time) != NEVER]

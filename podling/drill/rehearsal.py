@@ -196,7 +196,7 @@ class Rehearsal:
 
         def are_back() -> bool:
             own = self._observer.workloads
-            return not any(own[name].trouble() for name in self._hit() & own.keys())
+            return not any(own[name].trouble() for name in record.hit() & own.keys())
 
         patience = timeout if record.drill.kind == drills.RESTART_ALL else record.recovery
         while self._stage.wait_while_moving(are_back):
@@ -224,20 +224,10 @@ class Rehearsal:
         self._stage.wait(is_decided, NEVER)
         return not self._observer.trouble() and not record.failures(limit)
 
-    def _hit(self) -> set[str]:
-        """Return the workloads that the fault has hit."""
-        record = self._record
-        lives = record.lives.values()
-        return {record.drill.workload} - {""} | {
-            each.workload
-            for each in lives
-            if each.created > record.began or (record.node and each.node == record.node)
-        }
-
     def _restart_clients(self) -> bool:
         """Find out by experiment whether a Deployment's old pods are what still fails."""
         record = self._record
-        hit = self._hit()
+        hit = record.hit()
         seconds = record.now - max(t for each in record.lives.values() for t, _ in each.readiness)
         recent = record.failures()[-20:]
         tracer = causes.Tracer(record)

@@ -11,10 +11,9 @@ from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
 from podling.cluster.state.faults import KILL, LAG, LINK_KINDS, PAUSE
 from podling.cluster.waiting import Deadline
-from podling.drill import drills, findings, report
+from podling.drill import drills, findings
 from podling.drill.command_loops import Ledger, Shell
 from podling.drill.drills import Drill
-from podling.drill.findings import Finding
 from podling.drill.observer import Observer, OutOfTime
 from podling.drill.record import Record
 from podling.drill.rehearsal import Rehearsal
@@ -22,11 +21,11 @@ from podling.drill.report import Outcome, Report
 from podling.drill.rounds import Rounds
 from podling.drill.scenario import DrillError, Scenario
 from podling.drill.stage import Equipment
+from podling.drill.tally import Tally
 from podling.judging import commands, known_secrets
 from podling.kube import kinds
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.errors import ApiError
-from podling.kube.objects.meta import Object
 from podling.launcher.chaos.drill_faults import DrillFaults
 from podling.launcher.chaos.injector import Injector
 from podling.launcher.local_cluster import LocalCluster
@@ -53,12 +52,11 @@ class Runner:
         """`repeat` returns the command that runs only the drill with the given ID."""
         self._launcher = launcher
         self._scenario = scenario
-        self._repeat = repeat
         self._clock = clock
         self._secrecy = Secrecy()
         self._ledger = Ledger(scenario.write, clock())
-        self._charts: list[Object] = []
-        self.report = Report()
+        self._tally = Tally(scenario, self._secrecy, repeat)
+        self.report = self._tally.report
         self.progress = "checking that the application is healthy"
 
     def run(self) -> Report:
@@ -74,13 +72,12 @@ class Runner:
             with self._recorded(observer.api), self._equipped(observer) as equipment:
                 self._run_all(equipment, planned)
         except OutOfTime:
-            self._give_up("the time budget ran out")
+            self._tally.give_up("the time budget ran out")
         except (LauncherError, ApiError) as error:
             self.report.error = self._secrecy.output(str(error))
         finally:
             self.report.seconds = self._clock() - start
-        if self.report and not any(each.result == "passed" for each in self.report.drills):
-            self.report.error = f"no drill was completed: {self.report.drills[0].reason}"
+        self._tally.close()
         return self.report
 
     def _observe(self) -> Observer:
@@ -178,18 +175,18 @@ class Runner:
             self.report.timeline_error = str(error)
 
     def _export(self, recording: Recording) -> None:
-        if self._charts and (self.report.findings or self._scenario.timelines):
+        if self._tally.charts and (self.report.findings or self._scenario.timelines):
             self.progress = "writing the timeline"
             directory = self._scenario.timelines or tempfile.mkdtemp(prefix="podling-drill-")
             title = f"Drills in {self._scenario.namespace}"
             self.report.timeline = recording.export(
-                Path(directory), title, self._secrecy.object, {"drills": self._charts}
+                Path(directory), title, self._secrecy.object, {"drills": self._tally.charts}
             )
 
     def _run_all(self, equipment: Equipment, planned: Sequence[Drill]) -> None:
         for drill, outcome in zip(planned, self.report.drills, strict=True):
             if not self._run_drill(equipment, drill, outcome):
-                self._give_up(f"the application did not come back from {drill.id}")
+                self._tally.give_up(f"the application did not come back from {drill.id}")
                 return
 
     def _run_drill(
@@ -212,57 +209,9 @@ class Runner:
                 outcome.reason = REPEATED
                 return self._run_drill(equipment, drill, outcome, is_repeat=True)
             self._secrecy.add(known_secrets.read(equipment.observer.api))
-            self._count(record, rehearsal.findings, outcome)
+            self._tally.count(outcome, record, rehearsal.findings, timings)
+            self._tally.count_values(len(self._ledger.acknowledged))
             if not rehearsal.has_recovered:
                 return False
-        outcome.reason = rounds.left_out or outcome.reason
-        if outcome.result != "failed":
-            outcome.result = "passed" if outcome.requests else "skipped"
+        self._tally.end_drill(outcome, rounds.left_out)
         return True
-
-    def _count(self, record: Record, found: list[Finding], outcome: Outcome) -> None:
-        ignored = {each.cause for each in found}.intersection(self._scenario.ignore)
-        outcome.ignored = sorted(ignored.union(outcome.ignored))
-        found = [each for each in found if each.cause not in ignored]
-        for finding in found:
-            self._add(finding, record)
-            outcome.result = "failed"
-            outcome.reason = ""
-        self._charts.append(report.chart(record, found))
-        if not found and record.drill.kind in drills.ABRUPT:
-            outcome.reason = findings.weakness(record) or outcome.reason
-        outcome.requests += len(record.requests)
-        outcome.failed += len(record.failures())
-        outcome.outage = max(outcome.outage, findings.outage(record))
-        outcome.is_cut_short = outcome.outage > record.recovery
-        if estimate := findings.upstream_outage(record, PROFILES[self._launcher.load().timings]):
-            outcome.upstream_outage = max(outcome.upstream_outage or 0.0, estimate)
-        if self._scenario.write:
-            lost = sum(len(each.lost) for each in self.report.findings)
-            self.report.values = len(self._ledger.acknowledged) + lost
-
-    def _add(self, finding: Finding, record: Record) -> None:
-        """One cause in one workload is one finding, but each drill's loss of data is its own."""
-        drill = record.drill.id
-        finding.summary = self._secrecy.hide(finding.summary)
-        for earlier in self.report.findings:
-            is_same = (earlier.cause, earlier.workload) == (finding.cause, finding.workload)
-            if is_same and finding.lost and drill in earlier.drills:
-                earlier.lost += finding.lost
-                earlier.seen.insert(1, f"it lost {len(finding.lost)} more in {record.fault}")
-                return
-            if is_same and not finding.lost:
-                earlier.drills = list(dict.fromkeys([*earlier.drills, drill]))
-                return
-        finding.drills = [drill]
-        finding.fault = record.fault
-        finding.seen = self._secrecy.hide(finding.seen)
-        finding.remedy = findings.remedy(finding, record, self._scenario.lag)
-        finding.repeat = self._secrecy.command(self._repeat(drill))
-        self.report.findings.append(finding)
-        self.report.findings.sort(key=lambda each: not each.lost)
-
-    def _give_up(self, reason: str) -> None:
-        for outcome in self.report.drills:
-            if outcome.result == "untried":
-                outcome.reason = reason

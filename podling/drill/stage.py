@@ -84,11 +84,9 @@ class Stage:
 
     def wait_while_moving(self, condition: Callable[[], object]) -> bool:
         """Give up only when no pod has become Ready or has ended for the length of the timeout."""
-        lives = self._record.lives.values()
 
         def is_stalled() -> bool:
-            steps = [time for each in lives for time in (each.first_ready, each.gone)]
-            last = max([start, *(time for time in steps if time != NEVER)])
+            last = max(start, self._record.last_progress())
             graces = (
                 p["metadata"].get("deletionGracePeriodSeconds", 0) for p in self._observer.pods
             )
@@ -100,12 +98,7 @@ class Stage:
 
     def is_calm(self) -> bool:
         """Return whether requests succeed since the proxies have heard of each pod's readiness."""
-        record = self._record
-        heard = [time + record.lag for each in record.lives.values() for time, _ in each.readiness]
-        heard += [each.deleted + record.lag for each in record.lives.values()]
-        ends = [each.gone for each in record.lives.values()]
-        since = max(time for time in (record.began, record.ended, *heard, *ends) if time != NEVER)
-        return self.has_been_calm(since)
+        return self.has_been_calm(self._record.last_change())
 
     def has_been_calm(self, since: float, seconds: float = CALM_SECONDS) -> bool:
         return self._record.calm(self._sources, since) >= seconds

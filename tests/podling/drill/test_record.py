@@ -1,7 +1,10 @@
 """How looks at the pods and the nodes' journals become the history of each pod."""
 
+import pytest
+
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
+from podling.drill.drills import Drill
 from podling.drill.record import NEVER
 from tests.podling.drill.records import WEB, leaving, life, pod, request, round_of
 
@@ -69,3 +72,38 @@ def test_failures_are_counted_from_a_time_on():
     for start in 11, 12:
         request(record, start, "refused")
     assert [each.start for each in record.failures(12)] == [12]
+
+
+@pytest.mark.parametrize(
+    ("pods", "ended", "time"),
+    [
+        ([life("a")], NEVER, 10),
+        ([life("a")], 15, 15),
+        ([life("a", 20)], 15, 22),
+        ([leaving("a", 20)], 15, 22),
+        ([leaving("a", 20, gone=30)], 15, 30),
+    ],
+)
+def test_readiness_and_deletions_count_as_changes_once_the_proxies_have_heard(pods, ended, time):
+    assert round_of("rollout", *pods, ended=ended).last_change() == time
+
+
+def test_a_pod_that_only_flaps_makes_no_progress():
+    flapping = life("a", 5)
+    flapping.readiness += [(20, False), (21, True)]
+    assert round_of("crash").last_progress() == 0
+    assert round_of("crash", flapping).last_progress() == 5
+    assert round_of("crash", flapping, leaving("b", gone=12)).last_progress() == 12
+
+
+def test_a_fault_hits_its_workload_those_with_new_pods_and_those_on_its_node():
+    pods = [
+        life("a", 11, "new"),
+        life("b", 0, "neighbor", "node-2"),
+        life("c", 10, "elsewhere"),
+        life("d", 0, "unscheduled", ""),
+    ]
+    assert round_of("drain", *pods, node="node-2").hit() == {WEB, "new", "neighbor"}
+    record = round_of("command", *pods)
+    record.drill = Drill("id", "command")
+    assert record.hit() == {"new"}
