@@ -1,5 +1,6 @@
 """Elections and hand-overs beyond what the papers say in one sentence."""
 
+from podling.controlplane.raft.config import Config
 from podling.controlplane.raft.messages import (
     AppendRequest,
     TimeoutNow,
@@ -83,3 +84,38 @@ def test_asking_again_and_again_for_a_hand_over_does_not_keep_a_cut_off_leader()
         node.tick()
 
     assert node.role is not Role.LEADER
+
+
+def test_a_leader_that_steps_down_asks_nobody_whom_it_cannot_reach() -> None:
+    node = leader()
+    for peer in 2, 3:
+        node.unreachable(peer)
+    node.step_down()
+
+    assert (node.role, settle(node)) == (Role.FOLLOWER, [])
+
+
+def test_a_leader_does_not_stand_against_itself() -> None:
+    node = leader()
+    node.campaign_now()
+
+    assert (node.role, node.term, settle(node)) == (Role.LEADER, 1, [])
+
+
+def test_a_vote_is_given_again_to_the_same_candidate_and_to_no_other() -> None:
+    node = member(THREE)
+    for candidate in 2, 3, 2:
+        node.step(VoteRequest(candidate, 1, 1, 9, 9))
+
+    assert [each.granted for each in settle(node)] == [True, False, True]
+
+
+def test_a_leader_sends_heartbeats_at_its_interval() -> None:
+    node = leader()
+    node.raft.config = Config(1, election_ticks=10, heartbeat_ticks=3)
+    sent = []
+    for _ in range(6):
+        node.tick()
+        sent.append(len(settle(node)))
+
+    assert sent == [0, 0, 2, 0, 0, 2]

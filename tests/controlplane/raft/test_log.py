@@ -167,3 +167,13 @@ def test_compaction_keeps_the_later_entries_and_stops_at_the_snapshot() -> None:
     assert log.find_conflict_by_term(2, 3) == (2, 2)
     assert log.find_conflict_by_term(3, 3) == (3, 3)
     assert log.maybe_append(2, 1, entries(3, first=3)) is None
+
+
+def test_entries_that_replace_written_ones_do_not_count_as_written() -> None:
+    log = log_of(1, 1, 1)
+    log.maybe_append(1, 1, entries(2, 2, first=2))
+    assert log.stable == 1
+
+    assert log.next_unstable_entries(1) == entries(2, 2, first=2)
+    log.written(1)
+    assert log.stable == 3

@@ -373,3 +373,10 @@ def test_a_removed_leader_may_be_elected_again_while_only_it_knows_of_its_remova
     assert (node.role, node.configuration) == (Role.FOLLOWER, other)
     node.campaign_now()
     assert settle(node) == []
+
+
+def test_the_leader_forgets_a_member_that_it_has_removed() -> None:
+    node = leader()
+    node.propose_configuration(THREE, voters(1, 2), 1)
+
+    assert node.raft.progress.keys() == {1, 2}

@@ -196,6 +196,32 @@ def test_a_directory_that_was_made_from_a_saved_snapshot_has_no_log_yet(data_dir
 
 def test_who_is_alone_goes_on_without_a_log() -> None:
     assert not needs_log(SnapshotMeta(8, 1, Configuration(frozenset({1}))))
+    assert needs_log(SnapshotMeta(8, 1, Configuration(frozenset({1, 2}))))
+
+
+def test_the_log_is_kept_until_there_is_a_second_snapshot_to_fall_back_on(
+    data_dir: DataDir,
+) -> None:
+    write_snapshot(data_dir, 4, b"state")
+    assert data_dir.remove_old_snapshots() == 0
+
+
+def test_a_half_written_identity_leaves_no_trace_in_the_next(tmp_path: Path) -> None:
+    (tmp_path / "member.json.part").write_text("x" * 1000)
+    for _ in range(2):
+        DataDir.open(DISK, tmp_path, ME).close()
+
+    assert "x" not in (tmp_path / "member.json").read_text()
+
+
+def test_a_snapshot_without_an_identity_is_refused(tmp_path: Path) -> None:
+    opened = DataDir.open(DISK, tmp_path, ME)
+    write_snapshot(opened, 4, b"state")
+    opened.close()
+    (tmp_path / "member.json").unlink()
+
+    with pytest.raises(DataDirectoryError, match=r"member\.json is missing"):
+        DataDir.open(DISK, tmp_path, ME)
 
 
 def indexes(recovered: Recovered) -> list[int]:

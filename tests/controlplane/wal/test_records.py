@@ -141,6 +141,13 @@ def test_a_last_record_that_lacks_any_sectors_is_torn_whatever_zeros_it_has(
     assert read == [b"x" * before]
 
 
+@pytest.mark.parametrize("before", [0, 1, 300, 700])
+def test_zeros_in_a_payload_never_look_like_a_sector_that_was_not_written(before: int) -> None:
+    written, _ = segment([b"x" * before + bytes(512)], zeros=0)
+
+    assert bytes(512) not in written
+
+
 def test_no_mask_helps_where_every_byte_fills_a_sector() -> None:
     payload = b"".join(bytes([byte]) * 600 for byte in range(256))
     written, _ = segment([payload])

@@ -89,3 +89,17 @@ def test_any_value(middle, ways):
 )
 def test_only_the_value_is_hidden(value, text, shown):
     assert knowing(value).hide(text) == (shown or text)
+
+
+def test_a_value_is_found_under_three_layers():
+    check('"', [json.dumps] * 3)
+
+
+def test_each_of_several_short_values_is_hidden():
+    secrecy = Secrecy()
+    secrecy.add([b"ab", b"cd"])
+    assert secrecy.output("ab and cd") == "(hidden) and (hidden)"
+
+
+def test_a_short_line_of_a_value_is_not_hidden_elsewhere():
+    assert knowing("first line\nhost\nlast line").hide("host unknown") == "host unknown"

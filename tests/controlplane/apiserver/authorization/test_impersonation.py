@@ -245,6 +245,16 @@ def test_only_a_service_account_has_an_associated_node() -> None:
         impersonation.impersonate(User("system:node:n1"), request, authorizer)
 
 
+def test_a_rule_for_an_associated_node_cannot_name_that_node() -> None:
+    request = attributes_of(User("system:serviceaccount:a:b", extra=AGENT.extra), "list pods web/")
+    index = RbacIndex()
+    listing = allow("impersonate-on:associated-node:list", "core", "pods")
+    named = allow("impersonate:associated-node", AUTHN, "nodes", "n1")
+    index.load(grant(request.user.name, listing, named))
+    with pytest.raises(errors.Forbidden):
+        impersonation.impersonate(User("system:node:n1"), request, RbacAuthorizer(index))
+
+
 def test_the_first_of_repeated_names_and_uids_counts() -> None:
     headers = [(f"Impersonate-{part}", value) for value in "ab" for part in ("User", "Uid")]
     assert impersonation.wanted_user(headers) == User("a", uid="a")
