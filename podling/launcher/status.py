@@ -92,8 +92,11 @@ def observe(layout: Layout) -> ClusterStatus:
         ]
         ready = readiness(cluster, probe, ASK_SECONDS)
         replicas = tuple(future.result() for future in asked)
+    direct = _through_serving_replica(cluster, replicas)
+    if not ready and direct is not cluster:
+        ready = readiness(direct, probe, ASK_SECONDS)
     nodes = tuple(_node(processes, node, ready) for node in cluster.nodes)
-    hollow = hollow_nodes.observe(layout, cluster)
+    hollow = hollow_nodes.observe(layout, direct)
     grpc_target = addresses.grpc_target(cluster)
     if cluster.in_memory:
         grpc_target = ""
@@ -102,6 +105,15 @@ def observe(layout: Layout) -> ClusterStatus:
             for each in replicas
         )
     return ClusterStatus(str(layout.root), cluster.api_url, replicas, nodes, hollow, grpc_target)
+
+
+def _through_serving_replica(cluster: Cluster, replicas: tuple[ReplicaState, ...]) -> Cluster:
+    """The cluster's own address may lead to a replica that is cut off, and cannot list nodes."""
+    for replica in replicas:
+        if replica.serves:
+            entry = cluster.reachable(cluster.replica(replica.name))
+            return dataclasses.replace(cluster, api_address=entry.address, api_port=entry.api_port)
+    return cluster
 
 
 def _replica(processes: ClusterProcesses, probe: ApiProbe, replica: ReplicaEntry) -> ReplicaState:

@@ -69,6 +69,20 @@ def test_a_leader_that_is_cut_off_is_replaced_and_catches_up_when_healed(podling
 
 
 @pytest.mark.slow
+@pytest.mark.podling(fresh=True, nodes=1, hollow_nodes=1)
+def test_the_status_knows_the_nodes_whichever_replica_is_cut_off(podling_cluster):
+    cluster = podling_cluster
+    names = [each.name for each in cluster.launcher.load().replicas]
+    for name in names:
+        cluster.chaos.cut(name)
+        wait_until_written(cluster, *set(names) - {name})
+        status = observe(cluster.launcher.layout)
+        assert ([each.ready for each in status.nodes], status.hollow_nodes.ready) == (["True"], 1)
+        cluster.chaos.heal()
+        wait_until_written(cluster)
+
+
+@pytest.mark.slow
 def test_a_replica_that_cannot_send_still_receives(podling_cluster):
     cluster, chaos = podling_cluster, podling_cluster.chaos
     leader = observe(cluster.launcher.layout).leader
