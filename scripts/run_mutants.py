@@ -52,6 +52,9 @@ def slips(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
         case cst.BooleanOperation():
             for half in (node.left, node.right):
                 yield node, half.with_changes(lpar=[cst.LeftParen()], rpar=[cst.RightParen()])
+        case cst.Expr() if match.findall(node, match.Name("super")):
+            # Code can only be replaced by code with the same closure, which this name keeps.
+            yield node, cst.Expr(cst.Name("super"))
         case (
             cst.Expr(value=cst.Call() | cst.Await() | cst.Yield())
             | cst.Del()

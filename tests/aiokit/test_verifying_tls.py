@@ -142,6 +142,30 @@ def test_the_system_is_trusted_only_without_a_bundle(tmp_path, monkeypatch):
         connect(case.server(tmp_path), verifying_context(cadata=cases()["RSA 1024"].bundle))
 
 
+def test_files_and_text_add_to_what_is_trusted(tmp_path):
+    first, second = cases()["ordinary"], cases()["RSA 1024"]
+    (tmp_path / "ca.pem").write_bytes(first.bundle)
+    context = verifying_context(cafile=tmp_path / "ca.pem")
+    context.load_verify_locations(cadata=f"# größe\n{second.bundle.decode()}")
+    for case in first, second:
+        connect(case.server(tmp_path), context)
+
+
+def test_the_checks_can_be_turned_off_as_in_any_context(tmp_path):
+    forged, context = cases()[FORGED], verifying_context(cadata=cases()["ordinary"].bundle)
+    context.check_hostname = False
+    connect(cases()["ordinary"].server(tmp_path), context, host="another")
+    with pytest.raises(ssl.SSLCertVerificationError):
+        connect(forged.server(tmp_path), context)
+    context.verify_mode = ssl.CERT_NONE
+    connect(forged.server(tmp_path), context)
+
+
+def test_the_time_of_day_is_read():
+    der = leaf(None).der.replace(b"200101000000Z", b"200101123456Z")
+    assert str(certificate_fields.parse(der).not_before) == "2020-01-01 12:34:56+00:00"
+
+
 def send_blocking(plain, context):
     with context.wrap_socket(plain, server_hostname=HOST) as wrapped:
         wrapped.sendall(b"secret")
