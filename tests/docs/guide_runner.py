@@ -23,6 +23,9 @@ QUERY = re.compile(r"curl |grep |podling status|kubectl (get|logs) |kubectl exec
 VARYING = {
     "REPORT": r"\S*/podling-(drill|explore)-\S+",
     "RAFT": r"( +\d+){5}$",  # A replica's term, indexes and process IDs in `podling status`.
+    "RESTARTS": r"(?<=BackOff) +\d+( \(\w+ ago\))?",
+    "VISITOR": r"(?<=visitor )\d+",
+    "PROJECT": r"(?<=watching )\S*/",
     "ADDRESS": r"\b\d+(\.\d+){3}\b",
     "AGE": r"\b(\d+m)?[\d.]+s\b( \(\d+:\d\d:\d\d\))?",
     "COUNT": r"\b[1-9]\d*(?= of \d+ requests| requests| failed the| times)|\b[\d.]+(?= s\b)",
