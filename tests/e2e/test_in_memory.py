@@ -1,11 +1,13 @@
 """The fixture `podling_api`: an in-memory cluster for each test, forked from a prepared one."""
 
+import select
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from podling.cluster.clients.admin_client import AdminClient, Unreachable
+from podling.cluster.clients.api_client import round_trip
 from podling.cluster.waiting import wait_for
 from podling.kube import kinds
 from podling.kube.objects import errors, meta
@@ -192,3 +194,13 @@ def test_a_client_keeps_its_connection_until_the_server_ends(podling_api):
         assert len(connections(fork)) == 1
     with pytest.raises(Unreachable):
         eventually(lambda: not fork.api.request("GET", "/healthz"), 30, lambda: "the fork to end")
+
+
+def test_a_broken_connection_does_not_break_another_one(podling_api):
+    with podling_api.fork() as fork:
+        broken = fork.api.connect()
+        round_trip(broken, "GET", "/healthz", b"", {})
+    eventually(lambda: select.select([broken.sock], [], [], 0)[0], 30, lambda: "the fork to end")
+    with pytest.raises(OSError):
+        round_trip(broken, "GET", "/healthz", b"", {})
+    assert podling_api.api.request("GET", "/healthz") == "ok"

@@ -124,6 +124,8 @@ def install():
     for module, names in MISSING.items():
         for name in names.split():
             vars(module).pop(name, None)
+    if hasattr(os, "process_cpu_count"):  # Without sched_getaffinity, `os` defines it so.
+        os.process_cpu_count = os.cpu_count
     system = os.uname_result(("Darwin", *os.uname()[1:]))
     os.uname = lambda: system
     check_before(os, "stat", check_path)
