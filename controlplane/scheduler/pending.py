@@ -76,9 +76,6 @@ class PendingPods:
     def __len__(self) -> int:
         return len(self._pods)
 
-    def __contains__(self, key: str) -> bool:
-        return key in self._pods
-
     def place(self, key: str) -> Place | None:
         """Return the part of the queue that the pod is in, for diagnostics."""
         pod = self._pods.get(key)

@@ -41,9 +41,6 @@ class TakenNames:
     """Plurals, singulars and short names."""
     kinds: frozenset[str] = frozenset()
 
-    def __or__(self, other: "TakenNames") -> "TakenNames":
-        return TakenNames(self.resources | other.resources, self.kinds | other.kinds)
-
 
 def taken_names(crd: Mapping[str, Any], definitions: Iterable[Mapping[str, Any]]) -> TakenNames:
     """Return the accepted names of the other CRDs in the same group."""

@@ -102,6 +102,9 @@ def test_a_suggestion_covers_the_requests_to_all_replicas(podling_cluster: TestC
     podling_cluster.delete("clusterrolebinding/wide")
     for read in reads:
         podling_cluster.kubectl(*read)
+    podling("rbac", "forget", USER)
+    podling_cluster.kubectl(*reads[0])
+    assert "secrets" not in podling("rbac", "suggest", USER)
 
 
 def test_client_go_reports_a_lost_response_and_repeats_a_429(podling_api: ClusterHandle) -> None:

@@ -206,6 +206,8 @@ def test_the_command_does_not_delete_a_claim_unasked(podling_clusters):
         assert names(cluster, "pvc") == ["data"]
         podling("snapshot", "restore", "clean", "--yes")
         assert names(cluster, "pvc") == []
+        podling("snapshot", "delete", "clean")
+        assert "clean" not in podling("snapshot", "list")
 
 
 @pytest.mark.parametrize("name", ["../up", ".hidden", "a b", "x" * 101])

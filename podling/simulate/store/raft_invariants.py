@@ -23,11 +23,6 @@ class RaftInvariants:
         self._stable: dict[int, tuple[int, int]] = {}
         """Index and term of the last entry that each member considered durable."""
 
-    @property
-    def committed(self) -> int:
-        """Index of the last entry that any member has known to be committed."""
-        return self._newest
-
     def look(self, member: int, raft: Raft) -> None:
         """Check the invariants after a member has run a callback."""
         log = raft.log

@@ -141,3 +141,18 @@ async def test_the_controllers_follow_the_gates_of_an_earlier_version() -> None:
         status = await with_condition(world, kinds.HORIZONTAL_POD_AUTOSCALER, "AbleToScale")
         assert "observedGeneration" not in status
         assert not conditions.find(status["conditions"], "ScaledToZero")
+
+
+@simulated()
+async def test_a_deployment_whose_replica_set_name_is_taken_counts_a_collision(user: User) -> None:
+    spec = specs.workload("web", replicas=1)
+    await user.create(kinds.DEPLOYMENT, "web", spec)
+    await user.until_status(kinds.DEPLOYMENT, "web", readyReplicas=1)
+    (own,) = (await user.client.list(kinds.REPLICA_SET, "default")).items
+    await user.delete(kinds.DEPLOYMENT, "web")
+    await user.until_count(kinds.REPLICA_SET, "web", 0)
+
+    await user.create(kinds.REPLICA_SET, meta.name(own), specs.workload("other", replicas=0))
+    await user.create(kinds.DEPLOYMENT, "web", spec)
+    await user.until_status(kinds.DEPLOYMENT, "web", readyReplicas=1, collisionCount=1)
+    assert not meta.owner_references(user.state.get(kinds.REPLICA_SET, meta.name(own)))

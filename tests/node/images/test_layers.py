@@ -213,3 +213,8 @@ def test_user_attributes_and_the_times_of_links_are_kept(tmp_path: Path) -> None
     (folder,) = unpack(tmp_path, {"file": file, "link": symbolic})
     assert [name for name in os.listxattr(folder / "file") if "user." in name] == ["user.color"]
     assert (folder / "link").lstat().st_mtime == 1234
+
+
+def test_a_fifo_is_made(tmp_path: Path) -> None:
+    (folder,) = unpack(tmp_path, {"pipe": link("pipe", "", tarfile.FIFOTYPE)})
+    assert (folder / "pipe").is_fifo()

@@ -45,9 +45,6 @@ class Tokens:
         self._last_old = 0
         """Tokens issued by log entries up to this index are ignored."""
 
-    def __len__(self) -> int:
-        return len(self._known)
-
     def add(self, token_hash: bytes, user: str, index: int, now: float) -> None:
         """Register a token that the log entry at `index` issues."""
         if index > self._last_old:

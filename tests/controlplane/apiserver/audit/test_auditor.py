@@ -164,3 +164,12 @@ async def test_an_annotation_that_quotes_the_object_needs_the_level_request(log,
     async with log.server({"level": level}) as api:
         await api.core.handler.handle(api.request("POST", SECRETS), Annotating())
     assert ("hunter2" in log.path.read_text()) is is_shown
+
+
+async def test_a_list_that_is_streamed_is_recorded_whole(log):
+    async with log.server({"level": "RequestResponse", "verbs": ["list"]}) as api:
+        for number in range(300):
+            await api.post(CONFIG_MAPS, config_map(f"a{number}") | {"data": {"k": "v" * 1000}})
+        listed = await api.get(CONFIG_MAPS)
+    assert log.stages() == ["RequestReceived", "ResponseComplete"]
+    assert log.events()[-1]["responseObject"] == listed.json

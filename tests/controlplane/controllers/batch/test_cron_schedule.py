@@ -94,3 +94,8 @@ def test_only_the_last_two_intervals_are_caught_up_on(schedule: str, due: str | 
     }
     found = cron_schedule.starts(overdue, timestamps.parse_time("2026-12-29T19:00:00Z"))
     assert (found.due and found.due.isoformat()) == due
+
+
+def test_the_latest_of_very_many_starts_is_due_after_a_long_first_interval() -> None:
+    found = cron_schedule.starts(cron_job("* 0-12 17 * *", "2026-11-17T12:58:00Z"), NOW)
+    assert found.due == datetime(2026, 12, 17, 12, tzinfo=UTC)

@@ -95,3 +95,21 @@ async def test_a_claim_gets_the_size_that_its_volume_had_before_a_resize(user: U
         await user.create(VOLUME, name, spec, metadata={"annotations": annotations})
         await user.create(CLAIM, name, specs.claim(storageClassName="", volumeName=name))
         await user.until_status(CLAIM, name, phase="Bound", capacity={"storage": expected})
+
+
+@simulated()
+async def test_a_volume_whose_claim_took_another_one_is_freed_and_kept(user: User) -> None:
+    claim = await user.create(CLAIM, "data", specs.claim(storageClassName="", volumeName="other"))
+    name = {"name": "data", "namespace": "default"}
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "1Gi"},
+        "claimRef": name | {"uid": meta.uid(claim)},
+        "csi": {"driver": DRIVER, "volumeHandle": "vol-1"},
+        "persistentVolumeReclaimPolicy": "Delete",
+    }
+    by_controller = {"annotations": {volumes.BOUND_BY_CONTROLLER: "yes"}}
+    for volume, metadata, left in ("reserved", {}, name), ("matched", by_controller, None):
+        await user.create(VOLUME, volume, spec, metadata=metadata)
+        await user.until_status(VOLUME, volume, phase="Available")
+        assert user.state.get(VOLUME, volume)["spec"].get("claimRef") == left

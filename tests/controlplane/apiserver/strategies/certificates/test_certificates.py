@@ -2,8 +2,12 @@
 
 import base64
 import copy
+from base64 import b64encode
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from podling.controlplane.apiserver.strategies import STRATEGIES
 from podling.controlplane.apiserver.strategies.certificates.certificate_requests import approve
@@ -183,3 +187,32 @@ def test_a_pods_certificate_is_the_one_asked_for() -> None:
     late = {**status, "notBefore": "2026-01-02T00:00:00Z"}
     [found] = status_refusals(POD_REQUEST, late)
     assert "must be set to the NotBefore time encoded in the leaf certificate" in found
+
+
+@pytest.mark.parametrize(
+    ("new_key", "scheme"),
+    [
+        (ed25519.Ed25519PrivateKey.generate, ()),
+        (lambda: ec.generate_private_key(ec.SECP256R1()), (ec.ECDSA(SHA256()),)),
+        (
+            lambda: rsa.generate_private_key(65537, 3072),
+            (padding.PSS(padding.MGF1(SHA256()), 32), SHA256()),
+        ),
+    ],
+)
+def test_a_public_key_needs_a_signature_of_the_pods_uid(new_key, scheme) -> None:
+    key = new_key()
+    public = key.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+
+    def refusals_of(public: bytes, signed: bytes) -> list[str]:
+        changes = {
+            "spec.podUID": "the-pod",
+            "spec.stubPKCS10Request": None,
+            "spec.pkixPublicKey": b64encode(public).decode(),
+            "spec.proofOfPossession": b64encode(key.sign(signed, *scheme)).decode(),
+        }
+        return refusals(POD_REQUEST, changes)
+
+    assert refusals_of(public, b"the-pod") == []
+    assert "could not verify proof-of-possession" in refusals_of(public, b"another")[0]
+    assert "must be a valid PKIX-serialized" in refusals_of(public[1:], b"the-pod")[0]

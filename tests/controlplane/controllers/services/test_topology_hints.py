@@ -1,0 +1,28 @@
+"""Each zone's share of the traffic follows its CPUs."""
+
+import pytest
+
+from podling.controlplane.controllers.services import topology_hints
+
+
+def node(zone, cpu="1", ready="True", role="worker"):
+    labels = {f"node-role.kubernetes.io/{role}": ""}
+    if zone:
+        labels["topology.kubernetes.io/zone"] = zone
+    status = {"conditions": [{"type": "Ready", "status": ready}], "allocatable": {"cpu": cpu}}
+    return {"metadata": {"labels": labels}, "status": status}
+
+
+@pytest.mark.parametrize(
+    ("third", "shares"),
+    [
+        (node("b", "2000m"), {"a": 0.25, "b": 0.75}),
+        (node("b", ready="False"), {"a": 0.5, "b": 0.5}),
+        (node("", role="control-plane"), {"a": 0.5, "b": 0.5}),
+        (node(""), {}),
+        (node("b", "0"), {}),
+    ],
+)
+def test_every_ready_worker_counts_and_needs_a_zone_and_cpus(third, shares):
+    weights = map(topology_hints.node_weight, [node("a"), node("b"), third])
+    assert topology_hints.zone_shares(weights) == shares
