@@ -99,3 +99,4 @@ def test_only_the_last_two_intervals_are_caught_up_on(schedule: str, due: str | 
 def test_the_latest_of_very_many_starts_is_due_after_a_long_first_interval() -> None:
     found = cron_schedule.starts(cron_job("* 0-12 17 * *", "2026-11-17T12:58:00Z"), NOW)
     assert found.due == datetime(2026, 12, 17, 12, tzinfo=UTC)
+    assert found.upcoming == 30
