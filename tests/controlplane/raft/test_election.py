@@ -119,3 +119,13 @@ def test_a_leader_sends_heartbeats_at_its_interval() -> None:
         sent.append(len(settle(node)))
 
     assert sent == [0, 0, 2, 0, 0, 2]
+
+
+def test_a_vote_gives_the_candidate_a_whole_timeout() -> None:
+    node = member(THREE)
+    for _ in range(2):
+        node.step(VoteRequest(2, 1, 1, 9, 9))
+        for _ in range(9):
+            node.tick()
+
+    assert node.role is Role.FOLLOWER

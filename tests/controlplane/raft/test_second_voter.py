@@ -117,3 +117,15 @@ def test_one_of_two_does_not_find_a_change_made_that_only_it_has_written() -> No
 
     assert node.configuration == voters(1, 2, 3)
     assert node.raft.log.committed == 0
+
+
+def test_the_end_of_an_earlier_write_does_not_commit_the_change() -> None:
+    node = leader(ONE)
+    node.propose([b"x"], 1)
+    earlier = node.ready()
+    assert earlier is not None
+    node.advance(earlier)
+    change = node.propose_configuration(ONE, TWO, 2)
+    node.persisted(earlier.number)
+
+    assert node.raft.log.committed < change.first_index

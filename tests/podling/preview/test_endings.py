@@ -3,9 +3,10 @@
 import pytest
 
 from podling.kube import kinds
+from podling.preview import endings
 from podling.preview.report import Report
 from podling.preview.state import key_of
-from tests.podling.preview.states import one
+from tests.podling.preview.states import controlled_by, item, one, pod
 
 TAINT = {"key": "a", "effect": "NoExecute"}
 
@@ -51,3 +52,46 @@ def test_what_counts(before, change, actions):
     report = Report()
     report.fill(state(**before), state(**before | change))
     assert [each.action for each in report.interrupted] == actions
+
+
+def only(state):
+    (obj,) = state.values()
+    return obj
+
+
+@pytest.mark.parametrize(
+    ("tolerations", "seconds"),
+    [
+        ([{"key": "a", "tolerationSeconds": 9}], 0),
+        ([{"key": "a", "tolerationSeconds": 5}, {"key": "b", "tolerationSeconds": 9}], 5),
+        (
+            [
+                {"key": "a"},
+                {"key": "b", "tolerationSeconds": 9},
+                {"key": "b", "tolerationSeconds": 1},
+            ],
+            9,
+        ),
+        ([{"key": "a"}, {"key": "b", "tolerationSeconds": -1}], 0),
+    ],
+)
+def test_the_taint_that_is_tolerated_least_decides(tolerations, seconds):
+    obj = only(pod("a", nodeName="a", tolerations=tolerations))
+    tainted = item(kinds.NODE, "a", spec={"taints": [TAINT, TAINT | {"key": "b"}]})
+    reason = endings.eviction(obj, obj, item(kinds.NODE, "a", spec={}), tainted)
+    assert reason.endswith(f"for only {seconds} s")
+
+
+@pytest.mark.parametrize(("name", "is_removed"), [("my-db-1", False), ("my-db-2", True)])
+def test_a_name_with_hyphens_has_its_ordinal_at_the_end(name, is_removed):
+    obj = only(pod(name, controlled_by(kinds.STATEFUL_SET, "my-db")))
+    before, after = (item(kinds.STATEFUL_SET, "my-db", spec={"replicas": n}) for n in (3, 2))
+    assert bool(endings.removal(obj, before, after)) == is_removed
+    assert endings.removal(obj, {}, after) == endings.removal(obj, before, {}) == ""
+
+
+def test_a_new_image_restarts_an_init_container_too():
+    old, new = (only(pod("a", initContainers=[{"name": "side", "image": each}])) for each in "12")
+    assert [each.path for each in endings.restarting_fields(old, new)] == [
+        "spec.initContainers[side].image"
+    ]

@@ -3,9 +3,10 @@
 import pytest
 
 from podling.kube import kinds
+from podling.kube.kinds import Kind
 from podling.preview import limits
 from podling.preview.report import Report
-from tests.podling.preview.states import one
+from tests.podling.preview.states import controlled_by, item, one, pod
 
 
 def notes(before, after, source=None):
@@ -64,3 +65,60 @@ def test_what_the_copy_did_before_the_command_is_told_apart():
 )
 def test_what_may_end_a_pod_beyond_the_report_is_named(before, after, words):
     assert words in notes(before, after)[-1]
+
+
+CRD = item(
+    kinds.CUSTOM_RESOURCE_DEFINITION,
+    "sites.example.com",
+    spec={
+        "group": "example.com",
+        "names": {"kind": "Site", "plural": "sites"},
+        "scope": "Namespaced",
+        "versions": [{"name": "v1", "served": True, "storage": True}],
+    },
+)
+SITE = Kind("example.com", "v1", "Site", "sites", True)
+PROVISIONED = {"volume.kubernetes.io/storage-provisioner": "disk.example.com"}
+SCHEDULED = {"conditions": [{"type": "PodScheduled", "status": "True"}]}
+NEW_PODS = "New pods count as Ready"
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "beginnings"),
+    [
+        (CRD, CRD | one(SITE, {}), ["No operator ran for Site default/web, so"]),
+        (
+            CRD,
+            CRD | one(kinds.SERVICE, {}, **controlled_by(SITE)),
+            ["No operator ran for Site default/web, which controls Service"],
+        ),
+        (CRD, CRD | one(kinds.SERVICE, {}, **controlled_by(kinds.DEPLOYMENT)), []),
+        (one(kinds.SERVICE, {}), {}, ["No container or probe ran"]),
+        (one(kinds.CRON_JOB, {}), {}, []),
+        ({}, one(kinds.CRON_JOB, {}), ["CronJob default/web started no Job"]),
+        ({}, one(kinds.API_SERVICE, {"service": {"name": "a"}}), ["The aggregated API web"]),
+        ({}, one(kinds.API_SERVICE, {}), []),
+        ({}, one(kinds.SERVICE, {}, finalizers=["example.com/clean"]), []),
+        ({}, one(kinds.PERSISTENT_VOLUME_CLAIM, {"volumeName": "a"}, annotations=PROVISIONED), []),
+        ({}, one(kinds.JOB, {"managedBy": "kubernetes.io/job-controller"}), []),
+        ({}, one(kinds.DEVICE_TAINT_RULE, {"taint": {"effect": "NoSchedule"}}), []),
+        (pod("a"), {}, []),
+        ({}, pod("a", nodeName="a"), [NEW_PODS]),
+        ({}, pod("a", priority=2 * 10**9), [NEW_PODS]),
+        ({}, pod("a", status=SCHEDULED, nodeName="a", priority=2 * 10**9), [NEW_PODS]),
+    ],
+)
+def test_a_change_gets_the_notes_that_apply_and_no_others(before, after, beginnings):
+    found = notes(before, after)
+    assert len(found) == len(beginnings), found
+    assert all(map(str.startswith, found, beginnings))
+
+
+@pytest.mark.parametrize(
+    ("labels", "status", "count"),
+    [({}, {"phase": "a"}, 0), ({"a": "b"}, {"phase": "a"}, 0), ({}, {"phase": "b"}, 1)],
+)
+def test_a_node_matters_if_its_status_changes_but_not_for_a_new_label(labels, status, count):
+    before = item(kinds.NODE, "a", spec={}, status={"phase": "a"})
+    after = item(kinds.NODE, "a", {"labels": labels}, spec={}, status=status)
+    assert len(notes(before, after)) == count

@@ -103,3 +103,9 @@ def test_each_of_several_short_values_is_hidden():
 
 def test_a_short_line_of_a_value_is_not_hidden_elsewhere():
     assert knowing("first line\nhost\nlast line").hide("host unknown") == "host unknown"
+
+
+def test_a_short_value_that_begins_with_another_is_hidden_whole():
+    secrecy = Secrecy()
+    secrecy.add([b"a", b"a-b"])
+    assert secrecy.output("a-b") == "(hidden)"
