@@ -1,6 +1,7 @@
 import pytest
 
 from podling.explore import fields, schedules
+from podling.explore.baseline import Baseline, Observation
 from podling.explore.errors import ExploreError
 from podling.explore.fields import Key
 from podling.explore.ignoring import Ignored
@@ -131,3 +132,39 @@ def test_a_random_name_stands_only_for_objects_of_its_own_kind():
 
 def test_the_longest_alias_is_masked_first():
     assert Masking({"a1": "*", "a1-b2": "*-*"}).text("a1-b2") == "*-*"
+
+
+def of_steps(*snapshots):
+    return Baseline([[Observation(each, [], set(), 0) for each in snapshots]] * 3)
+
+
+def test_faults_are_tried_at_the_writes_that_most_runs_make_and_the_slowest_run_counts():
+    def run(names, seconds):
+        made = [Request("create", "secrets", Key("Secret", "", "default", n)) for n in names]
+        return [Observation(Snapshot(), made, set(), seconds)]
+
+    baseline = Baseline([run("abc", 1), run("ab", 3), run("a", 2)])
+    assert [each.name for each in baseline.writes[0]] == ["a", "b"]
+    assert baseline.seconds == [3]
+
+
+@pytest.mark.parametrize(("size", "is_old"), [(2, True), (1, False), (None, False)])
+def test_a_field_is_old_if_it_has_the_value_of_the_step_before(size, is_old):
+    baseline = of_steps(*(created(site(status={"size": each})) for each in (1, 2, 3)))
+    state = baseline.names.state(created(site(status={"size": size} if size else {})))
+    assert {each.is_old for each in baseline.differences(2, state)} == {is_old}
+
+
+def test_an_object_is_renewed_if_one_step_deletes_it_and_the_next_creates_it():
+    names = ["again", "deleted", "kept"], ["kept"], ["again", "kept", "new"]
+    baseline = of_steps(*(created(*map(site, each)) for each in names))
+    assert [key.name for key in baseline.renewed(1)] == ["again"]
+    assert baseline.renewed(0) == set()
+
+
+def test_a_field_that_one_run_lacks_is_a_race_and_excuses_none_of_its_neighbors():
+    statuses = {"a": 1, "size": 1}, {"a": 2, "size": 1}, {"size": 1}
+    baseline = learned(*(created(site(status=each)) for each in statuses))
+    assert [dotted(place.path) for _, place in baseline.races] == ["status.a"]
+    baseline = learned(*(created(site(status=each)) for each in (*statuses[1:], statuses[2])))
+    assert found(baseline, created(site(status={"size": 2}))) == ["shop status.size"]

@@ -74,3 +74,15 @@ def test_the_same_occasion_is_not_enough_without_the_same_headline():
     assert not failed.is_like(finding(Schedule(2, Fault.CRASH, DELETION), LOST))
     assert not failed.is_like(finding(Schedule(1, Fault.CRASH, DELETION), LEFT_OVER))
     assert failed.is_like(finding(Schedule(1, Fault.ERROR, DELETION), LEFT_OVER))
+
+
+def test_a_claim_that_is_missing_and_one_that_is_new_again_are_the_same_loss():
+    missing = Problem(2, [Difference(Place(DATA, ()), "missing")])
+    assert missing.title == Problem(2, [LOST]).title != Problem(2, [LEFT_OVER]).title
+
+
+def test_faults_of_whole_steps_share_a_finding_only_with_their_own_kind():
+    other = Difference(Place(DATA, ("status", "phase")), "different")
+    restart = finding(Schedule(1, Fault.RESTART), LEFT_OVER)
+    assert restart.is_like(finding(Schedule(2, Fault.RESTART), LEFT_OVER, other))
+    assert not restart.is_like(finding(Schedule(2, Fault.STALE_WATCH), LEFT_OVER, other))

@@ -4,6 +4,7 @@ import pytest
 
 from podling.kube import kinds
 from podling.preview.report import Report
+from podling.preview.secrecy import Secrecy
 from tests.podling.preview.states import compared, controlled_by, item, pod
 
 
@@ -62,3 +63,17 @@ def test_old_and_new_secrets_are_hidden_in_objects_pods_and_warnings():
 def test_a_report_cannot_be_read_before_it_is_filled():
     with pytest.raises(AttributeError, match="only after the `with` block"):
         _ = Report().interrupted
+
+
+def test_a_config_map_that_repeats_a_secret_does_not_show_it():
+    secret = item(kinds.SECRET, "db", data={"password": "aHVudGVyMjI="})
+    before, after = (item(kinds.CONFIG_MAP, "a", data={"url": each}) for each in ("", "x:hunter22"))
+    (change,) = compared(secret | before, secret | after).objects
+    assert [each.new for each in change.fields] == ["x:(hidden)"]
+
+
+def test_a_secret_that_neither_state_has_is_hidden_too():
+    report = Report()
+    before, after = (item(kinds.CONFIG_MAP, "a", data={"url": each}) for each in ("", "hunter22"))
+    report.fill(before, after, Secrecy(secret("hunter22")))
+    assert "hunter22" not in str(report)
