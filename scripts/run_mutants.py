@@ -180,7 +180,9 @@ class Test:
 
 def in_fork(work: Callable[[Callable[[object], None]], None]) -> tuple[bool, list]:
     """Return whether `work` came to its end, and what it passed to its argument until then."""
-    with tempfile.TemporaryFile(buffering=0) as notes, tempfile.TemporaryDirectory() as scratch:
+    # A test that is killed may leave a mount behind, which cannot be deleted.
+    folder = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
+    with tempfile.TemporaryFile(buffering=0) as notes, folder as scratch:
         if not (child := os.fork()):
             try:
                 os.setpgid(0, 0)

@@ -184,3 +184,13 @@ def test_access_ends_with_its_role_and_with_a_new_load(namespace: str) -> None:
     index.put(bound)
     index.remove(reader)
     assert not may()
+
+
+def test_the_last_binding_of_a_user_goes_without_those_of_the_groups() -> None:
+    ann = binding("ann", "ClusterRole/reader", "User/ann", namespace="web")
+    team = binding("team", "ClusterRole/reader", "Group/team", namespace="web")
+    made = index(role("reader", READ_PODS), ann, team)
+    made.remove(ann)
+    authorizer = RbacAuthorizer(made)
+    assert not authorizer.authorize(attributes_of(user("ann"), "list pods web/")).allowed
+    assert authorizer.authorize(attributes_of(user("bob", "team"), "list pods web/")).allowed
