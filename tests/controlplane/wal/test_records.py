@@ -1,3 +1,4 @@
+import contextlib
 import time
 
 import pytest
@@ -208,11 +209,15 @@ def test_hostile_bytes_do_not_keep_the_decoder_busy() -> None:
 
 
 @untimed
-@given(st.binary(max_size=300))
-def test_no_bytes_make_the_decoder_fail_in_another_way(data: bytes) -> None:
-    for decode in (lambda: records.decode(data, None), lambda: records.decode_stream([data])):
-        try:
-            for _ in decode():
-                pass
-        except (Corrupt, Torn):
-            pass
+@given(PAYLOADS, st.integers(0, 200), st.binary(max_size=300))
+def test_whatever_overwrites_a_segment_the_decoder_yields_only_what_was_written(
+    payloads: list[bytes], position: int, junk: bytes
+) -> None:
+    written, _ = segment(payloads, zeros=0)
+    data = written[:position] + junk + written[position + len(junk) :]
+    for decoded in records.decode(data, 0), records.decode_stream([data]):
+        found = []
+        with contextlib.suppress(Corrupt, Torn):
+            for record in decoded:
+                found.append(record.payload)
+        assert found == payloads[: len(found)]
