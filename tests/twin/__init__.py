@@ -5,4 +5,6 @@ installs. The tests run a sample, or everything with `TWIN=all`. To work on a di
 
     python -m tests.twin --only REGEX     written scenarios, by name or module
     python -m tests.twin --seeds 7,20-29  generated scenarios; one that differs is shrunk
+
+With `--measure`, it prints the figures of docs/reference/conformance.md.
 """

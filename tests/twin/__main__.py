@@ -9,7 +9,7 @@ import sys
 from tests import referee
 from tests.twin import generator, sides
 from tests.twin.comparison import PARALLEL, RUNS, comparing
-from tests.twin.report import report
+from tests.twin.report import report, report_shares
 from tests.twin.scenarios import written
 
 
@@ -24,11 +24,26 @@ async def compare(scenarios, options):
         return await report(comparison, scenarios, shrunk=options.shrink)
 
 
+async def measure(scenarios, options):
+    async with (
+        comparing(sides.podling_cluster, options.parallel, runs=1) as ours,
+        comparing(sides.real_cluster, options.parallel, runs=1) as control,
+    ):
+        pairs = {"Kubernetes and Podling": ours, "Kubernetes and Kubernetes": control}
+        await report_shares(pairs, scenarios)
+
+
 def main():
     parser = argparse.ArgumentParser("python -m tests.twin", description=__doc__)
     parser.add_argument("--only", default="", metavar="REGEX", help="the written scenarios to run")
     parser.add_argument("--seeds", type=seeds, help="run generated scenarios, such as 7,20-29")
-    parser.add_argument("--real-twice", action="store_true", help="compare Kubernetes with itself")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--real-twice", action="store_true", help="compare Kubernetes with itself")
+    mode.add_argument(
+        "--measure",
+        action="store_true",
+        help="run each scenario once, and count how often Podling and a second Kubernetes agree",
+    )
     parser.add_argument("--parallel", type=int, default=PARALLEL, help="scenarios at a time")
     parser.add_argument("--runs", type=int, default=RUNS, help="most runs of a scenario")
     parser.add_argument("--shrink", type=int, default=3, help="most scenarios to shrink")
@@ -41,7 +56,8 @@ def main():
     if not scenarios:
         parser.error("no scenario has such a name")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    return bool(asyncio.run(compare(scenarios, options)))
+    command = measure if options.measure else compare
+    return bool(asyncio.run(command(scenarios, options)))
 
 
 if __name__ == "__main__":

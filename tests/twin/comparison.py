@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import itertools
+import traceback
 
 from podling.aiokit.clock import system_wall_clock
 from podling.kube.client.client import MERGE_PATCH
@@ -62,7 +63,11 @@ class Comparison:
         runs = []
         async with self._room:
             for _ in range(most_runs or self._most_runs):
-                runs.append(await self._run(scenario))
+                try:
+                    runs.append(await self._run(scenario))
+                except Exception:  # The scenario must count, and the others must go on.
+                    traceback.print_exc()
+                    return verdicts.Verdict(verdicts.BROKEN, len(runs) + 1, 0, [])
                 verdict = verdicts.decide(scenario.steps(), runs)
                 if verdict.outcome == verdicts.AGREES:
                     break
@@ -71,7 +76,13 @@ class Comparison:
     async def _run(self, scenario):
         namespace = f"twin{next(self._numbers):05}"
         stages = [Stage(cluster, scenario, namespace) for cluster in self._clusters]
-        await asyncio.gather(*(stage.begin() for stage in stages))
+        try:
+            await asyncio.gather(*(stage.begin() for stage in stages))
+            return await self._play(scenario, stages)
+        finally:
+            await asyncio.gather(*(stage.end() for stage in stages))
+
+    async def _play(self, scenario, stages):
         run = verdicts.Run([], [])
         taken = []
         for steps in scenario.steps():
@@ -84,7 +95,6 @@ class Comparison:
             run.ours.append(ours)
             if verdicts.unexcused(real, ours, taken):
                 break
-        await asyncio.gather(*(stage.end() for stage in stages))
         return run
 
     async def _settled_views(self, stages, taken):

@@ -5,36 +5,67 @@ from typing import NamedTuple
 
 
 class Excuse(NamedTuple):
+    """One difference, in one field of one kind. The patterns `field` and `values` match in full."""
+
     source: str
-    difference: str
-    """A pattern for the beginning of "KIND NAME FIELD: REAL / OURS"."""
+    kind: str
+    field: str
+    values: str
+    """A pattern for "REAL / OURS"."""
     steps: str = ""
     """A pattern that the arguments of the steps so far must contain."""
 
+    def covers(self, difference, steps):
+        return (
+            difference.kind == self.kind
+            and re.fullmatch(self.field, difference.field)
+            and re.fullmatch(self.values, f"{difference.real} / {difference.ours}")
+            and re.search(self.steps, str(steps))
+        )
+
 
 EXCUSES = [
-    Excuse("differences.md: a second attachment is refused", r"VolumeAttachment .*podling\.io/"),
     Excuse(
-        "differences.md: metrics are built in", r"HorizontalPodAutoscaler .*no metrics returned"
+        "differences.md: a second attachment is refused",
+        "VolumeAttachment",
+        r"metadata\.(labels|annotations)\.podling\.io/\S+",
+        r'"<absent>" / .*',
+    ),
+    Excuse(
+        "differences.md: metrics are built in",
+        "HorizontalPodAutoscaler",
+        r"status\.conditions\.ScalingActive\.message",
+        r"(.*)unable to fetch metrics .* / \1no metrics returned .*",
     ),
     Excuse(
         "differences.md: an error is listed once",
-        r"Answer  \[\]\.causes: \[(.+), \1\] / \[\1\]$",
+        "Answer",
+        r"\[\]\.causes",
+        r"\[(.+), \1\] / \[\1\]",
     ),
     Excuse(
         "versions.md: OnDelete completes a revision",
-        r"StatefulSet \S+ status\.current",
-        "OnDelete",
+        "StatefulSet",
+        r"status\.current(Revision|Replicas)",
+        r".*",
+        steps="OnDelete",
     ),
     Excuse(
-        "versions.md: evictions have new refusals", r"Answer .* / .*does not allow evicting pods"
-    ),
-    Excuse(
-        "versions.md: a CronJob does not retry a run whose name a foreign Job has",
-        "",  # Only one side has the Job from then on, which affects everything else.
-        r"delete \('CronJob/web', 'Orphan'\).*delete \('Job/\*'",
+        "versions.md: evictions have new refusals",
+        "Answer",
+        r"\[\]\.causes\[\]\.message",
+        r"(.*)needs \d+ healthy pods .* / \1does not allow evicting pods .*",
     ),
 ]
+
+RETRIED_RUN = Excuse(
+    "versions.md: a CronJob does not retry a run whose name a foreign Job has",
+    "Job",
+    "",
+    "exists / <absent>",
+    steps=r"delete \('CronJob/web', 'Orphan'\).*delete \('Job/\*'",
+)
+"""The extra Job affects everything else, so its scenario ends there and counts as no agreement."""
 
 REWORDED = {
     r"no new claims to deallocate, ": "",
@@ -53,7 +84,4 @@ RACING_EVENTS = re.compile(
 
 
 def is_excused(difference, steps):
-    return any(
-        re.match(each.difference, str(difference)) and re.search(each.steps, str(steps))
-        for each in EXCUSES
-    )
+    return any(each.covers(difference, steps) for each in EXCUSES)

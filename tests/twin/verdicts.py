@@ -3,12 +3,14 @@
 import itertools
 from typing import NamedTuple
 
-from tests.twin.excuses import is_excused
+from tests.twin.excuses import RETRIED_RUN, is_excused
 from tests.twin.views import Difference, differences
 
 AGREES = "agree"
-RACES = "differ only where Kubernetes differs from itself"
+RACES = "differ only in fields that vary between Kubernetes' own runs"
+KNOWN = "end at a documented difference"
 DIFFERS = "differ"
+BROKEN = "end with an error or a timeout"
 
 
 class Run(NamedTuple):
@@ -25,9 +27,11 @@ class Verdict(NamedTuple):
     """The number of the step that showed `differences`, counted from 1."""
     differences: list[Difference]
     """What is wrong if the outcome is DIFFERS, and otherwise what differed in the first run."""
+    excused: bool = False
+    """Whether the run that agrees needed an excuse."""
 
     def __str__(self):
-        lines = [f"after step {self.step}, as Kubernetes / Podling:"]
+        lines = [f"after step {self.step}, as Kubernetes / the other side:"]
         lines += [str(each)[:600] for each in self.differences[:12]]
         return "\n    ".join(lines)
 
@@ -42,9 +46,13 @@ def decide(steps, runs):
     """
     found = [unexcused(run.real[-1], run.ours[-1], steps[: len(run.real)]) for run in runs]
     if not all(found):
-        return Verdict(AGREES, len(runs), len(runs[0].real), found[0])
+        agreeing = runs[found.index([])]
+        excused = agreeing.real != agreeing.ours
+        return Verdict(AGREES, len(runs), len(runs[0].real), found[0], excused)
     verdicts = []
     for run, differing in zip(runs, found, strict=True):
+        if any(RETRIED_RUN.covers(each, steps[: len(run.real)]) for each in differing):
+            return Verdict(KNOWN, len(runs), len(run.real), differing)
         racing = _racing_places(runs, len(run.real))
         lasting = [each for each in differing if each.place not in racing]
         if not lasting:
