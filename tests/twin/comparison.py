@@ -65,7 +65,7 @@ class Comparison:
             for _ in range(most_runs or self._most_runs):
                 try:
                     runs.append(await self._run(scenario))
-                except Exception:  # The scenario must count, and the others must go on.
+                except Exception:  # noqa: BLE001 - This scenario must count, and the others go on.
                     traceback.print_exc()
                     return verdicts.Verdict(verdicts.BROKEN, len(runs) + 1, 0, [])
                 verdict = verdicts.decide(scenario.steps(), runs)

@@ -1,9 +1,16 @@
 """The comparison excuses a difference only for a race or with a source, and can shrink it."""
 
+import re
+
+import pytest
+
 from tests.twin import generator, objects, steps
+from tests.twin.comparison import Comparison
+from tests.twin.excuses import EXCUSES, RETRIED_RUN
+from tests.twin.report import report, totals
 from tests.twin.scripts import Script, call
 from tests.twin.shrinking import shrink
-from tests.twin.verdicts import AGREES, DIFFERS, RACES, Run, decide
+from tests.twin.verdicts import AGREES, DIFFERS, KNOWN, RACES, Run, decide
 
 STEPS = [[steps.linger()], [steps.change("StatefulSet/web", updateStrategy={"type": "OnDelete"})]]
 
@@ -35,6 +42,52 @@ def test_an_excuse_applies_only_after_its_step():
     ours = {("StatefulSet", "web"): {"status": {"currentRevision": "new"}}}
     assert outcome((real, ours)) == DIFFERS
     assert decide(STEPS, [Run([real, real], [real, ours])]).outcome == AGREES
+
+
+@pytest.mark.parametrize("excuse", [*EXCUSES, RETRIED_RUN], ids=lambda each: each.source)
+def test_an_excuse_names_its_field(excuse):
+    for field in ("other", "metadata.other", "spec.other", "status.other", "[].code"):
+        assert not re.fullmatch(excuse.field, field)
+
+
+def test_an_excuse_covers_no_other_kind_field_or_value():
+    def with_label(kind="VolumeAttachment", name="podling.io/volume", real=()):
+        labels = dict(real), {name: "podling.io/ours"}
+        return outcome([{(kind, "a"): {"metadata": {"labels": each}}} for each in labels])
+
+    assert with_label() == AGREES
+    assert with_label(kind="Pod") == DIFFERS
+    assert with_label(name="app") == DIFFERS
+    assert with_label(real={"podling.io/volume": "theirs"}) == DIFFERS
+
+
+def test_a_retried_run_of_a_cron_job_is_no_agreement_and_excuses_nothing_else():
+    taken = [[steps.delete("CronJob/web", "Orphan"), steps.delete("Job/*")]]
+    assert decide(taken, [Run([job()], [{}])]).outcome == KNOWN
+    assert decide(taken, [Run([{}], [job()])]).outcome == DIFFERS
+    assert decide(taken, [Run([job(active=1)], [job(active=2)])]).outcome == DIFFERS
+    assert outcome((job(), {})) == DIFFERS
+
+
+def test_the_share_counts_only_first_runs():
+    equal = Run([job()], [job()])
+    unequal = Run([job()], [job(active=1)])
+    causes = (["a", "a"], ["a"])
+    excused = Run(*([{("Answer", ""): [{"causes": each}]}] for each in causes))
+    verdicts = [decide(STEPS, runs) for runs in ([equal], [excused], [unequal, equal], [unequal])]
+    assert totals(verdicts) == (
+        "2 of 4 scenarios (50.0%) agree at the first run, 1 of them with an excuse; "
+        "1 agree at a later run; 1 differ."
+    )
+
+
+async def test_scenarios_that_time_out_fail_and_count(capsys):
+    def script():
+        raise TimeoutError
+
+    scenarios = [steps.Scenario(name, script) for name in "ab"]
+    assert sorted(await report(Comparison([], parallel=1, runs=1), scenarios)) == ["a", "b"]
+    assert re.search("0 of 2 scenarios .*; 2 end with an error", capsys.readouterr().out)
 
 
 def test_a_printed_script_is_the_source_code_of_its_steps():

@@ -1,10 +1,11 @@
 """Sends every change of a specimen to both sides as a dry run, and collects the differences.
 
-A case agrees if both refuse it with the same code, or both accept it with the same result. The
-wording of refusals and `managedFields` are not compared.
+A case passes if both refuse it with the same code, or both accept it with the same result apart
+from `managedFields`. Whether refusals blame the same fields is counted, but fails no test.
 """
 
 import asyncio
+from collections import Counter
 from contextlib import suppress
 from itertools import filterfalse
 from pathlib import Path
@@ -44,7 +45,7 @@ class Boundaries:
         self._sides = sides
         self._share = share
         self._schemas: dict[str, Object] = {}
-        self.count = 0
+        self.outcomes: Counter[str] = Counter()
         self.differing: list[list[str]] = []
         """The lines that describe each case that differs."""
 
@@ -88,10 +89,11 @@ class Boundaries:
         method = "POST" if mode == "create" else "PUT"
 
         async def compare(change: Change, known: list[str]) -> list[str]:
-            found = await self._compare(
-                method, url, [change.applied_to(each) for each in originals]
-            )
-            self.count += 1
+            bodies = [change.applied_to(each) for each in originals]
+            real = await _dry_run(self._sides[0], method, url, bodies[0])
+            ours = await _dry_run(self._sides[1], method, url, bodies[1])
+            outcome, found = judge(real, ours, bodies[0])
+            self.outcomes[outcome] += 1
             if lines := [f"{mode} {name}, {change}: {each}" for each in found if each not in known]:
                 self.differing.append(lines)
                 for line in filterfalse(excuse, lines):
@@ -103,7 +105,7 @@ class Boundaries:
                 with suppress(LookupError):  # The originals differ there, which `usual` says.
                     await compare(change, usual)
 
-        # What differs without any change is reported once.
+        # What differs without any change is reported once, but counts in every case.
         usual = await compare(Change(), [])
         await asyncio.gather(*(work() for _ in range(CONCURRENCY)))
 
@@ -114,18 +116,27 @@ class Boundaries:
             self._schemas[api_version] = document["components"]["schemas"]
         return self._schemas[api_version]
 
-    async def _compare(self, method: str, url: str, bodies: list[Object]) -> list[str]:
-        real = await _dry_run(self._sides[0], method, url, bodies[0])
-        ours = await _dry_run(self._sides[1], method, url, bodies[1])
-        if real.status == HUNG_UP and 400 <= ours.status < 500:
-            return []
-        if real.status != ours.status:
-            shown = (f"{each.status} {each.body.get('message', '')!r}" for each in (real, ours))
-            return [" / ".join(shown)]
-        if real.status >= 300:
-            return []
-        results = (unnamed(each.body, bodies[0]) for each in (real, ours))
-        return differences(*results, ignored=["managedFields"])
+
+def judge(real: Response, ours: Response, sent: Object) -> tuple[str, list[str]]:
+    """Return the outcome of a case, and the differences that need an excuse."""
+    if real.status == HUNG_UP and 400 <= ours.status < 500:
+        return "are refused by Podling, while Kubernetes hangs up", []
+    if real.status != ours.status:
+        shown = (f"{each.status} {each.body.get('message', '')!r}" for each in (real, ours))
+        return f"get {real.status} from Kubernetes, {ours.status} from Podling", [" / ".join(shown)]
+    if real.status < 300:
+        results = (unnamed(each.body, sent) for each in (real, ours))
+        found = differences(*results, ignored=["managedFields"])
+        return f"are accepted with {'different results' if found else 'the same result'}", found
+    if _blamed_fields(real) != _blamed_fields(ours):
+        return "are refused with the same code, naming different fields", []
+    named = "the same fields" if _blamed_fields(real) else "no field"
+    return f"are refused with the same code, naming {named}", []
+
+
+def _blamed_fields(refusal: Response) -> set[str]:
+    causes = refusal.body.get("details", {}).get("causes", ())
+    return {each["field"] for each in causes if each.get("field")}
 
 
 async def _dry_run(side: Side, method: str, url: str, body: Object) -> Response:

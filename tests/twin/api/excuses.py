@@ -19,12 +19,14 @@ EXCUSES = {
     "Upstream ignores the spec in an update of a signing request": (
         r"update CertificateSigningRequest/.*: 200 .* / 422 .*Required value"
     ),
-    "Kubernetes 1.34 overlooks a second slash": r'matchAttribute = "a/b/c": 201',
+    "Kubernetes 1.34 overlooks a second slash": r'matchAttribute = "a/b/c": 201 .* / 422',
     "Later versions nominate no node for a bound pod": r": 200 .* / 422 .*already bound to a node",
     "Upstream's dry run does not check the range of node ports": (
         r"Service/.*: 20. .* / 422 .*[nN]odePort: .*(valid range|between)"
     ),
-    "Upstream checks no finalizers in a CronJob's status": r"status CronJob/.*finalizers = .*: 200",
+    "Upstream checks no finalizers in a CronJob's status": (
+        r"status CronJob/.*finalizers = .*: 200 .* / 422"
+    ),
     # Both sides accept these.
     "Autoscalers show no generation in 1.34, not even one that the client has set": (
         r"create HorizontalPodAutoscaler/.*: metadata\.generation"

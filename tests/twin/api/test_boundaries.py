@@ -20,6 +20,8 @@ async def test_boundary_values_get_the_same_responses() -> None:
 
     for reason, count in Counter(excuse(case[0]) for case in boundaries.differing).items():
         print(f"{count:5} {reason or 'No reason is known'}")
-    print(f"{boundaries.count - len(boundaries.differing)} of {boundaries.count} cases agree")
-    assert boundaries.count
+    print(f"Of {boundaries.outcomes.total()} cases:")
+    for outcome, count in boundaries.outcomes.most_common():
+        print(f"{count:5} {outcome}")
+    assert boundaries.outcomes
     assert all(excuse(line) for case in boundaries.differing for line in case)
