@@ -42,10 +42,12 @@ class Row:
 
 
 ROWS = [
-    Row("The next cluster in a test suite, with 20 CRDs", "ms", "fork", "real start"),
+    Row("The next test's cluster: a fork against a new start", "ms", "fork", "real start"),
     Row("A restore after 200 changes, in memory", "ms", "restore in memory", "real start"),
     Row("A restore after 200 changes, stored", "ms", "stored restore", "real start"),
-    Row("The first cluster in memory", "ms", "in memory, cold", "real start"),
+    Row(
+        "The first test's cluster: a start of new processes", "ms", "in memory, cold", "real start"
+    ),
     Row("The first cluster by envtest", "ms", "our envtest", "real envtest"),
     Row("The next cluster by `podling up`", "ms", "one replica, warm", "real start"),
     *(

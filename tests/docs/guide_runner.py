@@ -29,6 +29,7 @@ VARYING = {
     "ADDRESS": r"\b\d+(\.\d+){3}\b",
     "AGE": r"\b(\d+m)?[\d.]+s\b( \(\d+:\d\d:\d\d\))?",
     "COUNT": r"\b[1-9]\d*(?= of \d+ requests| requests| failed the| times)|\b[\d.]+(?= s\b)",
+    "LOST": r"(?<=lost )[1-9]\d* values?",
     "MEMBER": r"\b(replica|node)-\d\b",
     "SUFFIX": r"(-[b-df-hj-np-tv-z2-9]{5,10})+\b",
     "DIRECTORY": r"\S*/\.podling\b",

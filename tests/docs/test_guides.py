@@ -78,6 +78,21 @@ def test_chaos(reader, tmp_path):
 
 
 @pytest.mark.slow
+@needs("redis-server", "Redis")
+def test_the_readme_s_redis_loses_data_unless_it_is_recreated(reader, tmp_path):
+    (tmp_path / "examples").mkdir()
+    example = Path(
+        shutil.copy(GUIDES.parents[1] / "examples/lossy-redis.yaml", tmp_path / "examples")
+    )
+    section = guide("../../README", "Break an application")
+    reader.follow(f"```console\n$ podling up --stand-ins first\n```\n{section}")
+
+    example.write_text(example.read_text().replace("RollingUpdate", "Recreate"))
+    commands = section.partition("\nFinding 1:")[0]
+    reader.follow(f"{commands} --ignore recreate\nNo findings. ... Lost values: 0 of ...\n```")
+
+
+@pytest.mark.slow
 def test_fault_injection(reader):
     reader.follow(guide("../reference/faults"))
 

@@ -118,7 +118,7 @@ def test_the_chart_shows_the_figures_of_its_page():
 
 def test_the_figures_of_the_readme_are_those_of_the_performance_page():
     rows = re.findall(r"^\|[^|]+\| \d[^|]+\| \d[^|]+\|$", prose(ROOT / "README.md"), re.M)
-    assert len(rows) == 3
+    assert len(rows) == 4
     assert all(row in prose(ROOT / "docs/reference/performance.md") for row in rows)
 
 
