@@ -7,13 +7,13 @@ from pathlib import Path
 
 import podling
 from podling.aiokit.durable_files import UNFINISHED
+from podling.node import user_home
 
 
 def folder(command: str, variant: str = "") -> Path:
     """Create and return a command's directory. Each installation of Podling has its own."""
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
     own = hashlib.sha256(os.fsencode(f"{sys.executable}\0{podling.__file__}")).hexdigest()[:12]
-    path = cache / "podling" / command / (f"{own}-{variant}" if variant else own)
+    path = user_home.cache() / command / (f"{own}-{variant}" if variant else own)
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     return path
 

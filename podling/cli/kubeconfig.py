@@ -55,7 +55,7 @@ def _default_name(layout: Layout) -> str:
 
 
 def _merge(layout: Layout, server: str, name: str) -> None:
-    path = user_kubeconfig.search_path(layout, os.environ)[0]
+    path = user_kubeconfig.target(layout, os.environ)
     kubeconfigs.ensure_key(layout)  # An earlier release may have started the cluster.
     is_current = user_kubeconfig.merge(layout, server, path, name)
     click.echo(f"added the context {name} to {path}")

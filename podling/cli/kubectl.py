@@ -12,6 +12,7 @@ from podling.cluster.clients import kubectl_program
 from podling.cluster.layout import Layout
 from podling.launcher import strays
 from podling.launcher.forking import process_lock
+from podling.node import user_home
 
 
 @click.command(
@@ -42,6 +43,9 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
         remedy = "pip install kubernetes-validate"
         click.echo(f"descriptions need the extra podling[explain]: {remedy}", err=True)
     environment = os.environ | {"KUBECONFIG": _without_colon(layout.kubeconfig)}
+    if not (os.environ.get("HOME") and user_home.own(".kube/cache")):
+        # kubectl would do without a cache, or leave it in the working directory.
+        environment.setdefault("KUBECACHEDIR", str(layout.root / "run" / "kubectl-cache"))
     os.execve(program, ["kubectl", *arguments], environment)
 
 

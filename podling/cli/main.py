@@ -14,7 +14,6 @@ from podling.cluster.layout import Layout
 from podling.compat import commands as old_commands
 from podling.kube.objects.errors import ApiError
 
-DEFAULT_DIR = "~/.podling"
 LINUX_ONLY = [
     "image",
     "join",
@@ -57,7 +56,8 @@ class MainGroup(LazyGroup):
         except ApiError as error:
             from podling.launcher import outdated
 
-            raise click.ClickException(outdated.explain(ctx.obj, error)) from error
+            text = outdated.explain(ctx.obj, error) if ctx.obj else str(error)
+            raise click.ClickException(text) from error
         except (LauncherError, OSError) as error:
             raise click.ClickException(str(error)) from error
 
@@ -84,14 +84,13 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
     "--dir",
     "directory",
     envvar="PODLING_DIR",
-    default=DEFAULT_DIR,
-    show_default=True,
     type=UserPath(path_type=Path),
     metavar="DIRECTORY",
-    help="Directory of the cluster's data, certificates and logs. Also set by $PODLING_DIR.",
+    help="Directory of the cluster's data, certificates and logs (default: $PODLING_DIR, or "
+    "~/.podling).",
 )
 @click.pass_context
-def main(context: click.Context, directory: Path) -> None:
+def main(context: click.Context, directory: Path | None) -> None:
     """Podling runs a real, highly available Kubernetes cluster as ordinary processes.
 
     Begin with `podling up`.
@@ -100,4 +99,5 @@ def main(context: click.Context, directory: Path) -> None:
         from podling.cluster import real_nodes
 
         real_nodes.require(f"`podling {context.invoked_subcommand}`")
-    context.obj = Layout.at(directory)
+    # The default is left to a command's own --dir, since finding it can fail.
+    context.obj = directory and Layout.at(directory)

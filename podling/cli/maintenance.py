@@ -94,7 +94,10 @@ def _check_unit(layout: Layout, name: str, path: Path) -> None:
 
 
 def _enable_linger() -> None:
-    name = pwd.getpwuid(os.geteuid()).pw_name
+    try:
+        name = pwd.getpwuid(os.geteuid()).pw_name
+    except KeyError:
+        raise click.ClickException("systemd runs no services for a user without a name") from None
     if not (LINGERING / name).exists() and subprocess.call(["loginctl", "enable-linger", name]):
         raise click.ClickException(
             f"your services would not start at boot: have root run `loginctl enable-linger {name}`,"

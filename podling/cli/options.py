@@ -9,13 +9,17 @@ import click
 from podling.cli.value_types import Duration, UserPath
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
+from podling.node import user_home
+from podling.node.runtime.shim.isolation.credentials import DEFAULT_CLUSTER
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 def _use(context: click.Context, _: click.Parameter, value: Path | None) -> None:
-    if value is not None:
-        context.obj = context.find_root().obj = Layout.at(value)
+    root = context.find_root()
+    if value or context.obj is None:
+        path = value or root.params.get("directory") or user_home.place(DEFAULT_CLUSTER)
+        context.obj = root.obj = Layout.at(path)
 
 
 def directory(function: Function) -> Function:
@@ -47,10 +51,10 @@ output_format = click.option(
 def completing(names: Callable[[Layout], Iterable[str]]) -> Callable[..., list[str]]:
     """Return a shell completion callback that offers `names` of the cluster in `--dir`."""
 
-    def complete(context: click.Context, _: click.Parameter, begun: str) -> list[str]:
-        layout = context.obj or Layout.at(context.find_root().params["directory"])
+    def complete(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
         try:
-            return [name for name in names(layout) if name.startswith(begun)]
+            _use(context, parameter, None)
+            return [name for name in names(context.obj) if name.startswith(begun)]
         except (LauncherError, OSError):
             return []
 

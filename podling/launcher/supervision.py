@@ -13,6 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from podling.aiokit import user_paths
 from podling.aiokit.backoff import Backoff
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
@@ -204,7 +205,7 @@ def unit_directory(*, user: bool) -> Path:
     """Return systemd's directory for the administrator's units or this user's (systemd.unit(5))."""
     if not user:
         return Path("/etc/systemd/system")
-    return Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "systemd" / "user"
+    return user_paths.expand(os.environ.get("XDG_CONFIG_HOME") or "~/.config") / "systemd" / "user"
 
 
 def _quoted(word: str) -> str:

@@ -22,8 +22,10 @@ from podling.cluster.waiting import Deadline
 from podling.kube.objects import own_volumes, volumes
 from podling.kube.objects.errors import ApiError
 from podling.launcher.local_cluster import LocalCluster
+from podling.node import user_home
+from podling.node.runtime.shim.isolation.credentials import KIND_CLUSTERS
 
-HOME_VARIABLE, HOME = "PODLING_KIND_DIR", "~/.podling-kind"
+HOME_VARIABLE = "PODLING_KIND_DIR"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 MERGE_PATCH = "application/merge-patch+json"
 TURN_SECONDS = 1800.0
@@ -32,7 +34,7 @@ Say = Callable[[str], None]
 
 
 def _home() -> Path:
-    return user_paths.expand(os.environ.get(HOME_VARIABLE) or HOME)
+    return user_paths.expand(os.environ.get(HOME_VARIABLE) or user_home.place(KIND_CLUSTERS))
 
 
 def names() -> list[str]:

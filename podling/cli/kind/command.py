@@ -33,16 +33,19 @@ def kind(only_path: bool, strict: bool, arguments: tuple[str, ...]) -> None:
         if only_path:
             raise click.UsageError("--path takes no arguments")
         raise SystemExit(program.run(arguments, strict=strict))
-    path = _install(strict=strict)
     if only_path:
-        click.echo(path)
+        click.echo(_install(strict=strict))
         return
-    if os.pathsep in str(path):
+    try:
+        path = _install(strict=strict)
+        if os.pathsep in str(path):
+            raise click.ClickException(
+                f"{path.parent} cannot be on the PATH, because it has a colon; set XDG_CACHE_HOME "
+                "to a directory without one"
+            )
+    except (click.ClickException, OSError):
         click.echo("false")  # Otherwise `eval` would succeed, and a script would run another kind.
-        raise click.ClickException(
-            f"{path.parent} cannot be on the PATH, because it has a colon; set XDG_CACHE_HOME to a "
-            "directory without one"
-        )
+        raise
     click.echo(f'export PATH={shlex.quote(str(path.parent))}:"$PATH"')
     click.echo(f"export KIND={shlex.quote(str(path))}")
 

@@ -180,7 +180,7 @@ def create_cluster(
 
 
 def _target(layout: Layout, path: Path | None) -> Path:
-    return path or user_kubeconfig.search_path(layout, os.environ)[0]
+    return path or user_kubeconfig.target(layout, os.environ)
 
 
 def _export(name: str, path: Path | None, *, internal: bool) -> None:

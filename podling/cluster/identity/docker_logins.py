@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from podling.cluster.errors import LauncherError
 from podling.kube.encoding import config_fields, config_files
+from podling.node import user_home
 from podling.node.images import logins
 from podling.node.images.logins import Credentials
 from podling.node.images.references import DEFAULT_REGISTRY, Reference
@@ -33,8 +34,8 @@ class _Config(Struct, rename="camel"):
 
 def find(image: Reference) -> list[Credentials]:
     """The credentials to try for an image, in order. Raises LoginError."""
-    path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
-    config = _read(path)
+    folder = os.environ.get("DOCKER_CONFIG") or user_home.own(".docker")
+    config = _read(Path(folder, "config.json")) if folder else _Config()
     server = HUB if image.registry == DEFAULT_REGISTRY else image.registry
     helpers = config.cred_helpers
     helper = helpers.get(server) or helpers.get(image.registry) or config.creds_store

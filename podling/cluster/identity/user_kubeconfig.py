@@ -11,12 +11,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from podling.aiokit import output_files, user_paths
+from podling.aiokit import output_files
 from podling.cluster.errors import LauncherError
 from podling.cluster.identity.kubeconfigs import KEY, Access
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.waiting import wait_for
 from podling.kube.encoding import config_files, yaml_writer
+from podling.node import user_home
 
 LOCK_SECONDS = 5.0
 SECTIONS = ("cluster", "user", "context")
@@ -27,7 +28,17 @@ def search_path(layout: Layout, environment: Mapping[str, str]) -> list[Path]:
     listed = [Path(each) for each in environment.get("KUBECONFIG", "").split(os.pathsep) if each]
     others = [path for path in listed if path.resolve() != layout.kubeconfig.resolve()]
     existing = [path for path in others if path.exists()]
-    return [*(existing or others[-1:]), user_paths.expand("~/.kube/config")]
+    return [*(existing or others[-1:]), *filter(None, [user_home.own(".kube/config")])]
+
+
+def target(layout: Layout, environment: Mapping[str, str]) -> Path:
+    """Return the file to add a context to. Raises LauncherError if kubectl would read none."""
+    if paths := search_path(layout, environment):
+        return paths[0]
+    raise LauncherError(
+        "you have no writable home directory for ~/.kube/config; set KUBECONFIG to the file that "
+        "should get the context"
+    )
 
 
 def merge(layout: Layout, server: str, path: Path, name: str) -> bool:

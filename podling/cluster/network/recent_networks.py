@@ -12,25 +12,23 @@ from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
 from pathlib import Path
 
-NO_CACHE = OSError, RuntimeError
-"""The errors of an unusable cache. RuntimeError is raised for a user without a home directory."""
+from podling.node import user_home
 
 
 def in_turn(networks: Sequence[IPv4Network], rng: random.Random) -> Iterator[IPv4Network]:
     """Yield all networks, and move each yielded one to the end of the next call's order."""
     times: dict[str, int] = {}
-    with contextlib.suppress(*NO_CACHE), os.scandir(_folder()) as notes:
+    with contextlib.suppress(OSError), os.scandir(_folder()) as notes:
         times = {note.name: note.stat().st_mtime_ns for note in notes}
     shuffled = rng.sample(networks, len(networks))
     for network in sorted(shuffled, key=lambda each: times.get(str(each.network_address), 0)):
-        with contextlib.suppress(*NO_CACHE):
+        with contextlib.suppress(OSError):
             _touch(_folder() / str(network.network_address))
         yield network
 
 
 def _folder() -> Path:
-    cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
-    return Path(cache, "podling", "networks")
+    return user_home.cache() / "networks"
 
 
 def _touch(note: Path) -> None:

@@ -20,7 +20,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.user_ids import subordinate_ids
 from podling.cluster.user_ids.id_ranges import IdsUnavailable
 from podling.cluster.waiting import wait_for
-from podling.node import rootless
+from podling.node import rootless, user_home
 from podling.node.runtime.shim import linux
 
 T = TypeVar("T")
@@ -106,7 +106,7 @@ def lost_ids(
 
 def _join(namespace: int) -> None:
     os.environ[rootless.VARIABLE] = str(os.getuid())
-    os.environ.setdefault("HOME", os.path.expanduser("~"))  # In there, `~` would be root's.
+    os.environ.setdefault("HOME", user_home.of_account() or "/")  # Or `~` would be root's.
     linux.set_namespace(namespace, linux.CLONE_NEWUSER)
     os.close(namespace)
 

@@ -7,11 +7,10 @@ been imported for an earlier cluster with another home directory.
 
 import contextlib
 import os
-import pwd
 import zlib
 from pathlib import Path
 
-from podling.node import rootless
+from podling.node import user_home
 
 OF_THE_MACHINE = ("/etc/shadow", "/etc/shadow-", "/etc/ssh", "/etc/ssl/private")
 IN_A_HOME = (
@@ -49,7 +48,8 @@ def of_other_clusters(own: str) -> list[str]:
 
 def register_cluster(root: Path) -> None:
     """Let the user's other clusters find this one, and forget those that are gone."""
-    with contextlib.suppress(OSError, StopIteration):  # There may be no home, or a read-only one.
+    with contextlib.suppress(OSError, StopIteration):
+        user_home.place(CLUSTER_LINKS)  # This creates the substitute for a missing home.
         # Under sudo, $HOME may be that of another user, who could not remove root's files.
         home = next(each for each in _homes() if each.stat().st_uid == os.geteuid())
         if os.path.realpath(root) in map(os.path.realpath, _clusters(home)):
@@ -71,8 +71,8 @@ def _clusters(home: Path) -> list[Path]:
 
 
 def _homes() -> list[Path]:
-    """Return $HOME and the account's own home directory, as far as they exist."""
-    homes = [os.environ.get("HOME", "")]
-    with contextlib.suppress(KeyError):
-        homes.append(pwd.getpwuid(rootless.machine_uid()).pw_dir)
+    """Return $HOME, the account's own home directory and their substitute, if they exist."""
+    homes = [os.environ.get("HOME", ""), user_home.of_account()]
+    if user_home.is_private(substitute := user_home.substitute()):
+        homes.append(str(substitute))
     return [Path(home) for home in dict.fromkeys(homes) if os.path.isdir(home)]
