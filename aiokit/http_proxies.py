@@ -6,7 +6,7 @@ is never proxied, and NO_PROXY takes domains, addresses and CIDR ranges, the fir
 """
 
 import ipaddress
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from urllib.parse import urlsplit
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -32,6 +32,25 @@ def proxy_for(url: str, environment: Mapping[str, str]) -> str | None:
     if separator and scheme.lower() not in _DEFAULT_PORTS:
         raise ValueError(f"{variable}: only http and https proxies are supported, not {scheme}")
     return proxy if separator else f"http://{proxy}"
+
+
+def exempting(hosts: Sequence[str], environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables to change so that other programs reach these hosts and ranges directly.
+
+    Few programs follow Go's rules. Most send even loopback to the proxy, many know no ranges, and
+    they differ in the case that they prefer. So each host must be listed itself, in both cases.
+    """
+    if not any(_lookup(environment, f"{scheme}_PROXY") for scheme in ("HTTP", "HTTPS", "ALL")):
+        return {}
+    changed = {}
+    for name in ("NO_PROXY", "no_proxy"):
+        value = environment.get(name) or _lookup(environment, "NO_PROXY")
+        listed = [entry.strip() for entry in value.split(",") if entry.strip()]
+        if listed != ["*"] and not set(hosts) <= set(listed):  # For curl, `*` must stand alone.
+            value = ",".join(dict.fromkeys([*listed, *hosts]))
+        if value != environment.get(name):
+            changed[name] = value
+    return changed
 
 
 def _lookup(environment: Mapping[str, str], name: str) -> str:

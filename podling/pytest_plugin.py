@@ -157,13 +157,13 @@ def podling_cluster(
     one.
     """
     wanted = _marked(request.node) | {"kubernetes_version": podling_kubernetes_version}
-    if not wanted.pop("fresh", False):
-        cluster = podling_clusters.shared(**wanted)
+    with podling_clusters._for_one_test(), contextlib.ExitStack() as stack:
+        if wanted.pop("fresh", False):
+            cluster = stack.enter_context(podling_clusters.fresh(**wanted))
+        else:
+            cluster = podling_clusters.shared(**wanted)
         with _recorded(request, cluster):
             yield cluster
-        return
-    with podling_clusters.fresh(**wanted) as cluster, _recorded(request, cluster):
-        yield cluster
 
 
 @pytest.fixture
@@ -193,9 +193,10 @@ def podling_api(
     wanted = _marked(request.node) | {"kubernetes_version": podling_kubernetes_version}
     for implied in ("fresh", "replicas", "in_memory"):  # A test may use `podling_cluster` too.
         wanted.pop(implied, None)
-    parent = podling_clusters.in_memory(podling_prepare, **wanted)
-    with parent.fork() as cluster, _recorded(request, cluster):
-        yield cluster
+    with podling_clusters._for_one_test():
+        parent = podling_clusters.in_memory(podling_prepare, **wanted)
+        with parent.fork() as cluster, _recorded(request, cluster):
+            yield cluster
 
 
 @pytest.fixture

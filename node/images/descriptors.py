@@ -12,6 +12,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from podling.aiokit import architectures
+
 INDEX: Final = "application/vnd.oci.image.index.v1+json"
 MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
 CONFIG: Final = "application/vnd.oci.image.config.v1+json"
@@ -21,10 +23,6 @@ DOCKER_MANIFEST: Final = "application/vnd.docker.distribution.manifest.v2+json"
 INDEXES: Final = frozenset({INDEX, DOCKER_INDEX})
 MANIFESTS: Final = frozenset({MANIFEST, DOCKER_MANIFEST})
 
-ARCHITECTURES: Final = {
-    "x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "armv6l": "arm", "i686": "386",
-}  # fmt: skip
-"""Go's architecture name for each uname machine name that differs from it."""
 VARIANTS: Final = {
     "x86_64": ("", "v1", "v2", "v3", "v4"),
     "aarch64": ("", "v8", "v8.0", "v8.1", "v8.2", "v9"),
@@ -128,7 +126,7 @@ def manifest(content: bytes) -> Manifest:
 
 def own_platform() -> str:
     """Return the platform of the images that this machine runs, such as `linux/amd64`."""
-    return f"linux/{ARCHITECTURES.get(platform.machine(), platform.machine())}"
+    return f"linux/{architectures.in_go(platform.machine())}"
 
 
 def for_this_machine(index: Mapping[str, Any], machine: str = "") -> Descriptor:
@@ -137,7 +135,7 @@ def for_this_machine(index: Mapping[str, Any], machine: str = "") -> Descriptor:
     An entry without a platform, which is often another index, is taken only if no other fits.
     """
     machine = machine or platform.machine()
-    architecture, variants = ARCHITECTURES.get(machine, machine), VARIANTS.get(machine)
+    architecture, variants = architectures.in_go(machine), VARIANTS.get(machine)
     fitting, offered = [], []
     for entry in entries(index):
         target = entry.get("platform") or {}

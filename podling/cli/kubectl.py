@@ -43,6 +43,8 @@ def kubectl(layout: Layout, arguments: tuple[str, ...]) -> None:
         remedy = "pip install kubernetes-validate"
         click.echo(f"descriptions need the extra podling[explain]: {remedy}", err=True)
     environment = os.environ | {"KUBECONFIG": _without_colon(layout.kubeconfig)}
+    for name in ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"):
+        environment.pop(name, None)  # In a pod, kubectl would fall back on the outer cluster.
     if not (os.environ.get("HOME") and user_home.own(".kube/cache")):
         # kubectl would do without a cache, or leave it in the working directory.
         environment.setdefault("KUBECACHEDIR", str(layout.root / "run" / "kubectl-cache"))

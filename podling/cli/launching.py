@@ -1,19 +1,21 @@
 """The launcher that commands use, and what they tell the user when they start a cluster."""
 
 import contextlib
+import os
 import shlex
 from collections.abc import Iterator
 
 import click
 
 from podling.admin import newly_enforced
-from podling.aiokit import ids
+from podling.aiokit import http_proxies, ids
 from podling.cli.progress import say
 from podling.cluster import real_nodes
 from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.config import security_files
 from podling.cluster.errors import ClusterError
 from podling.cluster.layout import Layout
+from podling.cluster.network import addresses
 from podling.cluster.private_files import LOCK_SECONDS
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
@@ -69,3 +71,13 @@ def announce(layout: Layout, cluster: Cluster) -> None:
     # That variable is a list, and cannot hold a path with a colon.
     click.echo(f"  kubectl --kubeconfig={path}" if ":" in path else f"  export KUBECONFIG={path}")
     click.echo("  podling kubectl get nodes")
+    advise_on_proxy(cluster)
+
+
+def advise_on_proxy(cluster: Cluster) -> None:
+    """Say what to export, if this shell's proxy would get requests that are for the cluster."""
+    changed = http_proxies.exempting(addresses.unproxied(cluster), os.environ)
+    if "no_proxy" in changed:  # They prefer this one.
+        say("so that curl and Python reach the cluster without your proxy, run:")
+        for name, value in changed.items():
+            say(f"  export {name}={shlex.quote(value)}")

@@ -1,13 +1,17 @@
 """The command `podling unshare`, which runs a command with the subordinate IDs of the cluster."""
 
+import contextlib
 import os
 import signal
 
 import click
 
+from podling.aiokit import http_proxies
 from podling.cli.options import directory
+from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.cluster.network import cluster_network
+from podling.cluster.network import addresses, cluster_network
+from podling.cluster.state import cluster_file
 from podling.cluster.user_ids import user_namespace
 
 
@@ -31,6 +35,9 @@ def unshare(layout: Layout, command: tuple[str, ...]) -> None:
     user_namespace.enter(layout)
     if os.geteuid() != 0 and not layout.cluster_file.exists():  # `rm -r` may have left volumes.
         user_namespace.enter_without_cluster()
+    with contextlib.suppress(LauncherError, OSError):  # The cluster may be gone or damaged.
+        hosts = addresses.unproxied(cluster_file.load(layout.cluster_file))
+        os.environ.update(http_proxies.exempting(hosts, os.environ))
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and an exec keeps that.
     try:
         os.execvp(command[0], command)

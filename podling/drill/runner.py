@@ -9,6 +9,7 @@ from podling.aiokit import ids, low_ports
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
+from podling.cluster.network import addresses
 from podling.cluster.state.faults import KILL, LAG, LINK_KINDS, PAUSE
 from podling.cluster.waiting import Deadline
 from podling.drill import drills, findings
@@ -143,16 +144,19 @@ class Runner:
     def _environment(self, observer: Observer) -> dict[str, str]:
         """Commands have no cluster DNS, so they get the variables by which pods find Services."""
         layout = self._launcher.layout
-        environment = commands.environment_for(layout.kubeconfig, layout.root / "run")
+        cluster = self._launcher.load()
+        hosts = addresses.unproxied(cluster)
+        environment = {}
         for service in observer.items(kinds.SERVICE):
             prefix = meta.name(service).upper().replace("-", "_")
             address = service["spec"].get("clusterIP", "None")
             if address != "None" and prefix != "KUBERNETES":  # Clients would think they are pods.
-                address = self._launcher.load().reachable_address(address)
+                address = cluster.reachable_address(address)
+                hosts.append(address)  # wget, urllib and older versions of curl know no ranges.
                 port = low_ports.actual_port(address, service["spec"]["ports"][0]["port"])
                 environment[f"{prefix}_SERVICE_HOST"] = address
                 environment[f"{prefix}_SERVICE_PORT"] = str(port)
-        return environment
+        return commands.environment_for(layout.kubeconfig, layout.root / "run", hosts) | environment
 
     @contextlib.contextmanager
     def _recorded(self, api: AdminClient) -> Iterator[None]:

@@ -11,9 +11,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Self
 
-from podling.aiokit import portable
+from podling.aiokit import http_proxies, portable
 from podling.cluster.errors import LauncherError
 from podling.judging import keepers, other_clusters
+from podling.judging.outer_pod import sitecustomize
 from podling.node.runtime.shim import process_table
 
 KILL_SECONDS = 20.0
@@ -35,13 +36,13 @@ def refuse_other_clusters(command: str | Sequence[str]) -> None:
         )
 
 
-def environment_for(kubeconfig: Path, directory: Path) -> dict[str, str]:
+def environment_for(kubeconfig: Path, directory: Path, hosts: Sequence[str]) -> dict[str, str]:
     """Return this process's environment, changed so that clients reach only that cluster."""
     leads_away = other_clusters.VARIABLES.fullmatch
     kept = {name: value for name, value in os.environ.items() if not leads_away(name)}
     # kubectl and podling may be installed in a virtual environment that is not active.
     path = [*os.get_exec_path(), os.path.dirname(sys.executable)]
-    return kept | {
+    return without_detours(kept, hosts) | {
         "KUBECONFIG": str(kubeconfig),
         # kubectl keeps discovery on disk for hours; each cluster gets a cache of its own.
         "KUBECACHEDIR": str(directory / "kubectl-cache"),
@@ -49,6 +50,19 @@ def environment_for(kubeconfig: Path, directory: Path) -> dict[str, str]:
         "PODLING_KIND_DIR": str(directory / "kind"),
         "PATH": os.pathsep.join(dict.fromkeys(path)),
     }
+
+
+def without_detours(environment: Mapping[str, str], hosts: Sequence[str]) -> dict[str, str]:
+    """Keep clients away from a proxy for `hosts`, and from the cluster of a pod that we run in."""
+    changed = http_proxies.exempting(hosts, environment)
+    if os.path.isdir(sitecustomize.ACCOUNT):
+        given = environment.get("PYTHONPATH")
+        path = [
+            os.path.dirname(sitecustomize.__file__),
+            *(given.split(os.pathsep) if given else ()),
+        ]
+        changed["PYTHONPATH"] = os.pathsep.join(dict.fromkeys(path))
+    return {**environment, **changed}
 
 
 def as_text(command: str | Sequence[str]) -> str:

@@ -4,7 +4,9 @@ import json
 from abc import ABC, abstractmethod
 from pathlib import Path, PosixPath
 from typing import Protocol
+from urllib.parse import urlsplit
 
+from podling.aiokit.portable import LOCALHOST
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
@@ -67,6 +69,11 @@ class ClusterAccess(ABC):
     @abstractmethod
     def _operators(self) -> dict[Watched, None]:
         """The cluster's operators in their order. A wait fails as soon as one has died."""
+
+    @property
+    def _unproxied(self) -> list[str]:
+        """The addresses and ranges that clients must not send to a proxy."""
+        return ["localhost", LOCALHOST, str(urlsplit(self.api.url).hostname)]
 
     @property
     def default_namespace(self) -> str:

@@ -12,6 +12,7 @@ from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.identity.tls import replicas_transport
 from podling.cluster.layout import ADMIN
+from podling.cluster.network import addresses
 from podling.compat import old_names
 from podling.controlplane.controllers import selection
 from podling.kube.client.client import Client
@@ -96,6 +97,10 @@ class TestCluster(ClusterHandle):
             yield Client(transport, user_agent="podling-test", request_timeout=timeout)
         finally:
             await transport.close()
+
+    @functools.cached_property
+    def _unproxied(self) -> list[str]:
+        return addresses.unproxied(self.launcher.load())
 
     def _fills_namespaces(self) -> bool:
         return selection.SERVICE_ACCOUNT in selection.enabled(self.launcher.load().controllers)

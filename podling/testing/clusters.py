@@ -40,6 +40,7 @@ class Clusters:
         os.register_at_fork(after_in_child=self._cut_tether)
         self._shared: dict[tuple[ClusterSpec, Prepare | None], TestCluster] = {}
         self._failed: dict[tuple[ClusterSpec, Prepare | None], Exception] = {}
+        self._exemptions = contextlib.ExitStack()
 
     def shared(self, replicas: int = 1, nodes: int = 1, **options: Any) -> TestCluster:
         """Return the cluster of this size that tests share. Raises LauncherError.
@@ -69,11 +70,25 @@ class Clusters:
     def close(self) -> None:
         """Stop the shared clusters. One that does not stop by itself is killed."""
         with contextlib.ExitStack() as stack:
+            stack.enter_context(self._exemptions)
             stack.callback(os.close, self._read)
             stack.callback(self._cut_tether)
             for cluster in self._shared.values():
                 stack.callback(cluster.remove)
             self._shared.clear()
+
+    @contextlib.contextmanager
+    def _for_one_test(self) -> Iterator[None]:
+        """Afterwards, take the clusters that were asked for meanwhile out of NO_PROXY again."""
+        lasting = self._exemptions.pop_all()
+        try:
+            yield
+        finally:
+            self._exemptions.close()
+            self._exemptions = lasting
+
+    def _exempt(self, cluster: TestCluster) -> None:
+        self._exemptions.enter_context(default_cluster.unproxied(cluster._unproxied))
 
     def _cut_tether(self) -> None:
         if self._write is not None:
@@ -92,6 +107,7 @@ class Clusters:
             except Exception as error:
                 self._failed[key] = error
                 raise
+        self._exempt(self._shared[key])
         return self._shared[key]
 
     def _make(self, spec: ClusterSpec, prepare: Prepare | None = None) -> TestCluster:
@@ -107,6 +123,7 @@ class Clusters:
         cluster = TestCluster(launcher, self._read, ids.system_rng())
         try:
             cluster.up(spec)
+            self._exempt(cluster)
             if prepare is not None:
                 self._prepare(cluster, prepare)
             if self._watch_lag:

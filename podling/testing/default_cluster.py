@@ -1,13 +1,18 @@
 """Makes a test's cluster the one that client libraries in this process find by themselves."""
 
 import contextlib
+import functools
 import os
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from unittest import mock
+
+from podling.aiokit import http_proxies
+from podling.judging.outer_pod import sitecustomize
 
 OFFICIAL_CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
 """These read $KUBECONFIG when they are imported, and remember the last cluster that was loaded."""
+_hiding = functools.cache(sitecustomize.Hiding)
 
 
 @contextlib.contextmanager
@@ -24,10 +29,24 @@ def using(environment: Mapping[str, str]) -> Iterator[None]:
             for owner in ("configuration.Configuration", "api_client.ApiClient"):
                 stack.enter_context(_emptied(f"{package}.client.{owner}", "_default", None))
         stack.enter_context(_emptied("kr8s._api.Api", "_instances", {}))
+        if os.path.isdir(sitecustomize.ACCOUNT):
+            stack.enter_context(_hiding())
         # The code under test may have loaded its configuration when it was imported.
         if config := sys.modules.get("kubernetes.config"):
             config.load_kube_config()
         yield
+
+
+@contextlib.contextmanager
+def unproxied(hosts: Sequence[str]) -> Iterator[None]:
+    """Add hosts to this process's NO_PROXY, if it has a proxy."""
+    changed = http_proxies.exempting(hosts, os.environ)
+    before = {name: os.environ.get(name) for name in changed}
+    _set(changed)
+    try:
+        yield
+    finally:  # A value that the user has set since then stays.
+        _set({name: before[name] for name in changed if os.environ.get(name) == changed[name]})
 
 
 def _set(variables: Mapping[str, str | None]) -> None:

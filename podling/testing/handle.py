@@ -208,10 +208,11 @@ class ClusterHandle(ObjectHelpers):
     def kubectl_environment(self) -> dict[str, str]:
         """Return this process's environment with only kubectl's variables changed."""
         ours = self.environment()
-        return os.environ | {name: ours[name] for name in ("KUBECONFIG", "KUBECACHEDIR")}
+        names = ours.keys() & {"KUBECONFIG", "KUBECACHEDIR", "NO_PROXY", "no_proxy"}
+        return os.environ | {name: ours[name] for name in names}
 
     def environment(self) -> dict[str, str]:
-        return commands.environment_for(self.kubeconfig, self.directory)
+        return commands.environment_for(self.kubeconfig, self.directory, self._unproxied)
 
 
 class ClusterFork(ClusterHandle):
@@ -303,6 +304,10 @@ class ClusterNamespace(ObjectHelpers, Generic[Handle]):
     @property
     def _layout(self) -> Layout:
         return self.cluster._layout
+
+    @property
+    def _unproxied(self) -> list[str]:
+        return self.cluster._unproxied
 
     @property
     def _operators(self) -> dict[Watched, None]:

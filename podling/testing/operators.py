@@ -122,6 +122,8 @@ class Operator:
         environment = self._cluster.environment()
         environment |= {"KUBECONFIG": kubeconfig, "PYTHONUNBUFFERED": "1"}
         environment |= {name: self._fill(value, kubeconfig) for name, value in self._env.items()}
+        # The operator's own variables may have replaced ours.
+        environment = commands.without_detours(environment, self._cluster._unproxied)
         if self._webhooks:
             environment["TMPDIR"] = str(self._directory)
             self._serve_webhooks(self._webhooks, signer)

@@ -1,6 +1,6 @@
 import pytest
 
-from podling.aiokit.http_proxies import proxy_for
+from podling.aiokit.http_proxies import exempting, proxy_for
 
 
 @pytest.mark.parametrize(
@@ -38,3 +38,18 @@ def test_each_scheme_has_its_variable_and_upper_case_wins() -> None:
 def test_a_socks_proxy_is_refused_by_name() -> None:
     with pytest.raises(ValueError, match=r"HTTPS_PROXY: .* not socks5"):
         proxy_for("https://example.com", {"HTTPS_PROXY": "socks5://proxy"})
+
+
+@pytest.mark.parametrize("proxy", ["HTTP_PROXY", "https_proxy", "ALL_PROXY"])
+@pytest.mark.parametrize(
+    ("given", "changed"),
+    [
+        ({}, {"NO_PROXY": "h", "no_proxy": "h"}),
+        ({"NO_PROXY": "a, b,"}, {"NO_PROXY": "a,b,h", "no_proxy": "a,b,h"}),
+        ({"NO_PROXY": "h, a", "no_proxy": "b"}, {"no_proxy": "b,h"}),
+        ({"no_proxy": "*"}, {"NO_PROXY": "*"}),
+    ],
+)
+def test_a_host_is_exempted_in_both_cases_if_there_is_a_proxy(proxy, given, changed):
+    assert exempting(["h"], given | {proxy: "proxy:3128"}) == changed
+    assert exempting(["h"], given) == {}

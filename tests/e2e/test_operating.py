@@ -107,6 +107,21 @@ def test_a_cluster_comes_back_when_its_full_disk_is_freed(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("name", ["forkserver", "replica-1"])
+def test_a_process_whose_version_cannot_be_recorded_is_not_taken_for_an_old_one(podling, name):
+    podling("up", "--replicas=1", "--nodes=0")
+    podling("down")
+    record = podling.root / "run" / f"{name}.version"
+    record.unlink(missing_ok=True)
+    record.symlink_to("/dev/full")
+    try:
+        assert "No space left on device" in podling("up", fails=True)
+    finally:
+        record.unlink()
+    assert "runs Podling" not in podling("up")
+
+
+@pytest.mark.slow
 def test_up_restarts_old_code_and_keeps_the_pods(podling: Shell):
     podling("up", *SMALL)
     run_pod(podling, "sleep", "1000")

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 import orjson
 
+from podling.aiokit import architectures
 from podling.controlplane.apiserver.readiness import STORE, Checks, Readiness
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse
 from podling.controlplane.apiserver.request.routes import Route
@@ -120,5 +121,5 @@ def version_info(kubernetes: Version, podling_version: str) -> dict[str, str]:
         "buildDate": "2026-01-01T00:00:00Z",
         "goVersion": f"{platform.python_implementation()} {platform.python_version()}",
         "compiler": "python",
-        "platform": f"{platform.system().lower()}/{platform.machine()}",
+        "platform": f"{platform.system().lower()}/{architectures.in_go(platform.machine())}",
     }

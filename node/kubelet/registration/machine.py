@@ -4,10 +4,8 @@ import os
 import platform
 from pathlib import Path
 
+from podling.aiokit import architectures
 from podling.node.kubelet.registration.node_object import Machine
-
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "i686": "386"}
-"""Maps uname's architecture names to Go's, which Kubernetes uses."""
 
 
 def read(directory: Path) -> Machine:
@@ -17,7 +15,7 @@ def read(directory: Path) -> Machine:
         directory = directory.parent
     disk = os.statvfs(directory)
     return Machine(
-        architecture=ARCHITECTURES.get(uname.machine, uname.machine),
+        architecture=architectures.in_go(uname.machine),
         operating_system=uname.sysname.lower(),
         kernel_version=uname.release,
         os_image=_os_image(),

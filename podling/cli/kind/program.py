@@ -15,6 +15,8 @@ import click
 
 import podling
 from podling.admin.kind import clusters, configuration
+from podling.aiokit import architectures
+from podling.cli.launching import advise_on_proxy
 from podling.cli.options import duration
 from podling.cli.progress import say
 from podling.cli.value_types import UserPath
@@ -124,7 +126,7 @@ for group in groups:
 
 
 def _version() -> str:
-    machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    machine = architectures.in_go(platform.machine())
     return f"kind v{VERSION} podling{podling.__version__} {sys.platform}/{machine}"
 
 
@@ -177,6 +179,7 @@ def create_cluster(
     where = f" --kubeconfig {shlex.quote(str(path))}" if path else ""
     say(f"  kubectl cluster-info --context kind-{plan.name}{where}")
     say(f"  podling --dir {shlex.quote(str(layout.root))} status")
+    advise_on_proxy(cluster)
 
 
 def _target(layout: Layout, path: Path | None) -> Path:

@@ -17,6 +17,8 @@ from podling.kube.encoding import config_files, yaml_writer
 CLUSTER = "podling"
 USER = "podling-admin"
 KEY = f"{ADMIN}.sec1"
+IN_DEFAULT = {"namespace": "default"}
+"""A part of every context. Without it, clients that run in a pod take that pod's namespace."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +65,8 @@ def content(servers: Mapping[str, str], access: Access) -> dict[str, object]:
         ],
         "users": [{"name": USER, "user": dict(access.user)}],
         "contexts": [
-            {"name": name, "context": {"cluster": name, "user": USER}} for name in servers
+            {"name": name, "context": {"cluster": name, "user": USER} | IN_DEFAULT}
+            for name in servers
         ],
         "current-context": next(iter(servers)),
     }
@@ -75,7 +78,7 @@ def write(path: Path, server: str, access: Access) -> None:
 
 
 def update(path: Path, access: Access) -> bool:
-    """Replace the credentials in a kubeconfig from `write`, and keep everything else.
+    """Replace the credentials in a kubeconfig from `write`, and keep what the user has set.
 
     Returns False if the file is missing or damaged.
     """
@@ -86,6 +89,9 @@ def update(path: Path, access: Access) -> bool:
         wanted = copy.deepcopy(found)
         _replace(wanted, "cluster", CLUSTER, access.cluster)
         _replace(wanted, "user", USER, access.user)
+        for entry in wanted.get("contexts") or ():
+            if (entry.get("context") or {}).get("cluster") == CLUSTER:
+                entry["context"] = IN_DEFAULT | entry["context"]
     except (OSError, config_files.FileError, LookupError, TypeError, AttributeError):
         return False
     if wanted != found:

@@ -13,7 +13,7 @@ from typing import Any
 
 from podling.aiokit import output_files
 from podling.cluster.errors import LauncherError
-from podling.cluster.identity.kubeconfigs import KEY, Access
+from podling.cluster.identity.kubeconfigs import IN_DEFAULT, KEY, Access
 from podling.cluster.layout import ADMIN, Layout
 from podling.cluster.waiting import wait_for
 from podling.kube.encoding import config_files, yaml_writer
@@ -58,10 +58,11 @@ def merge(layout: Layout, server: str, path: Path, name: str) -> bool:
         for section, fields in entries.items():
             listed = config[f"{section}s"] = config.get(f"{section}s") or []
             entry = next((each for each in listed if each["name"] == name), None)
+            defaults = IN_DEFAULT if section == "context" else {}
             if entry is None:
-                listed.append({"name": name, section: fields})
+                listed.append({"name": name, section: defaults | fields})
             elif name in own[section]:
-                entry[section].update(fields)
+                entry[section] = defaults | entry[section] | fields
             else:
                 raise LauncherError(
                     f"{path} already has another {section} named {name}; choose a different --name"
@@ -78,7 +79,7 @@ def standalone(layout: Layout, name: str, server: str, access: Access) -> dict[s
         "kind": "Config",
         "clusters": [{"name": name, "cluster": cluster}],
         "users": [{"name": name, "user": dict(access.user)}],
-        "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
+        "contexts": [{"name": name, "context": {"cluster": name, "user": name} | IN_DEFAULT}],
         "current-context": name,
     }
 

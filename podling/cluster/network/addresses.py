@@ -12,7 +12,7 @@ On Linux all of 127.0.0.0/8 is the machine's own, so each cluster gets a /16 of 
     127.x.255.n        replica n
 
 A private network (`cluster_network`) is divided in the same way. The API server's shared listener
-stays in 127.0.0.0/8 even then, where clients use no HTTP proxy. Without root, the rest of that
+stays in 127.0.0.0/8 even then, where kubectl uses no HTTP proxy. Without root, the rest of that
 127.x.0.0/16 is forwarded to the private network.
 
 Where only 127.0.0.1 exists, no pod runs, and the network only numbers pods and Services. All
@@ -115,6 +115,15 @@ def grpc_target(cluster: Cluster) -> str:
     """Return the address at which gRPC clients on this machine reach any running replica."""
     port = cluster.api_port + 1 if cluster.api_address == LOCALHOST else GRPC_PORT
     return f"{cluster.api_address}:{port}"
+
+
+def unproxied(cluster: Cluster) -> list[str]:
+    """Return the addresses and ranges that clients on this machine must not send to a proxy."""
+    whole = IPv4Network(cluster.network)
+    parts = cluster.service_network, cluster.pod_network, cluster.load_balancer_network
+    apart = [each for each in parts if not IPv4Network(each).subnet_of(whole)]
+    ranges = [cluster.reachable_address(cluster.network), *apart]
+    return ["localhost", LOCALHOST, cluster.api_address, *([] if cluster.in_memory else ranges)]
 
 
 def listen(cluster: Cluster) -> socket.socket:

@@ -9,7 +9,7 @@ from typing import Any
 
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
-from podling.launcher.forking import process_lock, warm_client
+from podling.launcher.forking import process_lock, running_code, warm_client
 from podling.launcher.forking.warm_server import Descriptors
 
 NAME = "forkserver"
@@ -105,6 +105,7 @@ def start_fork_server(
     lock = process_lock.take(layout.lock(NAME))
     descriptors = Descriptors(listener.fileno(), lock, tether)
     try:
+        running_code.reserve(layout, NAME)
         warm = warm_client.address()
         for address in (warm, warm_client.address_ahead(warm)):
             if warm_client.request_fork(address, layout.root, descriptors):

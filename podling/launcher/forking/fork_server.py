@@ -342,6 +342,7 @@ class ForkServer:
         listener = self._api_listener.fileno() if name in self._api_servers else None
         try:
             process_lock.reserve(lock)
+            running_code.reserve(self._layout, name)
             if listener is not None:
                 self._api_listener.set_open(True)  # before the child accepts from it
             pid = os.fork()

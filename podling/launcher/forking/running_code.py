@@ -38,6 +38,13 @@ def installed() -> Code:
     return Code(podling.__version__, protocol.VERSION)
 
 
+def reserve(layout: Layout, name: str) -> None:
+    """Reserve disk space for `record` before the process starts. Raises OSError on a full disk."""
+    descriptor = os.open(layout.version(name), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+    with open(descriptor, "wb") as file:
+        file.write(b" " * (RECORD_BYTES - os.fstat(descriptor).st_size))
+
+
 def record(layout: Layout, name: str, pid: int) -> None:
     """Write the version file of the process `name`, which runs the same code as this one."""
     code = installed()

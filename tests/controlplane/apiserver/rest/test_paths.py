@@ -60,6 +60,7 @@ async def test_the_version_is_text(api: Api) -> None:
     version = (await api.get("/version")).json
     assert (version["major"], version["minor"]) == ("1", str(versions.NEWEST))
     assert version["gitVersion"].startswith(versions.RELEASE)
+    assert version["platform"].partition("/")[2] not in ("x86_64", "aarch64")  # Go has other names.
 
 
 async def test_documents_are_not_sent_twice(api: Api) -> None:

@@ -229,3 +229,13 @@ def test_the_key_file_that_kubeconfigs_name_follows_a_replaced_key(layout: Layou
     copy = layout.key("admin.sec1")
     assert copy.read_bytes().startswith(b"-----BEGIN EC PRIVATE KEY")
     ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(layout.certificate("admin"), copy)
+
+
+def test_the_kubeconfig_names_a_namespace_also_if_an_earlier_release_wrote_it(
+    layout: Layout,
+) -> None:
+    config = yaml.safe_load(layout.kubeconfig.read_text())
+    assert config["contexts"][0]["context"].pop("namespace") == "default"
+    layout.kubeconfig.write_text(yaml.safe_dump(config))
+    ensure(layout)
+    assert "namespace: default" in layout.kubeconfig.read_text()
