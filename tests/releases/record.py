@@ -9,6 +9,7 @@ Add by hand the `machines.json` of `podling up --advertise 192.168.77.1 --name v
 """
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -19,7 +20,7 @@ from pathlib import Path
 
 from podling.cluster.waiting import wait_for
 from tests.node.images import made_images
-from tests.releases import surface
+from tests.releases import record_volumes, surface
 
 HERE = Path(__file__).parent
 NETWORK = "127.255"
@@ -33,15 +34,18 @@ class Release:
 
     def __init__(self, venv: Path, root: Path) -> None:
         self._command = [venv / "bin" / "podling", "--dir", root]
+        self._environment = os.environ | {"HOME": str(root.parent / "home")}
 
     def __call__(self, *arguments: object) -> str:
-        return subprocess.check_output([*self._command, *map(str, arguments)], text=True)
+        command = [*self._command, *map(str, arguments)]
+        return subprocess.check_output(command, env=self._environment, text=True)
 
 
 def record(commit: str, venv: Path, scratch: Path) -> None:
     target, root = HERE / commit, scratch / "cluster"
     target.mkdir(exist_ok=True)
     lines = subprocess.check_output([venv / "bin" / "python", "-I", surface.__file__], text=True)
+    (scratch / "home").mkdir()
     podling = Release(venv, root)
     _make(podling, root)
     try:
@@ -63,6 +67,15 @@ def record(commit: str, venv: Path, scratch: Path) -> None:
     (target / "uids.json").write_text(json.dumps(uids, indent=2) + "\n")
     with tarfile.open(target / "cluster.tar.gz", "w:gz") as archive:
         archive.add(root, ".", filter=_anonymous)
+    try:
+        _drill(podling, target)
+        volumes = root / "data/volumes"
+        subprocess.check_call([venv / "bin" / "python", "-I", record_volumes.__file__, volumes])
+    finally:
+        podling("down", "--purge", "--keep-volumes")
+    with tarfile.open(target / "leftovers.tar.gz", "w:gz") as archive:
+        for name in ("cluster", "home/.local"):
+            archive.add(scratch / name, name, filter=_anonymous)
 
 
 def _make(podling: Release, root: Path) -> None:
@@ -105,6 +118,14 @@ def _use_other_formats(podling: Release, target: Path, scratch: Path) -> None:
     podling("snapshot", "save", "kept")
     podling("chaos", "api", "add", "fail", "--code=503", "--user=unlucky")
     podling("clock", "advance", "1h")
+
+
+def _drill(podling: Release, target: Path) -> None:
+    """Only users write scenarios, so the release just shows that it runs this one."""
+    podling("up")
+    podling("kubectl", "create", "namespace", "drilled")
+    podling("kubectl", "create", "deployment", "web", "--namespace=drilled", "--image=keeper:1")
+    podling("chaos", "drill", "--file", shutil.copy(HERE / "drill.yaml", target))
 
 
 def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo | None:

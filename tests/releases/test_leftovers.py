@@ -1,0 +1,51 @@
+"""What a release leaves outside of a whole cluster keeps its meaning."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from podling.cluster import ownership
+from podling.drill import scenario
+from podling.node.runtime.official_images.catalogue import IMAGES
+from podling.node.runtime.official_images.written_volumes import WrittenVolumes
+from podling.node.runtime.shim.isolation import credentials
+from tests.releases.record import HERE
+
+
+@pytest.fixture(params=sorted(HERE.glob("*/leftovers.tar.gz")), ids=lambda path: path.parent.name)
+def left(request, tmp_path):
+    subprocess.run(["tar", "-xzf", request.param, "--no-same-owner", "-C", tmp_path], check=True)
+    return tmp_path
+
+
+@pytest.mark.parametrize(("name", "is_real"), [("stand-in", False), ("real", True)])
+def test_a_kept_volume_stays_with_whichever_wrote_it(left, name, is_real):
+    written = WrittenVolumes(left / "cluster/data/volumes")
+    volume = str(left / "cluster/data/volumes" / name)
+    assert written.is_of_real_image(volume) == is_real
+    assert written.is_of_stand_in(volume, IMAGES["postgres"], is_stored=True) != is_real
+
+
+def test_the_mark_alone_shows_that_kept_volumes_are_podling_s(left):
+    (record,) = left.glob("cluster/data/volumes/.stand-ins-*")
+    shutil.rmtree(record)
+    assert ownership.foreign_file(left / "cluster") is None
+    (left / "cluster" / ownership.KEPT_VOLUMES).unlink()
+    assert ownership.foreign_file(left / "cluster")
+
+
+def test_a_linked_cluster_is_hidden_from_the_others(left, monkeypatch):
+    (link,) = (path for path in (left / "home").rglob("*") if path.is_symlink())
+    moved = left / link.readlink().name  # The link is absolute.
+    link.unlink()
+    link.symlink_to(moved)
+    (moved / "pki").mkdir()
+    monkeypatch.setenv("HOME", str(left / "home"))
+    assert str(left / "cluster/pki") in credentials.of_other_clusters("")
+
+
+@pytest.mark.parametrize("path", sorted(HERE.glob("*/drill.yaml")))
+def test_a_drill_scenario_that_the_release_has_run_is_read(path):
+    read = scenario.load(path, {})
+    assert (read.namespace, read.check, read.request_timeout) == ("drilled", "true", 30)
