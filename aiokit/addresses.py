@@ -2,10 +2,11 @@
 
 import contextlib
 import ctypes
+import errno
 import socket
 import struct
 from collections.abc import Sequence
-from ipaddress import IPv4Network, IPv6Network, ip_address
+from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_address
 
 BACKLOG = 1024
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
@@ -167,6 +168,22 @@ def _set_filter(own: socket.socket, steps: Sequence[_Step]) -> bool:
     except OSError:
         return False
     return True
+
+
+def is_bound(address: IPv4Address | str, port: int, kind: int) -> bool:
+    """Whether a socket of this type has the port at a local address, or at all addresses."""
+    with socket.socket(type=kind) as trial:
+        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
+        try:
+            trial.bind((str(address), port))
+        except OSError as error:
+            return error.errno == errno.EADDRINUSE
+    return False
+
+
+def is_bound_everywhere(port: int, kind: int) -> bool:
+    """Whether a socket has the port at all addresses, as shown by one that nobody uses."""
+    return is_bound("127.0.253.1", port, kind)
 
 
 def is_local(address: str) -> bool:

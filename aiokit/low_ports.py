@@ -23,18 +23,19 @@ def actual_port(address: str, port: int) -> int:
     """Return the port to really use for `address`: `port`, or the shifted one if it cannot be
     bound.
     """
-    if 0 < port < PRIVILEGED_BELOW and is_cluster_loopback(address) and _is_denied(port):
+    if 0 < port < PRIVILEGED_BELOW and is_cluster_loopback(address) and is_denied(port):
         return port + HIGH_PORT_OFFSET
     return port
 
 
 def listening_port(port: int) -> int:
     """Return the port to listen on, at any address: `port`, or the shifted one if it is denied."""
-    return port + HIGH_PORT_OFFSET if 0 < port < PRIVILEGED_BELOW and _is_denied(port) else port
+    return port + HIGH_PORT_OFFSET if 0 < port < PRIVILEGED_BELOW and is_denied(port) else port
 
 
 @functools.cache
-def _is_denied(port: int) -> bool:
+def is_denied(port: int) -> bool:
+    """Try a port. The kernel checks the permission before it looks for a conflict."""
     with socket.socket() as trial:
         trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

@@ -13,6 +13,7 @@ from podling.firewall import packet_rules
 
 LATEST = "latest"
 NOT_REDIRECTED = "not-redirected"
+NO_SOURCES = "no-sources"
 RULES_FORMAT = "rules-format"
 
 
@@ -22,7 +23,7 @@ class ListenRecords:
     def __init__(self, shim_state: Path) -> None:
         self._folder = shim_state / "listeners"
 
-    def reset(self, *, redirected: bool) -> None:
+    def reset(self, *, redirected: bool, has_sources: bool = True) -> None:
         """Clear the records for a new shim; `redirected` says whether it intercepts socket
         calls.
         """
@@ -30,6 +31,8 @@ class ListenRecords:
         self._write(RULES_FORMAT, str(packet_rules.FORMAT))
         if not redirected:
             self._write(NOT_REDIRECTED, "true")
+        if not has_sources:
+            self._write(NO_SOURCES, "true")
 
     def add(self, pod: str, inode: int, wildcard_port: int) -> None:
         """Record a pod's new listening socket; `wildcard_port` is 0 unless it binds all
@@ -42,6 +45,11 @@ class ListenRecords:
     @property
     def redirected(self) -> bool:
         return not self._read(NOT_REDIRECTED)
+
+    @property
+    def has_sources(self) -> bool:
+        """Whether a pod's calls come from its own address, by which the proxies know it."""
+        return self.redirected and not self._read(NO_SOURCES)
 
     @property
     def applies_rules(self) -> bool:

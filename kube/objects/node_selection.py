@@ -16,6 +16,8 @@ from podling.kube.objects.meta import Object
 NO_SCHEDULE: Final = "NoSchedule"
 NO_EXECUTE: Final = "NoExecute"
 TOPOLOGY_LABELS: Final = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+POLICIES_NOT_ENFORCED: Final = "podling.io/network-policies-not-enforced"
+"""The label of a node whose machine does not let it enforce NetworkPolicies."""
 
 
 class Toleration(NamedTuple):

@@ -29,6 +29,7 @@ from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from podling.node.isolation_levels import Feature
 from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.containers import service_environment
 from podling.node.kubelet.containers.pod_dns import DNS_PORT, DnsDefaults
@@ -345,6 +346,7 @@ class Kubelet:
             pressure=self._evictions.conditions,
             runtime_handlers=self._facts.runtime_handlers,
             isolation_level=self._facts.default_level,
+            enforces_policies=Feature.NETWORK_POLICIES not in self._facts.lacking(""),
         )
 
     def _runtime_changed(self, uid: str) -> None:

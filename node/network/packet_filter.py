@@ -12,6 +12,7 @@ from pathlib import Path
 from podling.aiokit import addresses
 from podling.firewall.packet_rules import Call, Rules
 from podling.node import shim_rules
+from podling.node.isolation_levels import EFFECTS, Feature
 from podling.node.listen_records import ListenRecords
 from podling.node.network import policy_table
 from podling.node.network.kernel import netlink, nflog
@@ -29,12 +30,12 @@ BEST_EFFORT = (
     "the proxies, and are not a security boundary. A program gets past them with io_uring "
     "or a raw socket, and the machine's own processes are not filtered."
 )
-ONLY_PROXIES = (
-    "This pod has no network namespace and {}, so NetworkPolicies are applied only in the proxies. "
+NO_SOURCES = f"On this node, {EFFECTS[Feature.NETWORK_POLICIES]}; see: podling doctor"
+OLD_SHIM = (
+    "This pod has no network namespace and its node's shim is from before an upgrade (`podling "
+    "down` and `podling up` replace it), so NetworkPolicies are applied only in the proxies. "
     "Pods on this node that have no network namespace can call any address directly."
 )
-NOT_REDIRECTED = "this machine does not let Podling redirect socket calls"
-OLD_SHIM = "its node's shim is from before an upgrade (`podling down` and `podling up` replace it)"
 
 
 class NodeFilter:
@@ -100,10 +101,10 @@ class NodeFilter:
     def weakness(self, address: str) -> tuple[str, str] | None:
         if self._network.has_namespaces and not addresses.is_local(address):
             return None
-        if not self._shim_records.redirected:
-            return NOT_AT_ALL, ONLY_PROXIES.format(NOT_REDIRECTED)
+        if not self._shim_records.has_sources:
+            return NOT_AT_ALL, NO_SOURCES
         if not self._shim_records.applies_rules:
-            return NOT_AT_ALL, ONLY_PROXIES.format(OLD_SHIM)
+            return NOT_AT_ALL, OLD_SHIM
         return PARTLY, BEST_EFFORT
 
     def _connect(self, network: BridgeNetwork, pods: IPv4Network) -> socket.socket:

@@ -7,14 +7,12 @@ import random
 import shutil
 import tempfile
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import aiohttp
 from yarl import URL
 
-from podling.admin import setup_commands
-from podling.admin.setup_commands import System
 from podling.aiokit.tls import verifying_context
 from podling.cluster import real_nodes
 from podling.cluster.clients import kubectl_program
@@ -25,16 +23,33 @@ from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
 from podling.launcher import machine_limits
 from podling.launcher.machine_limits import Abilities
+from podling.launcher.setup_commands import RESTART, System
 from podling.node.images import references
 from podling.node.images.logins import Credentials
 from podling.node.images.registry_http import RegistryHttp
 from podling.node.images.registry_settings import Endpoint, RegistrySettings
+from podling.node.isolation_levels import CONTAINER, PROCESS, SANDBOXED
 from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.shim.isolation import capabilities
 
 REGISTRY_SECONDS = 5.0
 DISK_FREE_MIN = 1024**3
-AS_ROOT = "run the cluster as root"
+_LEVELS = {
+    PROCESS: "pods are plain processes",
+    SANDBOXED: "pods get their own files and processes, in a user namespace",
+    CONTAINER: "pods get all kinds of namespaces",
+}
+_WORKING = {
+    "cgroups": "CPU, memory and process limits are enforced",
+    "low ports": "Services can listen on ports below 1024",
+    "network": "each pod gets a network namespace and a private address",
+    "user IDs": "pods have all user IDs",
+    "pod ports": "each pod has its own ports",
+    "DNS": "pods resolve the names of Services",
+    "policies": "NetworkPolicies are applied",
+    "cuts": "`podling chaos cut` also stops open connections",
+}
+"""What each check says if the machine has no such limit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,24 +76,20 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
             _kubectl(),
         )
         return
-    trial = capabilities.probe()
-    running = cluster and machine_limits.of_nodes(layout, cluster)
-    way, system = trial.mount_namespace, System.detect()
-    problem = machine_limits.ids_problem()
-    if way == "user" and not problem and (cluster is None or layout.user_ids.exists()):
-        way = "subordinate"
-    private = cluster is not None and cluster.has_private_network
-    abilities = running or Abilities(
-        way, _controllers(), private or machine_limits.may_bind_low_ports(), problem
-    )
-    yield isolation(abilities, trial.mount_namespace_reason, system, private_network=private)
-    yield cgroups(abilities, system)
-    yield low_ports(abilities)
-    yield _network(cluster, rng, system)
+    firewall: list[str] = []
+    private = cluster.has_private_network if cluster else _gets_private_network(rng, firewall)
+    now = machine_limits.of_report(_try_as_shim(layout, cluster), private_network=private)
+    running = machine_limits.of_nodes(layout, cluster) if cluster else None
+    found = of_abilities(running or now, System.detect())
+    if running and running.namespaces == "none" and now.namespaces != "none":
+        found["isolation"] = replace(found["isolation"], remedy=RESTART)
+    if firewall and now.namespaces == "root":
+        found["network"] = replace(found["network"], summary="".join(firewall))
+    yield from map(found.pop, ("isolation", "cgroups", "low ports", "network"))
     yield _disk(layout)
     yield asyncio.run(_registry(image, cluster.registries if cluster else RegistrySettings()))
     yield _kubectl()
-    yield user_ids(abilities, system, has_cluster=cluster is not None)
+    yield from found.values()
     if cluster and cluster.stand_ins == STAND_INS_FIRST and os.geteuid():
         yield Finding(
             "images",
@@ -88,98 +99,41 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
         )
 
 
-def isolation(
-    abilities: Abilities, reason: str, system: System, *, private_network: bool = False
-) -> Finding:
-    """Report the strongest available isolation level. `reason` explains why namespaces are
-    unavailable.
-    """
-    way = abilities.namespaces
-    if way == "none":
-        cause = reason or "the cluster was started without namespaces"
-        text = f"level process: pods are plain processes, and images are not used ({cause})"
-        remedy = system.allow_namespaces() if reason else "podling down; podling up"
-        return Finding("isolation", False, text, remedy)
-    if way == "root" or (way == "subordinate" and private_network):
-        text = "level container: pods get all kinds of namespaces"
-    else:
-        text = "level sandboxed: pods get their own files and processes, in a user namespace"
-    remedy = "" if way == "root" else f"for privileged pods, {AS_ROOT}"
-    return Finding("isolation", True, text, remedy)
+def of_abilities(abilities: Abilities, system: System) -> dict[str, Finding]:
+    """Return the finding of each check that is about what the nodes can do."""
+    level = f"level {abilities.level}: {_LEVELS[abilities.level]}"
+    is_best = abilities.namespaces == "root"
+    hint = "" if is_best else f"for privileged pods, {system.gain_privileges()}"
+    found = {"isolation": Finding("isolation", True, level, hint)}
+    found |= {check: Finding(check, True, text) for check, text in _WORKING.items()}
+    texts = {"isolation": [f"level {abilities.level}"]}
+    for check, effect, remedy, cause in machine_limits.find(abilities, system):
+        texts.setdefault(check, []).append(f"{effect} ({cause})" if cause else effect)
+        found[check] = Finding(check, False, "; ".join(texts[check]), remedy)
+    return found
 
 
-def user_ids(abilities: Abilities, system: System, *, has_cluster: bool) -> Finding:
-    """Report whether pods have the IDs that an image needs to switch users."""
-    if abilities.namespaces in ("root", "subordinate"):
-        return Finding("user IDs", True, "pods have all user IDs, so images can switch users")
-    if abilities.namespaces == "none":
-        remedy = "follow the hint for isolation, and run `podling doctor` again"
-        return Finding("user IDs", False, "subordinate IDs need user namespaces", remedy)
-    text, steps = "pods have one user ID, so images cannot switch users", []
-    if abilities.ids_problem:
-        text += f" ({abilities.ids_problem})"
-        steps.append(system.grant_ids(abilities.ids_problem))
-    if has_cluster:
-        steps.append(machine_limits.SWITCH_IDS)
-    return Finding("user IDs", False, text, "; ".join(steps))
+def _try_as_shim(layout: Layout, cluster: Cluster | None) -> dict[str, str]:
+    """Return what a new shim would report. This may move the process into a systemd scope."""
+    tried = capabilities.probe().to_json()
+    may_get_ids = cluster is None or layout.user_ids.exists()
+    if tried["mount_namespace"] == "user" and may_get_ids and not machine_limits.ids_problem():
+        tried["mount_namespace"] = "subordinate"
+    with contextlib.suppress(OSError):
+        controllers = delegation.offered_controllers(f"podling-doctor-{os.getpid()}")
+        tried["cgroup_controllers"] = " ".join(controllers)
+    return tried
 
 
-def cgroups(abilities: Abilities, system: System) -> Finding:
-    """Report which pod resource limits cgroups enforce."""
-    if not abilities.unenforced:
-        return Finding("cgroups", True, "CPU, memory and process limits are enforced")
-    text = f"no cgroup controller enforces {abilities.unenforced} limits"
-    remedy = (
-        f"{AS_ROOT} with a writable /sys/fs/cgroup, or log in through systemd with "
-        "`Delegate=cpu memory pids` set for user@.service"
-    )
-    return Finding(
-        "cgroups", False, text, "; ".join(filter(None, (remedy, system.enable_systemd())))
-    )
-
-
-def low_ports(abilities: Abilities) -> Finding:
-    """Report whether Services can listen on ports below 1024."""
-    if abilities.low_ports:
-        return Finding("low ports", True, "Services can listen on ports below 1024")
-    return Finding(
-        "low ports",
-        False,
-        machine_limits.SHIFTED_PORTS,
-        f"sudo sysctl net.ipv4.ip_unprivileged_port_start=53, or {AS_ROOT}",
-    )
-
-
-def _controllers() -> frozenset[str]:
-    """Return the usable cgroup controllers. This may move the process into a transient systemd
-    scope.
-    """
-    try:
-        return delegation.offered_controllers(f"podling-doctor-{os.getpid()}")
-    except OSError:
-        return frozenset()
-
-
-def _network(cluster: Cluster | None, rng: random.Random, system: System) -> Finding:
-    reasons: list[str] = []
-    if cluster is not None:
-        private = cluster.has_private_network
-    else:
-        with tempfile.TemporaryDirectory(prefix="podling-doctor-") as scratch:
-            layout = Layout.at(Path(scratch))
-            layout.create()
-            with contextlib.closing(ClusterNetwork(layout, rng, reasons.append)) as network:
-                private = bool(network.choose(AUTO))
-            network.remove()
-    if private:
-        return Finding("network", True, "each pod gets a network namespace and a private address")
-    text = "".join(reasons) or "pods get loopback addresses, not network namespaces"
-    if os.geteuid() == 0:
-        return Finding("network", False, text, "create the cluster as root, with --network auto")
-    commands = "podling up --network 10.77.0.0/16"
-    if not setup_commands.has_network_helper():
-        commands = f"{system.install('passt', 'passt')} && {commands}"
-    return Finding("network", False, text, f"for a new cluster with all user IDs: {commands}")
+def _gets_private_network(rng: random.Random, reasons: list[str]) -> bool:
+    """Make the network of a new cluster, and add to `reasons` what keeps it from being private."""
+    with tempfile.TemporaryDirectory(prefix="podling-doctor-") as scratch:
+        layout = Layout.at(Path(scratch))
+        layout.create()
+        with contextlib.closing(ClusterNetwork(layout, rng, reasons.append)) as network:
+            private = bool(network.choose(AUTO))
+        network.remove()
+    return private
 
 
 def _disk(layout: Layout) -> Finding:

@@ -2,7 +2,6 @@
 
 import os
 
-from podling.admin import setup_commands
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config.settings import SINGLE_ID, SUBORDINATE_IDS
 from podling.cluster.errors import LauncherError
@@ -10,7 +9,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.network.cluster_network import AUTO, LOOPBACK
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
-from podling.launcher import machine_limits
+from podling.launcher import machine_limits, setup_commands
 from podling.node.isolation_levels import PROCESS, SANDBOXED
 from podling.node.runtime.shim.isolation import capabilities
 

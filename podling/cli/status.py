@@ -71,8 +71,9 @@ def status(layout: Layout, output: str, check: bool) -> None:
         problems += stuck_objects.problems(layout, cluster, system_wall_clock() + offset)
         lines += stuck_objects.notes(layout, cluster) if output == "text" else []
     problems += _faults_in_api(layout, seen)
-    content |= {"version": podling.__version__, "problems": problems}
     abilities = machine_limits.of_nodes(layout, cluster)
+    problems += machine_limits.problems(abilities)
+    content |= {"version": podling.__version__, "problems": problems}
     content["limits"] = machine_limits.limits(abilities)
     lines += machine_limits.describe(abilities)
     text = "\n".join([*lines, *health.notes(host), *(problems or [well])])

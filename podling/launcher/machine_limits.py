@@ -1,38 +1,51 @@
-"""Detects which isolation, resource limits and ports this machine allows the current user."""
+"""The limits of this machine, each with its effect and a remedy, for `up`, `status` and `doctor`.
+
+A shim tries the real calls when it starts, and reports the results. The same report decides which
+features the runtime says that a pod lacks, and so which Events the pod gets.
+"""
 
 import contextlib
 import os
 import socket
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
+from podling.aiokit.low_ports import is_denied
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster, shim_of
 from podling.cluster.user_ids import subordinate_ids
 from podling.cluster.user_ids.id_ranges import IdsUnavailable
+from podling.launcher.setup_commands import RESTART, System
+from podling.node import isolation_levels
+from podling.node.isolation_levels import EFFECTS, Feature
 from podling.node.runtime.shim import protocol
 
 ASK_SECONDS = 1.0
 LOW_PORT = 80
 SHIFTED_PORTS = "outside of pods, Service ports below 1024 are 10000 higher (80 is 10080)"
 SHARED_NETWORK = (
-    "pods share the machine's loopback network, so they have no interface of their own, and their "
-    "ports are taken for the machine's servers on 0.0.0.0 (a cluster that is created with "
-    "--network private has network namespaces)"
+    "pods share the machine's loopback network, so they have no interface of their own, and cannot "
+    "use a port on which a server of the machine listens at 0.0.0.0"
 )
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
-SWITCH_IDS = "podling down; podling up --user-ids subordinate"
+SWITCH_IDS = f"{RESTART} --user-ids subordinate"
 LIMITED = {"cpu": "CPU", "memory": "memory", "pids": "process"}
 """The cgroup controllers that enforce limits, and what each of them limits."""
+_SOCKET_CHECKS = {
+    Feature.OWN_PORTS: "pod ports",
+    Feature.CLUSTER_DNS: "DNS",
+    Feature.NETWORK_POLICIES: "policies",
+    Feature.OPEN_CONNECTIONS: "cuts",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Abilities:
-    """The kernel features that the nodes of this machine can use."""
+    """What the nodes of this machine can do."""
 
-    namespaces: str
-    """The way nodes create mount namespaces: `root`, `subordinate`, `user` or `none`."""
-    controllers: frozenset[str]
-    """The cgroup controllers that the nodes may use."""
+    tried: Mapping[str, str]
+    """The report of a shim. That of an earlier release lacks some keys."""
     low_ports: bool
     """Whether the nodes may listen on ports below 1024."""
     ids_problem: str = ""
@@ -41,24 +54,52 @@ class Abilities:
     """Whether the cluster's pods have loopback addresses."""
 
     @property
+    def namespaces(self) -> str:
+        """The way nodes create mount namespaces: `root`, `subordinate`, `user` or `none`."""
+        return self.tried["mount_namespace"]
+
+    @property
+    def level(self) -> str:
+        """The isolation level of a pod without a RuntimeClass."""
+        return isolation_levels.offered(self.tried, not self.loopback)[-1]
+
+    @property
+    def lacking(self) -> list[Feature]:
+        return isolation_levels.lacking(self.level, self.tried, not self.loopback)
+
+    @property
     def unenforced(self) -> str:
         """The limits that lack a controller, such as `CPU and memory`; empty if none does."""
-        missing = [text for key, text in LIMITED.items() if key not in self.controllers]
+        controllers = self.tried.get("cgroup_controllers", "").split()
+        missing = [text for key, text in LIMITED.items() if key not in controllers]
         *others, last = missing or [""]
         return f"{', '.join(others)} and {last}" if others else last
+
+
+class Limit(NamedTuple):
+    """One thing that the machine cannot do."""
+
+    check: str
+    """The check of `podling doctor` that shows it."""
+    effect: str
+    remedy: str
+    cause: str = ""
+    """The error of the trial."""
 
 
 def of_nodes(layout: Layout, cluster: Cluster) -> Abilities | None:
     """Return the abilities that a running shim detected at startup, or None if no shim responds."""
     for node in cluster.nodes:
         with contextlib.suppress(OSError, protocol.ProtocolError):
-            found = _hello(layout, shim_of(node.name))
-            controllers = frozenset(found.get("cgroup_controllers", "").split())
-            way = found["mount_namespace"]
-            low_ports = may_bind_low_ports() or cluster.has_private_network
-            problem = ids_problem() if way == "user" else ""
-            return Abilities(way, controllers, low_ports, problem, not cluster.has_private_network)
+            tried = _hello(layout, shim_of(node.name))
+            return of_report(tried, private_network=cluster.has_private_network)
     return None
+
+
+def of_report(tried: Mapping[str, str], *, private_network: bool) -> Abilities:
+    problem = ids_problem() if tried["mount_namespace"] == "user" else ""
+    low_ports = private_network or not is_denied(LOW_PORT)
+    return Abilities(tried, low_ports, problem, not private_network)
 
 
 def ids_problem() -> str:
@@ -72,40 +113,60 @@ def ids_problem() -> str:
     return ""
 
 
-def may_bind_low_ports() -> bool:
-    """Return whether this process may listen on ports below 1024."""
-    with socket.socket() as trial:
-        try:
-            trial.bind(("127.0.0.1", LOW_PORT))
-        except OSError as error:  # The kernel checks the permission before it looks for a conflict.
-            return not isinstance(error, PermissionError)
-    return True
+def find(abilities: Abilities, system: System) -> Iterator[Limit]:
+    """Yield each thing that the machine cannot do."""
+    tried = abilities.tried
+    if abilities.namespaces == "none":
+        remedy = system.allow_namespaces()
+        cause = tried.get("mount_namespace_reason", "")
+        yield Limit("isolation", "pods are not isolated, and can read the cluster's keys", remedy)
+        yield Limit("isolation", "pods get no ServiceAccount token, and not every volume", remedy)
+        yield Limit("isolation", NO_IMAGES, remedy, cause)
+        if Feature.USER_IDS in abilities.lacking:
+            yield Limit("user IDs", "pods run as your user, whatever their runAsUser", remedy)
+    if abilities.namespaces == "user":
+        cause = abilities.ids_problem
+        remedy = f"{system.grant_ids(cause)}; {SWITCH_IDS}" if cause else SWITCH_IDS
+        effect = "pods have one user ID, so images cannot switch users"
+        yield Limit("user IDs", effect, remedy, cause)
+    elif tried.get("uid") == "0" and (cause := tried.get("other_users_reason", "")):
+        effect = "root may not switch users here, so a pod with runAsUser cannot start"
+        yield Limit("user IDs", effect, system.add_capabilities("SETUID", "SETGID"), cause)
+    if abilities.unenforced:
+        effect = f"cgroups do not enforce the {abilities.unenforced} limits of pods"
+        yield Limit("cgroups", effect, system.delegate_cgroups())
+    if abilities.loopback:
+        has_ids = abilities.namespaces in ("root", "subordinate")
+        yield Limit("network", SHARED_NETWORK, system.private_network(has_all_ids=has_ids))
+    for feature, check in _SOCKET_CHECKS.items():
+        if feature in abilities.lacking:
+            cause = tried.get("socket_access_reason", "")
+            yield Limit(check, EFFECTS[feature], system.allow_redirection(cause), cause)
+    if not abilities.low_ports:
+        yield Limit("low ports", SHIFTED_PORTS, system.allow_low_ports())
 
 
 def limits(abilities: Abilities | None) -> list[str]:
     """Return a sentence for each thing that the machine cannot do."""
-    if abilities is None:
-        return []
-    found = []
-    if abilities.namespaces == "none":
-        found.append("pods are not isolated, and can read the cluster's keys")
-        found.append(NO_IMAGES)
-    if abilities.namespaces == "user":
-        detail = abilities.ids_problem or f"to change that: {SWITCH_IDS}"
-        found.append(f"pods have one user ID, so images cannot switch users ({detail})")
-    if abilities.unenforced:
-        found.append(f"cgroups do not enforce the {abilities.unenforced} limits of pods")
-    if abilities.loopback:
-        found.append(SHARED_NETWORK)
-    if not abilities.low_ports:
-        found.append(SHIFTED_PORTS)
-    return found
+    return [each.effect for each in find(abilities, System())] if abilities else []
+
+
+def problems(abilities: Abilities | None) -> list[str]:
+    """Return the limit that breaks ordinary manifests, so that the status is not good with it."""
+    found = find(abilities, System.detect()) if abilities else ()
+    check = _SOCKET_CHECKS[Feature.OWN_PORTS]
+    return [f"pods have no ports of their own: {one.remedy}" for one in found if one.check == check]
 
 
 def describe(abilities: Abilities | None) -> list[str]:
     """Return the lines in which `up` and `status` state the limits; none if there are none."""
-    lines = [f"  {each}" for each in limits(abilities)]
-    return lines and ["limits of this machine (`podling doctor` says how to lift them):", *lines]
+    by_remedy: dict[str, list[str]] = {}
+    for each in find(abilities, System.detect()) if abilities else ():
+        by_remedy.setdefault(each.remedy, []).append(f"  {each.effect}")
+    lines = ["limits of this machine (`podling doctor` shows their causes):"] if by_remedy else []
+    for remedy, effects in by_remedy.items():
+        lines += [*effects, f"    hint: {remedy}"]
+    return lines
 
 
 def _hello(layout: Layout, shim: str) -> dict[str, str]:

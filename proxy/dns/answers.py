@@ -68,6 +68,20 @@ def answer(
     return NXDOMAIN
 
 
+def search(
+    name: str, type_: str, zone: Zone, domain: str, search_path: Sequence[str]
+) -> Answer | None:
+    """Complete a short name as the pod's resolver would, and answer with an alias to the result.
+
+    Returns None if none of the search domains in the cluster has the name.
+    """
+    for suffix in search_path:
+        found = answer(f"{name}{suffix}.", "ANY", zone, domain)
+        if found is not None and found.records:
+            return _alias(name, type_, f"{name}{suffix}.", zone, domain, ALIASES_MAX)
+    return None
+
+
 def _typed(name: str, asked: str, has: str, data: list[str]) -> Answer:
     if asked not in (has, "ANY"):
         return NODATA

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import logging
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 import dns.exception
@@ -19,7 +19,7 @@ from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
 from podling.proxy.dns import records, wire
-from podling.proxy.dns.answers import Answer, answer
+from podling.proxy.dns.answers import NXDOMAIN, Answer, answer, search
 from podling.proxy.dns.upstream import Upstream, UpstreamError
 from podling.proxy.dns.wire import NotAQuery, Query
 from podling.proxy.readings import Readings
@@ -39,6 +39,8 @@ class DnsConfig:
     address: str
     port: int
     domain: str = "cluster.local"
+    search_path: Callable[[str], Sequence[str]] = lambda _: ()
+    """Returns the search domains to try for a client's address, if its resolver lacks them."""
 
 
 class DnsServer:
@@ -92,8 +94,8 @@ class DnsServer:
         await self._tasks.close()
 
     def respond(self, data: bytes, *, stream: bool) -> bytes | None:
-        """Return the answer if it is known locally, or None if the query must be forwarded
-        upstream.
+        """Return the answer if it is known locally, or None if it depends on the client or on the
+        upstream servers.
 
         Raises NotAQuery.
         """
@@ -133,7 +135,7 @@ class DnsServer:
                 pass  # A client whose answer cannot be sent asks again.
 
     async def _forward(self, data: bytes, udp: socket.socket, client: tuple[str, int]) -> None:
-        answered = await self._ask_upstream(data, stream=False)
+        answered = await self._resolve(data, client[0], stream=False)
         with contextlib.suppress(OSError):
             udp.sendto(answered, client)
 
@@ -164,15 +166,21 @@ class DnsServer:
         self._zone = None
         self._cache, self._cache_bytes = {}, 0
 
-    async def _ask_upstream(self, data: bytes, *, stream: bool) -> bytes:
-        """Get the answer from upstream: all of it, or the rest of it if a CNAME leads out of the
-        zone.
-        """
+    def _answer_foreign(self, query: Query, client: str) -> Answer | None:
+        """Return the answer for a name outside the zone, or None to forward the query."""
+        if search_path := self._config.search_path(client):
+            zone = self._current_zone() or records.Zone()
+            if found := search(query.name, query.type, zone, self._config.domain, search_path):
+                return found
+        return NXDOMAIN if self._upstream.hides(query.name) else None
+
+    async def _resolve(self, data: bytes, client: str, *, stream: bool) -> bytes:
+        """Answer for a name outside the zone, or for one whose CNAME leads out of it."""
         query = wire.decode(data)
         if isinstance(query, bytes):
             return query
         try:
-            found = self._answer(query)
+            found = self._answer(query) or self._answer_foreign(query, client)
             if found is None:
                 return await self._upstream.ask(data, whole=stream)
             if found.alias:
@@ -201,7 +209,8 @@ class DnsServer:
                     data = await reader.readexactly(length)
                     answered = self.respond(data, stream=True)
                     if answered is None:
-                        answered = await self._ask_upstream(data, stream=True)
+                        client = (writer.get_extra_info("peername") or [""])[0]
+                        answered = await self._resolve(data, client, stream=True)
                     writer.write(len(answered).to_bytes(2) + answered)
                     await writer.drain()
         except (NotAQuery, TimeoutError, OSError, asyncio.IncompleteReadError):

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
 
-from podling.aiokit.addresses import is_ip
+from podling.aiokit import resolv_conf
 
 log = logging.getLogger(__name__)
 
@@ -25,17 +25,6 @@ class UpstreamError(Exception):
     """No upstream DNS server answered."""
 
 
-def servers_of(resolver_file: Path) -> tuple[str, ...]:
-    """The name servers of a resolv.conf(5); none if there is no such file."""
-    try:
-        lines = resolver_file.read_text().splitlines()
-    except OSError:
-        return ()
-    words = [line.split() for line in lines]
-    named = [word[1] for word in words if len(word) > 1 and word[0] == "nameserver"]
-    return tuple(address for address in named if is_ip(address))
-
-
 class Upstream:
     """Forwards queries over UDP to one server after another. A server that has failed is tried
     last.
@@ -45,6 +34,10 @@ class Upstream:
         self._servers = servers
         self._port = port
         self._places = asyncio.Semaphore(IN_FLIGHT_MAX)
+
+    def hides(self, name: str) -> bool:
+        """Whether a name counts as unknown, without a query."""
+        return False
 
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
         """Return the first answer. With `whole`, retry a truncated one over TCP. Raises
@@ -87,17 +80,27 @@ class MachineUpstream(Upstream):
     def __init__(self, resolver_file: Path, port: int = PORT) -> None:
         super().__init__((), port)
         self._file = resolver_file
-        self._listed: tuple[str, ...] = ()
+        self._listed = resolv_conf.ResolvConf()
         self._read_at = -math.inf
 
+    def hides(self, name: str) -> bool:
+        """If the machine is itself a pod, our pods must not find the Services around it."""
+        self._reread()
+        return self._listed.is_in_outer_cluster(name)
+
     async def ask(self, query: bytes, *, whole: bool) -> bytes:
-        now = asyncio.get_running_loop().time()
-        if now - self._read_at >= REREAD_SECONDS:
-            self._read_at = now
-            if (listed := servers_of(self._file)) != self._listed:
-                log.info("forwarding to the name servers %s", ", ".join(listed) or "(none)")
-                self._servers = self._listed = listed
+        self._reread()
         return await super().ask(query, whole=whole)
+
+    def _reread(self) -> None:
+        now = asyncio.get_running_loop().time()
+        if now - self._read_at < REREAD_SECONDS:
+            return
+        self._read_at = now
+        if (listed := resolv_conf.read(str(self._file))) != self._listed:
+            log.info("forwarding to the name servers %s", ", ".join(listed.servers) or "(none)")
+            self._listed = listed
+            self._servers = listed.servers
 
 
 class _OneAnswer(asyncio.DatagramProtocol):

@@ -70,6 +70,7 @@ from podling.controlplane.apiserver.admission.plugins.storage_object_in_use_prot
 from podling.controlplane.apiserver.admission.plugins.taint_nodes_by_condition import (
     TaintNodesByCondition,
 )
+from podling.controlplane.apiserver.admission.plugins.unenforced_policies import UnenforcedPolicies
 from podling.controlplane.apiserver.admission.pod_security import policy as pod_security
 from podling.controlplane.apiserver.resources.catalogue import Catalogue
 from podling.controlplane.apiserver.storage.interface import Storage
@@ -152,6 +153,8 @@ ORDERED_PLUGINS = (
         "DeviceAdminAccess", lambda d: DeviceAdminAccess(d.existing(kinds.NAMESPACE)), required=True
     ),
     Row("ParameterAccess", lambda d: ParameterAccess(d.access, d.dynamic), required=True),
+    # Upstream accepts a NetworkPolicy in silence, even if nothing enforces it.
+    Row("UnenforcedPolicies", lambda d: UnenforcedPolicies(d.existing(kinds.NODE)), required=True),
     Row("MutatingAdmissionPolicy", lambda d: MutatingAdmissionPolicy(d.dynamic)),
     Row("MutatingAdmissionWebhook", lambda d: MutatingAdmissionWebhook(d.dynamic)),
     Row("ValidatingAdmissionPolicy", lambda d: ValidatingAdmissionPolicy(d.dynamic)),

@@ -7,6 +7,7 @@ with HostAliases".
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from podling.aiokit import resolv_conf
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
@@ -92,9 +93,10 @@ def wants_cluster_dns(pod: Object) -> bool:
 
 def resolver(pod: Object, dns: DnsDefaults) -> cri.DNSConfig:
     """Return the pod's DNS configuration: that of its `dnsPolicy`, merged with `dnsConfig`."""
-    servers, searches, options = _parse(
-        "" if pod["spec"].get("dnsPolicy") == "None" else dns.node_resolver
-    )
+    node = resolv_conf.parse("" if pod["spec"].get("dnsPolicy") == "None" else dns.node_resolver)
+    servers = node.servers
+    searches = [each for each in node.searches if not node.is_in_outer_cluster(each)]
+    options = node.options
     if wants_cluster_dns(pod) and dns.nameable:
         servers, options = list(dns.servers), ["ndots:5"]
         searches[:0] = f"{meta.namespace(pod)}.svc.{dns.domain}", f"svc.{dns.domain}", dns.domain
@@ -123,17 +125,3 @@ def _names(pod: Object, dns: DnsDefaults) -> tuple[str, ...]:
     if not spec.get("subdomain"):
         return (short,)
     return f"{short}.{spec['subdomain']}.{meta.namespace(pod)}.svc.{dns.domain}", short
-
-
-def _parse(text: str) -> tuple[list[str], list[str], list[str]]:
-    """Name servers, search domains and options of a resolv.conf."""
-    servers, searches, options = [], [], []
-    for line in text.splitlines():
-        match line.partition("#")[0].split():
-            case ["nameserver", server, *_]:
-                servers.append(server)
-            case ["search", *domains]:
-                searches = [domain.removesuffix(".") for domain in domains if domain != "."]
-            case ["options", *more]:
-                options += more
-    return servers, searches, options

@@ -102,8 +102,9 @@ def message(fields: list[str], handler: str) -> str:
 def _pod_features(pod: Object) -> Iterator[Row]:
     spec = pod["spec"]
     context = spec.get("securityContext") or {}
-    for name in ("hostname", "hostnameOverride", "setHostnameAsFQDN", "hostAliases", "dnsConfig"):
+    for name in ("hostname", "hostnameOverride", "setHostnameAsFQDN", "hostAliases"):
         yield Feature.NAMESPACES, name, spec.get(name)
+    yield Feature.CLUSTER_DNS, "dnsConfig", spec.get("dnsConfig")
     for name in ("supplementalGroups", "fsGroup"):
         yield Feature.SUPPLEMENTAL_GROUPS, name, context.get(name)
     for owner in (spec, *pod_spec.all_containers(pod)):

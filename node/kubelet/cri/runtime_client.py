@@ -279,6 +279,13 @@ class RuntimeClient:
         call = self._runtime.ContainerStatus(request, timeout=self._timeout)
         return (await _checked("ContainerStatus", call)).status.state == cri.CONTAINER_CREATED
 
+    async def foreign_ports(self, container_id: str) -> list[int]:
+        """Return the ports at which others answer for a container's pod, if the runtime knows."""
+        request = cri.ContainerStatusRequest(container_id=container_id, verbose=True)
+        call = self._runtime.ContainerStatus(request, timeout=self._timeout)
+        info = (await _checked("ContainerStatus", call)).info
+        return list(json.loads(info.get("foreignPorts", "[]")))
+
     async def stop_container(self, container_id: str, grace: float) -> None:
         """Stop a container with SIGTERM, then SIGKILL after `grace` seconds, and wait for its
         end.

@@ -9,6 +9,7 @@ from podling.aiokit.cluster_clock import ClusterClock
 from podling.kube.objects.meta import Object
 from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
+from podling.node.isolation_levels import EFFECTS, Feature
 from podling.node.kubelet.containers import (
     container_config,
     linux_resources,
@@ -41,11 +42,8 @@ log = logging.getLogger(__name__)
 
 NORMAL = "Normal"
 WARNING = "Warning"
-NO_RESOLVER = (
-    "this node cannot give the pod a /etc/resolv.conf that leads to cluster DNS, so names are "
-    "looked up as on the host; the variables NAME_SERVICE_HOST and NAME_SERVICE_PORT lead to "
-    "services"
-)
+NO_RESOLVER = f"on this node, {EFFECTS[Feature.CLUSTER_DNS]}; see: podling doctor"
+SHARED_PORTS = f"on this node, {EFFECTS[Feature.OWN_PORTS]}; see: podling doctor"
 NO_TOKEN = (
     "this node cannot mount files at /var/run/secrets/kubernetes.io/serviceaccount, so programs in "
     "the pod find no token for the API server"
@@ -127,7 +125,8 @@ class NodeTools:
     def report_limitations(self, pod: Object, handler: str) -> None:
         """Record Events about the features that this node cannot provide to the pod."""
         facts = self.facts
-        fields = unsupported_fields.ignored(pod, facts.lacking(handler))
+        lacking = facts.lacking(handler)
+        fields = unsupported_fields.ignored(pod, lacking)
         if rootless.is_active():
             counts = rootless.id_count("uid"), rootless.id_count("gid")
             fields += unsupported_fields.beyond_ranges(pod, *counts)
@@ -135,12 +134,12 @@ class NodeTools:
             self.event(
                 pod, WARNING, "FieldsNotApplied", unsupported_fields.message(fields, handler)
             )
-        resolves = facts.mounts_files_at(handler) and facts.dns.nameable
-        missing = [NO_RESOLVER] if pod_dns.wants_cluster_dns(pod) and not resolves else []
+        if Feature.OWN_PORTS in lacking and not pod_spec.uses_host_network(pod):
+            self.event(pod, WARNING, "PortsShared", SHARED_PORTS)
         if self.mountable(pod, handler) is not pod:
-            message = "; ".join([NO_TOKEN, *missing])
-            self.event(pod, NORMAL, "ServiceAccountNotMounted", message)
-        elif missing:
+            self.event(pod, NORMAL, "ServiceAccountNotMounted", NO_TOKEN)
+        resolves = Feature.CLUSTER_DNS not in lacking and facts.dns.nameable
+        if pod_dns.wants_cluster_dns(pod) and not resolves:
             self.event(pod, NORMAL, "ResolverNotMounted", NO_RESOLVER)
 
     def pod_facts(self, pod_ips: tuple[str, ...]) -> PodFacts:

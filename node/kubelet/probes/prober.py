@@ -7,6 +7,7 @@ success or failure, with a message.
 import asyncio
 import errno
 import os
+import socket
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
@@ -17,6 +18,7 @@ import grpc
 import grpc.aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
+from podling.aiokit.addresses import is_bound_everywhere
 from podling.aiokit.low_ports import actual_port
 from podling.aiokit.tls_contexts import unverified_context
 from podling.kube import versions
@@ -92,12 +94,10 @@ class Prober:
             async with asyncio.timeout(timeout):
                 if "exec" in question:
                     return await self._execute(question["exec"], target, timeout)
-                if "httpGet" in question:
-                    return await self._http(question["httpGet"], target)
-                if "tcpSocket" in question:
-                    return await _tcp(question["tcpSocket"], target)
-                if "grpc" in question:
-                    return await _grpc(question["grpc"], target)
+                for kind, call in (("httpGet", self._http), ("tcpSocket", _tcp), ("grpc", _grpc)):
+                    if kind in question:
+                        answer = await call(question[kind], target)
+                        return await self._if_own(answer, question[kind], target)
                 if "sleep" in question:
                     await asyncio.sleep(question["sleep"].get("seconds", 0))
                     return Answer(True, "")
@@ -112,6 +112,16 @@ class Prober:
         except grpc.aio.AioRpcError as error:
             return Answer(False, f"{error.code().name}: {error.details()}")
         return Answer(False, "a probe must be one of exec, httpGet, tcpSocket and grpc")
+
+    async def _if_own(self, answer: Answer, action: Object, target: Target) -> Answer:
+        """Turn a success into a failure if it was not the pod that answered."""
+        if not answer.success or action.get("host"):
+            return answer
+        port = actual_port(target.address, pod_spec.port_number(target.spec, action["port"]))
+        is_doubtful = is_bound_everywhere(port, socket.SOCK_STREAM)
+        if is_doubtful and port in await self._runtime.foreign_ports(target.container_id):
+            return Answer(False, f"another pod or a program of the machine answers on port {port}")
+        return answer
 
     async def _execute(self, action: Object, target: Target, timeout: float) -> Answer:
         command = action.get("command") or []

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from podling.kube.objects import conditions, quantity, timestamps
 from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import POLICIES_NOT_ENFORCED
 
 PRESSURES = {
     "MemoryPressure": (
@@ -79,6 +80,7 @@ class NodeReport:
     pressure: frozenset[str] = frozenset()
     """The conditions of PRESSURES that are true."""
     runtime_handlers: Sequence[Object] = ()
+    enforces_policies: bool = True
     isolation_level: str = ""
     """The isolation level of pods without a RuntimeClass; empty if the runtime has no levels."""
 
@@ -112,6 +114,7 @@ def labels(report: NodeReport) -> dict[str, str]:
         "beta.kubernetes.io/os": report.machine.operating_system,
         "beta.kubernetes.io/arch": report.machine.architecture,
         **({ISOLATION_LABEL: report.isolation_level} if report.isolation_level else {}),
+        **({} if report.enforces_policies else {POLICIES_NOT_ENFORCED: "true"}),
     }
 
 

@@ -19,6 +19,7 @@ from podling.kube.control.reconciler import Reconciler, RequeueAfter, Result
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.errors import ApiError, Conflict, NotFound
 from podling.kube.objects.meta import Object
+from podling.kube.objects.node_selection import POLICIES_NOT_ENFORCED
 from podling.node.kubelet.registration import node_object
 from podling.node.kubelet.registration.node_object import NodeReport
 
@@ -147,6 +148,8 @@ class NodeStatus:
                 for field, entries in marks.items()
                 if not entries.items() <= (meta.metadata(node).get(field) or {}).items()
             }
+            if report.enforces_policies and POLICIES_NOT_ENFORCED in meta.labels(node):
+                self._missing_marks["labels"] = {**marks["labels"], POLICIES_NOT_ENFORCED: None}
         self._observe_node(node)
         self.registered.set()
 

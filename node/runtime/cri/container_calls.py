@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 import logging
 import posixpath
 import signal
@@ -16,6 +17,7 @@ from podling.node.runtime.cri import (
     container_process,
     images,
     isolation,
+    port_owners,
     seccomp_profiles,
     shown_limits,
     statuses,
@@ -196,6 +198,8 @@ class ContainerCalls:
         process = self._table.process(record.id)
         if request.verbose and process is not None:
             response.info["info"] = f'{{"pid": {0 if process.finished_at else process.pid}}}'
+            ports = port_owners.foreign_ports(self._table, self._table.sandbox(record.sandbox_id))
+            response.info["foreignPorts"] = json.dumps(ports)
         return response
 
     async def UpdateContainerResources(

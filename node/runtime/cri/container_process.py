@@ -34,6 +34,7 @@ def process_spec(
     security = record.config.linux.security_context
     # In the node's network namespace they would capture and forge all of the machine's packets.
     raw_sockets = sandbox.has_network_namespace or sandbox.host_network
+    servers = sandbox.config.dns_config.servers
     return ProcessSpec(
         argv=record.argv,
         env=environment_of(record, sandbox, folder, environment),
@@ -53,6 +54,7 @@ def process_spec(
         withheld=linux_capabilities.withheld(security, raw_sockets=raw_sockets),
         address=sandbox.socket_address,
         host_network=sandbox.host_network,
+        name_servers=() if sandbox.isolated else tuple(each for each in servers if ":" not in each),
         stdin=record.config.stdin,
         stdin_once=record.config.stdin_once,
         terminal=record.config.tty,
@@ -92,6 +94,9 @@ def environment_of(
         env.update(TERMINAL)
     if sandbox.config.hostname:
         env["HOSTNAME"] = sandbox.config.hostname
+    dns = sandbox.config.dns_config
+    if dns.searches and not sandbox.isolated:  # They override the machine's resolv.conf(5).
+        env.update(LOCALDOMAIN=" ".join(dns.searches), RES_OPTIONS=" ".join(dns.options))
     env.update(variables(record.config))
     if record.venv:
         env.update(VIRTUAL_ENV=record.venv, PATH=f"{record.venv}/bin:{env['PATH']}")

@@ -102,6 +102,13 @@ class RuntimeServer:
         self._plugins: Plugins | None = None
         self._server: grpc.aio.Server | None = None
 
+    def search_path(self, address: str) -> Sequence[str]:
+        """Return the search domains of the pod with this address, if it has no resolv.conf."""
+        for record in self._table.sandboxes():
+            if address in record.addresses and not record.isolated:
+                return record.config.dns_config.searches
+        return ()
+
     async def start(self) -> None:
         """Load the records, connect to the shim, and start serving.
 

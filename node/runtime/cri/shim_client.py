@@ -7,6 +7,7 @@ import os
 import random
 import socket
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -80,6 +81,8 @@ class ShimClient:
 
     async def start_process(self, process_id: str, spec: ProcessSpec) -> ProcessRecord:
         """Start a container's process. Raises ShimError or ShimGone, as all calls here do."""
+        if "socket_access" not in self.capabilities:  # The shim is of an earlier release.
+            spec = replace(spec, name_servers=())
         answer = await self._call("start", id=process_id, spec=spec)
         return protocol.record_from_json(answer["process"])
 

@@ -56,6 +56,8 @@ class ChildPlan:
     stdin: int
     stdout: int
     stderr: int
+    lent_sockets: bool = False
+    """Whether the shim creates the child's IP sockets."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,8 +142,7 @@ def _set_up_and_exec(
         # Before the user changes: the way to the directory may be closed to the new one.
         os.chdir(plan.spec.cwd)
         if calls is not None:
-            with contextlib.suppress(OSError):  # Then its socket calls are not redirected.
-                seccomp.hand_over(calls)
+            seccomp.hand_over(calls, creation=plan.lent_sockets)
         _reset_signals()
         if os.read(go, 1) != b"g":
             os._exit(EXIT_SETUP)

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator
 from typing import NoReturn
 
 PR_SET_PDEATHSIG = 1
+PR_GET_DUMPABLE = 3
 PR_SET_DUMPABLE = 4
 PR_SET_SECCOMP = 22
 PR_CAPBSET_DROP = 24
@@ -107,6 +108,26 @@ def create_files_as(user: int, group: int) -> None:
     _check(_libc.prctl(PR_SET_SECUREBITS, _SECBIT_NO_SETUID_FIXUP, 0, 0, 0), "prctl")
     _libc.setfsgid(group)
     _libc.setfsuid(user)
+
+
+@contextlib.contextmanager
+def accessing_files_as(user: int, group: int) -> Iterator[None]:
+    """Let the kernel judge this thread's access to files by other IDs, if it may take them."""
+    was_traceable = _libc.prctl(PR_GET_DUMPABLE, 0, 0, 0, 0) == 1
+    former_group = _libc.setfsgid(group)
+    former_user = _libc.setfsuid(user)
+    try:
+        yield
+    finally:
+        _libc.setfsuid(former_user)
+        _libc.setfsgid(former_group)
+        if was_traceable:
+            allow_tracing()
+
+
+def allow_tracing() -> None:
+    """Let this process's user inspect it, which the kernel forbids after any change of its IDs."""
+    _check(_libc.prctl(PR_SET_DUMPABLE, 1, 0, 0, 0), "prctl(PR_SET_DUMPABLE)")
 
 
 def forbid_tracing() -> None:

@@ -23,7 +23,6 @@ from podling.node.runtime.shim.process_files import ProcessFiles, ShimIdentity, 
 from podling.node.runtime.shim.protocol import ProcessRecord
 from podling.node.runtime.shim.server import ShimServer
 from podling.node.runtime.shim.shim import Shim, ShimLimits
-from podling.node.runtime.shim.sockets import socket_keeper
 from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
 
 log = logging.getLogger(__name__)
@@ -96,18 +95,17 @@ async def _serve(
     on_ready: Callable[[], None],
 ) -> None:
     identity = ShimIdentity(config.ids(), process_table.boot_id(), process_table.forks_since_boot())
-    found = capabilities.probe() if config.mount_namespaces else capabilities.SWITCHED_OFF
+    found = capabilities.probe(namespaces=config.mount_namespaces)
     files.save_identity(identity)
     cgroup = resources.no_cgroup("cgroups are switched off")
     if config.cgroups:
         cgroup = resources.create_node_cgroup(files, identity.marker)
-    redirected = socket_keeper.is_possible()
-    files.listeners.reset(redirected=redirected)
-    sockets = {"redirects_sockets": "true" if redirected else ""}
-    server = ShimServer(config.socket_path, found.to_json() | cgroup | sockets)
+    access = found.sockets.access
+    files.listeners.reset(redirected=access != "none", has_sources=access in ("copied", "lent"))
+    server = ShimServer(config.socket_path, found.to_json() | cgroup)
     shim = Shim(
-        config.limits, files, identity.marker, found.mount_namespace, config.wall_clock,
-        server.tell_ended, config.node_files, config.cuts,
+        config.limits, files, identity.marker, found, config.wall_clock, server.tell_ended,
+        config.node_files, config.cuts,
     )  # fmt: skip
     shim.open(remembered)
     try:

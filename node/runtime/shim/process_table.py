@@ -5,6 +5,7 @@ known by its id and its start time (field 22 of /proc/PID/stat, clock ticks sinc
 The kernel does not hand out an id while any process still uses it as its session or group id.
 """
 
+import contextlib
 import os
 import re
 import select
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import Literal
 
 from podling.aiokit.pidfds import pidfd_open, pidfd_send_signal
+from podling.node.runtime.shim import inspection
 
 _SIGTIMEDWAIT = b"128 " if os.uname().machine == "x86_64" else b"137 "
 _OCTAL = re.compile(r"\\([0-7]{3})")
@@ -95,6 +97,14 @@ def _children_of_all_threads(pid: int) -> list[int]:
     return found
 
 
+def sockets_of_descendants() -> Iterator[tuple[int, int, int]]:
+    """Yield the inode, a process and its descriptor for each socket of this one's descendants."""
+    for pid in descendants(os.getpid()):
+        with contextlib.suppress(OSError):
+            for inode, descriptor in inspection.sockets(pid).items():
+                yield inode, pid, descriptor
+
+
 def process_of(thread: int) -> int:
     """The process that a thread belongs to. Raises OSError if it is gone."""
     for line in Path(f"/proc/{thread}/status").read_bytes().splitlines():
@@ -112,8 +122,7 @@ def all_processes() -> Iterator[Stat]:
 def environment_value(pid: int, name: str) -> str:
     """The variable `name` with which the process was started; empty if unknown."""
     try:
-        with open(f"/proc/{pid}/environ", "rb") as file:
-            text = file.read()
+        text = inspection.read_proc(pid, "environ", lambda path: Path(path).read_bytes())
     except OSError:
         return ""
     wanted = name.encode() + b"="

@@ -26,11 +26,14 @@ from typing import Any, Literal
 VERSION = 7
 """The protocol version, raised with every incompatible change. Both sides require a match."""
 
-_OPTIONAL = frozenset({"as_node_user"})
+_OPTIONAL = frozenset({"as_node_user", "name_servers"})
 """Fields that are sent only if set, because an earlier shim of this version does not know them."""
 
 FRAME_LIMIT = 64 * 1024 * 1024
 """The largest frame in bytes; it fits an exec response with 16 MiB of each output in base64."""
+
+OTHER_LISTENER = "another program already intercepts system calls with seccomp"
+"""The `socket_access_reason` among the capabilities that has a remedy of its own."""
 
 OOM_KILLED = "OOMKilled"
 STATUS_UNKNOWN = "ContainerStatusUnknown"
@@ -167,6 +170,8 @@ class ProcessSpec:
     """
     host_network: bool = False
     """Whether `address` is the node's own, so that localhost stays the machine's."""
+    name_servers: tuple[str, ...] = ()
+    """The IPv4 addresses that get the DNS queries which the process sends to the machine's."""
     stdin: bool = False
     """Whether to keep standard input open for attaching clients; otherwise it is empty."""
     stdin_once: bool = False
@@ -253,6 +258,7 @@ def spec_from_json(values: dict[str, Any]) -> ProcessSpec:
                 "binds": tuple(Bind(**_tuples(bind)) for bind in values.get("binds", ())),
                 "root": Root(**_tuples(values.get("root", {}))),
                 "groups": tuple(values.get("groups", ())),
+                "name_servers": tuple(values.get("name_servers", ())),
                 "withheld": tuple(values.get("withheld", ())),
             }
         )

@@ -20,7 +20,7 @@ from weakref import WeakValueDictionary
 from podling.aiokit.clock import WallClock
 from podling.node.runtime.shim import child, process_table
 from podling.node.runtime.shim.attachments import Attachment
-from podling.node.runtime.shim.isolation.capabilities import Way
+from podling.node.runtime.shim.isolation.capabilities import Capabilities
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
 from podling.node.runtime.shim.isolation.sandboxes import Sandboxes
@@ -86,24 +86,25 @@ class Shim:
         limits: ShimLimits,
         files: ProcessFiles,
         reaper_marker: str,
-        way: Way,
+        capabilities: Capabilities,
         wall_clock: WallClock,
         on_ended: OnEnded,
         node_files: NodeFiles,
         cuts: PodCuts,
     ) -> None:
-        """`way` is how mount namespaces are created; `on_ended` is called once for each exit."""
+        """`on_ended` is called once for each exit."""
         self._limits = limits
         self._files = files
         self._marker = reaper_marker
         """Goes into each child's environment, by which its descendants can be recognized."""
-        self.sandboxes = Sandboxes(way)
+        self.sandboxes = Sandboxes(capabilities.mount_namespace)
         self._wall_clock = wall_clock
         self._on_ended = on_ended
         self._node_files = node_files
         self._cuts = cuts
-        self._keepers: WeakValueDictionary[str, SocketKeeper] = WeakValueDictionary()
-        """The keeper of each pod address that a process has."""
+        self._socket_access = capabilities.sockets.access
+        self._keepers: WeakValueDictionary[tuple[str, ...], SocketKeeper] = WeakValueDictionary()
+        """The keepers by address and name servers. Pods with `hostNetwork` share an address."""
         self._boot_id = process_table.boot_id()
         self._records: dict[str, ProcessRecord] = {}
         self._running: dict[str, Supervised] = {}
@@ -333,6 +334,8 @@ class Shim:
     ) -> child.ChildPlan:
         """Return the plan for a new child; for an exec, `container` is the container's PID."""
         spec = replace(spec, env={**spec.env, MARKER: f"{self._marker}/{process_id}"})
+        if self._socket_access == "none":
+            spec = replace(spec, address="")
         namespaces = None
         if spec.sandbox:
             target = self._running_process(spec.pid_target).pid if spec.pid_target else 0
@@ -344,7 +347,8 @@ class Shim:
                 f"cannot mount {unseen[0].source} at {unseen[0].target}: isolation level "
                 '"process" has no mount namespace (the others need root, or user namespaces)',
             )
-        return child.ChildPlan(spec, namespaces, self._null, self._null, self._null)
+        is_lent = self._socket_access == "lent"
+        return child.ChildPlan(spec, namespaces, self._null, self._null, self._null, is_lent)
 
     def _exec_plan(self, record: ProcessRecord, command: ExecSpec) -> child.ChildPlan:
         container = self._running[record.id]
@@ -361,8 +365,9 @@ class Shim:
             return None
         sockets = PodSockets(IPv4Address(spec.address), host_network=spec.host_network)
         rules = None if spec.host_network else self._files.rules
-        keeper = SocketKeeper(sockets, self._files.listeners, rules, self._cuts)
-        return self._keepers.setdefault(spec.address, keeper)
+        dns = [IPv4Address(each) for each in spec.name_servers]
+        keeper = SocketKeeper(sockets, self._files.listeners, rules, self._cuts, dns)
+        return self._keepers.setdefault((spec.address, *spec.name_servers), keeper)
 
     def _open_log(self, path: str) -> LogFile | None:
         if not path:

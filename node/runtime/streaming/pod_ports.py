@@ -7,7 +7,6 @@ that pod.
 
 import asyncio
 import contextlib
-import os
 import socket
 from collections.abc import Callable, Iterable, Iterator
 from ipaddress import ip_address
@@ -15,6 +14,7 @@ from ipaddress import ip_address
 from podling.aiokit.addresses import family_of
 from podling.aiokit.low_ports import actual_port
 from podling.node.network.kernel.namespaces import Namespace
+from podling.node.runtime.shim import inspection
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL
 
 CONNECT_SECONDS = 10.0
@@ -76,16 +76,14 @@ async def _open(
 def loopback_address(processes: Iterable[int], port: int) -> str | None:
     """The loopback address at which one of these processes listens on a port."""
     listeners = dict(_loopback_listeners(port))
-    if not listeners:
-        return None
-    for pid in processes:
-        for inode in _sockets(pid):
-            if inode in listeners:
+    for pid in processes if listeners else ():
+        with contextlib.suppress(OSError):  # It is gone, or not ours to look at.
+            for inode in inspection.sockets(pid).keys() & listeners.keys():
                 return listeners[inode]
     return None
 
 
-def _loopback_listeners(port: int) -> Iterator[tuple[str, str]]:
+def _loopback_listeners(port: int) -> Iterator[tuple[int, str]]:
     """Yield the inode and address of each socket that listens on this loopback port."""
     for path, family in _TABLES.items():
         try:
@@ -98,21 +96,10 @@ def _loopback_listeners(port: int) -> Iterator[tuple[str, str]]:
             if row[3] == _LISTENING and int(number, 16) == port:
                 address = _address(packed, family)
                 if ip_address(address).is_loopback:
-                    yield row[9], address
+                    yield int(row[9]), address
 
 
 def _address(packed: str, family: int) -> str:
     """Decode an address from /proc/net, which has 32-bit words in little-endian order."""
     words = (packed[at : at + 8] for at in range(0, len(packed), 8))
     return socket.inet_ntop(family, b"".join(bytes.fromhex(word)[::-1] for word in words))
-
-
-def _sockets(pid: int) -> Iterator[str]:
-    """The inodes of a process's sockets; none if it is gone or not ours to look at."""
-    try:
-        for fd in os.listdir(f"/proc/{pid}/fd"):
-            target = os.readlink(f"/proc/{pid}/fd/{fd}")
-            if target.startswith("socket:["):
-                yield target[8:-1]
-    except OSError:
-        return

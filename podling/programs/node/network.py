@@ -2,7 +2,7 @@
 machines.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from ipaddress import IPv4Network
 from pathlib import Path
 
@@ -127,6 +127,7 @@ class NodeNetwork:
         metrics: CollectorRegistry,
         on_death: OnDeath,
         faults: FaultWatch,
+        search_path: Callable[[str], Sequence[str]],
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
@@ -136,7 +137,7 @@ class NodeNetwork:
         if isinstance(self.pods, BridgeNetwork):
             yield RouteKeeper(self.pods)
         dns = DnsConfig(
-            internal_address(cluster, node), node.dns_port, domain=cluster.cluster_domain
+            internal_address(cluster, node), node.dns_port, cluster.cluster_domain, search_path
         )
         proxy_node = self._proxy_node()._replace(dns=(dns.address, dns.port))
         yield self.guard

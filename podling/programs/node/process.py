@@ -119,7 +119,9 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         PowerSignal(kubelet.shutdown),
         HaltServer(layout.socket(pod_stopping.socket_name(node.name)), kubelet.halt),
         events,
-        *network.components(informers, watches, events, metrics, stop.fail, faults),
+        *network.components(
+            informers, watches, events, metrics, stop.fail, faults, runtime.search_path
+        ),
         ScheduledCollector(metrics),
     ]
     try:

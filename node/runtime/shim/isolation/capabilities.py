@@ -1,16 +1,19 @@
 """Probes which kinds of isolation this machine lets the shim provide."""
 
 import os
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, NoReturn
 
+from podling.aiokit import low_ports
 from podling.node import rootless
 from podling.node.runtime.shim import linux
+from podling.node.runtime.shim.sockets import trial
 
 #: How namespaces can be created: as root, as root of a cluster's user namespace with subordinate
 #: IDs, inside a new user namespace, or not at all.
 Way = Literal["root", "subordinate", "user", "none"]
+_DNS_PORT = 53
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +24,7 @@ class Capabilities:
     """The way in which pods get a mount namespace."""
     mount_namespace_reason: str
     """The reason why no mount namespace can be created; empty if one can."""
+    sockets: trial.Redirection
 
     def to_json(self) -> dict[str, str]:
         """Return the capabilities as JSON, plus `uid` and the root mount's `propagation`.
@@ -31,20 +35,21 @@ class Capabilities:
         shared = any(row[4] == b"/" and row[6].startswith(b"shared:") for row in rows)
         propagation = "shared" if shared else "private"
         return {
-            **asdict(self),
+            "mount_namespace": self.mount_namespace,
+            "mount_namespace_reason": self.mount_namespace_reason,
+            **self.sockets.to_json(),
             "uid": str(rootless.machine_uid()),
             "propagation": propagation,
+            "low_ports": "" if low_ports.is_denied(_DNS_PORT) else "true",
             "joins_network_owner": "true",
         }
 
 
-SWITCHED_OFF = Capabilities("none", "switched off by configuration")
-
-
-def probe() -> Capabilities:
-    """Try creating namespaces in a child, which takes milliseconds. Call it before handling
-    SIGCHLD.
-    """
+def probe(*, namespaces: bool = True) -> Capabilities:
+    """Try the calls in children, which takes milliseconds. Call it before handling SIGCHLD."""
+    sockets = trial.run()
+    if not namespaces:
+        return Capabilities("none", "switched off by configuration", sockets)
     ways: tuple[Way, ...] = ("root", "user") if os.getuid() == 0 else ("user",)
     if rootless.is_active():
         ways = ("subordinate",)
@@ -52,9 +57,9 @@ def probe() -> Capabilities:
     for way in ways:
         reason = _try(way)
         if not reason:
-            return Capabilities(way, "")
+            return Capabilities(way, "", sockets)
         reasons.append(f"{way}: {reason}")
-    return Capabilities("none", "; ".join(reasons))
+    return Capabilities("none", "; ".join(reasons), sockets)
 
 
 def _try(way: Way) -> str:

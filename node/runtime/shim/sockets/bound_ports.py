@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Final, Literal
 
 from podling.aiokit.addresses import steer_by_ttl
-from podling.node.runtime.shim.sockets import duplicates
+from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.pod_addresses import Address
 
@@ -68,7 +68,9 @@ class BoundPorts:
 @contextlib.contextmanager
 def _still_open(known: dict[int, Scope]) -> Iterator[list[Duplicate]]:
     """Provide the sockets of `known` in its order, and remove those that are closed."""
-    holders = {inode: (pid, number) for inode, pid, number in duplicates.of_descendants()}
+    holders = {
+        inode: (pid, number) for inode, pid, number in process_table.sockets_of_descendants()
+    }
     with contextlib.ExitStack() as stack:
         found = []
         for inode in list(known):

@@ -10,8 +10,8 @@ import struct
 from typing import Final
 
 from podling.aiokit.tasks import TaskSet
-from podling.node.runtime.shim import process_table
-from podling.node.runtime.shim.sockets import duplicates, messages, pod_addresses, seccomp
+from podling.node.runtime.shim import inspection, process_table
+from podling.node.runtime.shim.sockets import messages, pod_addresses, seccomp
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.messages import Message
@@ -68,7 +68,7 @@ class Replies:
         if len(called) > PEERS_MAX:
             del called[next(iter(called))]
         if len(self._called) > self._sweep_at:
-            held = {each for each, _, _ in duplicates.of_descendants()} | {inode}
+            held = {each for each, _, _ in process_table.sockets_of_descendants()} | {inode}
             self._called = {each: self._called[each] for each in held & self._called.keys()}
             self._sweep_at = len(self._called) + SWEEP_AFTER
 
@@ -79,9 +79,9 @@ class Replies:
         found = messages.of(call)
         if not found or not found[0].name:
             return False
+        if inspection.socket_inode(call.pid, call.descriptor) not in self._called:
+            return False
         with Duplicate.of(call.pid, call.descriptor) as own:
-            if own.inode not in self._called:
-                return False
             result = self._receive(own, found[0])
             may_wait = not messages.flags(call) & socket.MSG_DONTWAIT
             if result == -errno.EAGAIN and may_wait and os.get_blocking(own.fileno()):

@@ -7,13 +7,12 @@ import contextlib
 import errno
 import os
 import socket
-from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address
 
 from podling.aiokit.addresses import IP_BIND_ADDRESS_NO_PORT
-from podling.aiokit.pidfds import copy_descriptor
-from podling.node.runtime.shim import linux, process_table
+from podling.node.runtime.shim import inspection, linux, process_table
 from podling.node.runtime.shim.sockets import pod_addresses
+from podling.node.runtime.shim.sockets.lent_sockets import LENT
 from podling.node.runtime.shim.sockets.pod_addresses import LOCALHOST_IPV4, LOCALHOST_IPV6, Address
 
 _SO_PEERNAME = 28
@@ -25,10 +24,8 @@ class Duplicate(socket.socket):
     @classmethod
     def of(cls, thread: int, descriptor: int) -> "Duplicate":
         """Raises PermissionError if the process cannot be inspected."""
-        try:
-            copy = copy_descriptor(thread, descriptor)
-        except OSError:  # Only the first thread has the ID of its process.
-            copy = copy_descriptor(process_table.process_of(thread), descriptor)
+        if (copy := LENT.copy(thread, descriptor)) is None:
+            copy = _copy(thread, descriptor)
         try:
             own = cls(fileno=copy)
         except OSError:
@@ -123,11 +120,8 @@ class Duplicate(socket.socket):
         return None if error in (errno.EINPROGRESS, errno.EALREADY) else error
 
 
-def of_descendants() -> Iterator[tuple[int, int, int]]:
-    """Yield the inode, a process and its descriptor for each socket of this one's descendants."""
-    for pid in process_table.descendants(os.getpid()):
-        with contextlib.suppress(OSError):
-            for descriptor in os.listdir(f"/proc/{pid}/fd"):
-                with contextlib.suppress(OSError):
-                    if (name := os.readlink(f"/proc/{pid}/fd/{descriptor}")).startswith("socket:"):
-                        yield int(name[8:-1]), pid, int(descriptor)
+def _copy(thread: int, descriptor: int) -> int:
+    try:
+        return inspection.copy_descriptor(thread, descriptor)
+    except OSError:  # Only the first thread has the ID of its process.
+        return inspection.copy_descriptor(process_table.process_of(thread), descriptor)

@@ -9,7 +9,7 @@ import struct
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from podling.node.runtime.shim import linux
+from podling.node.runtime.shim import inspection
 from podling.node.runtime.shim.sockets.seccomp import Call
 
 DATAGRAM_MAX = 65535
@@ -90,23 +90,25 @@ class Message(NamedTuple):
         return list(_IOVEC.iter_unpack(self._read(self.data, size)))
 
     def _read(self, pointer: int, size: int) -> bytes:
-        return linux.read_memory(self.call.pid, pointer, size) if size else b""
+        return inspection.read_memory(self.call.pid, pointer, size) if size else b""
 
     def _write(self, pointer: int, data: bytes) -> None:
         if data:
-            linux.write_memory(self.call.pid, pointer, data)
+            inspection.write_memory(self.call.pid, pointer, data)
 
 
 def of(call: Call) -> list[Message]:
     """Return the messages of a call that sends, or the first of one that receives."""
     _, pointer, size, _, name, name_size = call.arguments
     if call.name == "recvfrom":
-        (name_size,) = _SIZE.unpack(linux.read_memory(call.pid, name_size, _SIZE.size))
+        (name_size,) = _SIZE.unpack(inspection.read_memory(call.pid, name_size, _SIZE.size))
     if call.name in ("sendto", "recvfrom"):
         return [Message(call, 0, name, name_size, pointer, size)]
     count = {"sendmmsg": min(size, _VECTOR_MAX), "recvmmsg": min(size, 1)}.get(call.name, 1)
     return [
-        Message(call, header, *_MSGHDR.unpack(linux.read_memory(call.pid, header, _MSGHDR.size)))
+        Message(
+            call, header, *_MSGHDR.unpack(inspection.read_memory(call.pid, header, _MSGHDR.size))
+        )
         for header in range(pointer, pointer + count * _MMSGHDR_SIZE, _MMSGHDR_SIZE)
     ]
 

@@ -14,7 +14,7 @@ from ipaddress import IPv4Address, IPv4Network
 
 from podling.aiokit import addresses
 from podling.aiokit.links import HERE, INTACT, Links
-from podling.node.runtime.shim.sockets import duplicates
+from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
 from podling.node.runtime.shim.sockets.pod_addresses import ANY, Address
 
@@ -54,11 +54,15 @@ class PodCuts:
             ends = str(destination.ipv4), str(pod)
             self._drop_all(own, self._links.is_cut(*ends) or self.stops(pod, destination))
 
+    def holds(self, own: Duplicate) -> bool:
+        """Whether a socket will have to be restored."""
+        return own.inode in self._dropping
+
     def _scan(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
         done = set()
-        for inode, pid, descriptor in duplicates.of_descendants():
+        for inode, pid, descriptor in process_table.sockets_of_descendants():
             if inode not in self._done:
                 with contextlib.suppress(OSError), Duplicate.of(pid, descriptor) as own:
                     if not own.local.port:

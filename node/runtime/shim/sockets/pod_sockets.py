@@ -5,12 +5,11 @@ loopback address cannot call. With TCP it stays as it is until `listen` or `conn
 it would receive at once, so it has the pod's address until it first sends to another host.
 """
 
-import errno
 import socket
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
-from podling.aiokit.addresses import is_local
+from podling.aiokit.addresses import is_bound, is_bound_everywhere, is_local
 from podling.aiokit.low_ports import actual_port
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL, BoundPorts
@@ -23,8 +22,6 @@ from podling.node.runtime.shim.sockets.pod_addresses import (
     LOCALHOST_IPV4,
     Address,
 )
-
-_UNUSED = IPv4Address("127.0.253.1")
 
 
 class Route(NamedTuple):
@@ -143,7 +140,7 @@ class PodSockets:
             kinds = socket.SOCK_STREAM, socket.SOCK_DGRAM
             if not any(self._has(found.port, kind) for kind in kinds):
                 return wanted
-        if self._host_network and _is_bound(LOCALHOST_IPV4, wanted.port, socket.SOCK_STREAM):
+        if self._host_network and is_bound(LOCALHOST_IPV4, wanted.port, socket.SOCK_STREAM):
             return wanted
         return found
 
@@ -161,7 +158,7 @@ class PodSockets:
 
     def _has(self, port: int, kind: int) -> bool:
         """Whether a port is bound on the pod's address, and not merely on all addresses."""
-        return _is_bound(self.pod, port, kind) and not _is_bound(_UNUSED, port, kind)
+        return is_bound(self.pod, port, kind) and not is_bound_everywhere(port, kind)
 
     def _prepare_localhost(self, own: Duplicate, wanted: Address, found: Address) -> Address:
         if own.is_udp and (caller := self._connected_caller(own, wanted)):
@@ -181,7 +178,7 @@ class PodSockets:
         if wanted.port not in self._connected:
             return None
         port, ip = self._connected[wanted.port]
-        is_caller = port == own.local.port and _is_bound(ip, wanted.port, socket.SOCK_DGRAM)
+        is_caller = port == own.local.port and is_bound(ip, wanted.port, socket.SOCK_DGRAM)
         return wanted.with_ipv4(ip) if is_caller else None
 
     def _let_out(self, own: Duplicate, destination: Address) -> None:
@@ -203,16 +200,6 @@ class PodSockets:
         if address is None or self.pod.is_loopback or address.is_loopback:
             return False
         return not address.is_unspecified and not address.is_multicast and is_local(str(address))
-
-
-def _is_bound(address: IPv4Address, port: int, kind: int) -> bool:
-    with socket.socket(type=kind) as trial:
-        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
-        try:
-            trial.bind((str(address), port))
-        except OSError as error:
-            return error.errno == errno.EADDRINUSE
-    return False
 
 
 def _shifted(address: Address) -> Address:

@@ -21,6 +21,7 @@ _NEW_LISTENER, _WAIT_KILLABLE = 1 << 3, 1 << 5
 _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 _ID_VALID, _SET_FLAGS = 0x40082102, 0x40082104
+_ADD_DESCRIPTOR = 0x40182103
 _CONTINUE = _SYNC_WAKE_UP = 1
 _UNWATCHED = 0x40000000
 """MSG_CMSG_CLOEXEC, which means nothing to `sendmsg`, and exempts that of `hand_over`."""
@@ -41,11 +42,12 @@ class Numbers:
     recvfrom: int
     recvmsg: int
     recvmmsg: int
+    socket: int
 
 
 NUMBERS: Final = {
-    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50, 46, 307, 45, 47, 299),
-    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201, 211, 269, 207, 212, 243),
+    "x86_64": Numbers(0xC000003E, 317, 49, 42, 44, 50, 46, 307, 45, 47, 299, 41),
+    "aarch64": Numbers(0xC00000B7, 277, 200, 203, 206, 201, 211, 269, 207, 212, 243, 198),
 }.get(os.uname().machine)
 """The numbers for this machine; None if its architecture is not supported."""
 _NAMES: Final = {number: name for name, number in asdict(NUMBERS).items()} if NUMBERS else {}
@@ -66,9 +68,9 @@ class Call(NamedTuple):
         return self.arguments[0]
 
 
-def hand_over(channel: socket.socket) -> None:
+def hand_over(channel: socket.socket, *, creation: bool = False) -> None:
     """Begin to `watch`, and send the listener over a Unix socket. Raises OSError."""
-    listener = watch()
+    listener = watch(creation=creation)
     with contextlib.suppress(OSError):  # Since Linux 6.6, both sides can stay on one CPU.
         fcntl.ioctl(listener, _SET_FLAGS, _SYNC_WAKE_UP)
     rights = socket.SOL_SOCKET, socket.SCM_RIGHTS, struct.pack("i", listener)
@@ -76,22 +78,31 @@ def hand_over(channel: socket.socket) -> None:
     os.close(listener)
 
 
-def watch() -> int:
+def watch(*, creation: bool = False) -> int:
     """Intercept the socket calls that may have an address, in this process and its children.
 
-    Returns the listener descriptor; once its last copy closes, those calls fail with ENOSYS.
-    Without root, this also sets no_new_privs. Raises OSError.
+    With `creation`, the calls that create IP sockets are intercepted too. Returns the listener
+    descriptor; once its last copy closes, those calls fail with ENOSYS. Without root, or without
+    CAP_SYS_ADMIN, this also sets no_new_privs. Raises OSError.
     """
     if NUMBERS is None:
         raise OSError(errno.ENOSYS, f"seccomp is not known on {os.uname().machine}")
     if os.geteuid() != 0:
         linux.forbid_new_privileges()
-    program = _program(NUMBERS)
+    program = _program(NUMBERS, creation)
+    try:
+        return _load(NUMBERS.seccomp, program)
+    except PermissionError:
+        linux.forbid_new_privileges()
+        return _load(NUMBERS.seccomp, program)
+
+
+def _load(number: int, program: bytes) -> int:
     buffer = ctypes.create_string_buffer(program)
     filters = struct.pack("@HxxxxxxP", len(program) // 8, ctypes.addressof(buffer))
     for flags in (_NEW_LISTENER | _WAIT_KILLABLE, _NEW_LISTENER):
         try:
-            return linux.syscall(NUMBERS.seccomp, _SET_MODE_FILTER, flags, filters)
+            return linux.syscall(number, _SET_MODE_FILTER, flags, filters)
         except OSError as error:  # kernels before 5.19 do not know the second flag
             if error.errno != errno.EINVAL or flags == _NEW_LISTENER:
                 raise
@@ -120,6 +131,12 @@ def is_waiting(call: Call) -> bool:
     return True
 
 
+def add_descriptor(call: Call, descriptor: int, flags: int) -> int:
+    """Copy a descriptor into the caller, and return its number there. It needs Linux 5.9."""
+    request = bytearray(struct.pack("=QIIII", call.id, 0, descriptor, 0, flags))
+    return fcntl.ioctl(call.listener, _ADD_DESCRIPTOR, request)
+
+
 def answer(call: Call, result: int | None) -> None:
     """Complete a call with a result or a negative errno. With None, the kernel executes it."""
     fields = (0, 0, _CONTINUE) if result is None else (max(result, 0), min(result, 0), 0)
@@ -130,13 +147,15 @@ def answer(call: Call, result: int | None) -> None:
             raise
 
 
-def _program(numbers: Numbers) -> bytes:
+def _program(numbers: Numbers, creation: bool) -> bytes:
     """A classic BPF program over `struct seccomp_data`: (code, jump if true, if false, value)."""
     load, equal, leave = 0x20, 0x15, 0x06
     allow, notify = (leave, 0, 0, _ALLOW), (leave, 0, 0, _NOTIFY)
     # `send` and `recv` are these calls with a null address, which is the fifth argument.
     if_address = [(load, 0, 0, 48), (equal, 0, 3, 0), (load, 0, 0, 52), (equal, 0, 1, 0), allow]
+    if_ip = [(load, 0, 0, 16), (equal, 2, 0, socket.AF_INET), (equal, 1, 0, socket.AF_INET6), allow]
     conditions = {
+        numbers.socket: if_ip if creation else [allow],
         numbers.sendto: if_address,
         numbers.recvfrom: if_address,
         numbers.sendmsg: [(load, 0, 0, 32), (equal, 0, 1, _UNWATCHED), allow],

@@ -1,29 +1,38 @@
 """Handles the socket calls that the kernel intercepts in a pod.
 
 The shim makes a call itself on a duplicate of the socket, or lets it proceed if it needs no change.
-The caller's memory stays as it is, because programs use an address again. Only where sockets cannot
-be duplicated, as in Docker without CAP_SYS_PTRACE, is the address overwritten instead.
+The caller's memory stays as it is, because programs use an address again. Only for a socket that
+can be neither copied nor lent is the address overwritten instead.
 
 Each `listen` is recorded, so that pods on other machines can reach it. A call that NetworkPolicies
 deny fails with ECONNREFUSED.
 """
 
 import asyncio
-import ctypes
 import errno
 import logging
 import os
 import select
 import socket
 import struct
+from collections.abc import Sequence
+from ipaddress import IPv4Address
 
 from podling.aiokit.addresses import SOCKET_TYPES
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET, actual_port
 from podling.firewall import address_sets, packet_rules
 from podling.node.listen_records import ListenRecords
-from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.sockets import datagrams, messages, outgoing, pod_addresses, seccomp
+from podling.node.runtime.shim import inspection
+from podling.node.runtime.shim.sockets import (
+    datagrams,
+    messages,
+    name_servers,
+    outgoing,
+    pod_addresses,
+    seccomp,
+)
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
+from podling.node.runtime.shim.sockets.lent_sockets import LENT
 from podling.node.runtime.shim.sockets.messages import Message
 from podling.node.runtime.shim.sockets.pod_addresses import ITSELF, Address
 from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
@@ -33,30 +42,7 @@ from podling.node.shim_rules import ShimRules
 
 log = logging.getLogger(__name__)
 
-
-def is_possible() -> bool:
-    """Return whether this process can intercept a child's calls and read its memory. Forks.
-
-    It cannot in gVisor, with Yama's ptrace_scope 2 or 3, or below another seccomp listener.
-    """
-    memory = ctypes.create_string_buffer(1)
-    ours, theirs = socket.socketpair()
-    if (pid := os.fork()) == 0:
-        try:
-            ours.close()
-            seccomp.watch()
-            theirs.send(b"!")
-            theirs.recv(1)
-        finally:
-            os._exit(0)
-    theirs.close()
-    try:
-        return bool(ours.recv(1) and linux.read_memory(pid, ctypes.addressof(memory), 1))
-    except OSError:
-        return False
-    finally:
-        ours.close()
-        os.waitpid(pid, 0)
+_SOCKADDR_MAX = 128
 
 
 class SocketKeeper:
@@ -66,8 +52,15 @@ class SocketKeeper:
     """
 
     def __init__(
-        self, sockets: PodSockets, records: ListenRecords, rules: ShimRules | None, cuts: PodCuts
+        self,
+        sockets: PodSockets,
+        records: ListenRecords,
+        rules: ShimRules | None,
+        cuts: PodCuts,
+        dns: Sequence[IPv4Address] = (),
     ) -> None:
+        """`dns` has the name servers of a pod that cannot be given its own resolv.conf."""
+        self._dns = dns
         self._sockets = sockets
         self._pod = sockets.pod
         self._records = records
@@ -100,6 +93,8 @@ class SocketKeeper:
                     return
             elif call.name.startswith("send"):
                 result = self._send(call)
+            elif call.name == "socket":
+                result = LENT.create(call)
             elif call.name == "listen":
                 result = self._listen(call)
             else:
@@ -119,31 +114,37 @@ class SocketKeeper:
             self._sockets.listen(own, min(call.arguments[1] & 0xFFFFFFFF, 0x7FFFFFFF))
             wildcard_port = own.local.port if own.local.ip in pod_addresses.ANY else 0
             self._records.add(str(self._pod), own.inode, wildcard_port)
+            LENT.release(own.inode)
         return 0
 
     def _bind_or_connect(self, call: Call) -> int | None:
         _, pointer, size, *_ = call.arguments
-        sockaddr = linux.read_memory(call.pid, pointer, min(size, 28))
+        sockaddr = inspection.read_memory(call.pid, pointer, min(size, _SOCKADDR_MAX))
         if (wanted := pod_addresses.parse(sockaddr)) is None:
-            return None
+            return -errno.ECONNREFUSED if self._dns and name_servers.is_daemon(sockaddr) else None
         if (own := _duplicate(call)) is None:
             return self._overwrite(call, pointer, sockaddr)
         with own:
             if call.name == "connect":
                 return self._connect(call, own, wanted)
+            if wanted.port:
+                LENT.sweep()  # A socket that the pod has just closed may still have the port.
             try:
                 return 0 if self._sockets.bind(own, wanted) else None
             except OSError as error:
                 return _failure(error)
 
     def _connect(self, call: Call, own: Duplicate, wanted: Address) -> int | None:
-        if self._is_denied(call, own, wanted):
+        meant = name_servers.redirect(wanted, self._dns)
+        if self._is_denied(call, own, meant):
             return -errno.ECONNREFUSED
-        found = self._sockets.prepare_connection(own, wanted)
+        found = self._sockets.prepare_connection(own, meant)
         if own.is_udp:
             self._replies.expect(own, wanted, found)
         else:
             self._cuts.hold(own, self._pod, found)
+            if not self._cuts.holds(own):
+                LENT.release(own.inode)
         error = None if found == wanted else own.start_connecting(found)
         return None if error is None else -error
 
@@ -173,9 +174,10 @@ class SocketKeeper:
         planned = []
         unchanged = 0
         for message, wanted in batch:
-            if self._is_denied(call, own, wanted):
+            meant = name_servers.redirect(wanted, self._dns)
+            if self._is_denied(call, own, meant):
                 break
-            route = self._sockets.prepare_datagram(own, wanted)
+            route = self._sockets.prepare_datagram(own, meant)
             self._replies.expect(own, wanted, route.replier)
             is_lost = self._cuts.stops(self._pod, route.destination)
             planned.append((message, route, is_lost))
@@ -195,12 +197,13 @@ class SocketKeeper:
     def _overwrite(self, call: Call, pointer: int, sockaddr: bytes) -> int | None:
         if (wanted := pod_addresses.parse(sockaddr)) is None:
             return None
-        if call.name == "connect" and self._is_denied(call, None, wanted):
+        meant = wanted if call.name == "bind" else name_servers.redirect(wanted, self._dns)
+        if call.name == "connect" and self._is_denied(call, None, meant):
             return -errno.ECONNREFUSED
-        if call.name != "bind" and self._cuts.stops(self._pod, wanted):
+        if call.name != "bind" and self._cuts.stops(self._pod, meant):
             return -errno.EHOSTUNREACH
-        if (found := self._sockets.guess(call.name, wanted)) != wanted:
-            linux.write_memory(call.pid, pointer, pod_addresses.pack(found, sockaddr))
+        if (found := self._sockets.guess(call.name, meant)) != wanted:
+            inspection.write_memory(call.pid, pointer, pod_addresses.pack(found, sockaddr))
         return None
 
     def _is_denied(self, call: Call, own: Duplicate | None, wanted: Address) -> bool:
@@ -239,7 +242,9 @@ def _duplicate(call: Call) -> Duplicate | None:
     """Return the socket that a call is about, or None if that is not permitted."""
     try:
         return Duplicate.of(call.pid, call.descriptor)
-    except PermissionError:
+    except OSError as error:  # Some seccomp profiles refuse a call with ENOSYS.
+        if error.errno not in (errno.EPERM, errno.EACCES, errno.ENOSYS):
+            raise
         return None
 
 

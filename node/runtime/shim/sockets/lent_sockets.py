@@ -1,0 +1,104 @@
+"""Creates sockets for the pods, where the shim may not copy theirs with pidfd_getfd(2).
+
+A default container refuses that call. The shim then answers a pod's `socket` call with a socket of
+its own, and keeps a descriptor. That would keep the socket open after the pod has closed it, so the
+shim lets go of a TCP socket when it listens or connects, and of any other when a sweep finds that
+no pod holds it.
+"""
+
+import asyncio
+import os
+import socket
+from dataclasses import dataclass
+from typing import Final
+
+from podling.node.runtime.shim import inspection, process_table
+from podling.node.runtime.shim.sockets import seccomp
+from podling.node.runtime.shim.sockets.seccomp import Call
+
+SWEEP_SECONDS: Final = 0.25
+SWEEP_AFTER: Final = 256
+"""The number of additional sockets at which the next sweep does not wait for its time."""
+
+_TYPE_MASK: Final = 0xF
+_MPTCP: Final = 262
+_PROTOCOLS: Final[dict[int, tuple[int, ...]]] = {
+    socket.SOCK_STREAM: (0, socket.IPPROTO_TCP, _MPTCP),
+    socket.SOCK_DGRAM: (0, socket.IPPROTO_UDP),
+}
+"""The sockets that need no privilege. With any other, a pod could gain those of the shim."""
+
+
+@dataclass(slots=True)
+class _Loan:
+    kept: socket.socket
+    holder: tuple[int, int]
+    """The process and descriptor in which the socket was last seen."""
+
+
+class LentSockets:
+    """The sockets that this process has created for pods, and still has a descriptor of."""
+
+    def __init__(self) -> None:
+        self._loans: dict[int, _Loan] = {}
+        """The loans by inode. A sweep is scheduled whenever there is one."""
+        self._sweep_at = SWEEP_AFTER
+        self._timer: asyncio.TimerHandle | None = None
+
+    def create(self, call: Call) -> int | None:
+        """Carry out a `socket` call, or return None to leave it to the kernel. Raises OSError."""
+        family, flags, protocol = (each & 0x7FFFFFFF for each in call.arguments[:3])
+        if protocol not in _PROTOCOLS.get(flags & _TYPE_MASK, ()):
+            return None
+        network = inspection.read_proc(call.pid, "ns/net", os.readlink)
+        if network != os.readlink("/proc/self/ns/net"):
+            return None
+        kept = socket.socket(family, flags, protocol)
+        try:
+            descriptor = seccomp.add_descriptor(call, kept.fileno(), flags & os.O_CLOEXEC)
+        except OSError:
+            kept.close()
+            raise
+        self._loans[os.fstat(kept.fileno()).st_ino] = _Loan(kept, (call.pid, descriptor))
+        if self._timer is None or len(self._loans) >= self._sweep_at:
+            self.sweep()
+        return descriptor
+
+    def copy(self, thread: int, descriptor: int) -> int | None:
+        """Return a new descriptor of a pod's socket, or None if it is not lent. Raises OSError."""
+        if not self._loans:
+            return None
+        loan = self._loans.get(inspection.socket_inode(thread, descriptor))
+        return os.dup(loan.kept.fileno()) if loan else None
+
+    def release(self, inode: int) -> None:
+        """Leave a socket to its pod alone, if it is lent."""
+        if loan := self._loans.pop(inode, None):
+            loan.kept.close()
+
+    def sweep(self) -> None:
+        """Close the sockets that their pods have closed."""
+        moved = {inode for inode, loan in self._loans.items() if _inode_at(*loan.holder) != inode}
+        for inode, pid, descriptor in process_table.sockets_of_descendants() if moved else ():
+            if inode in moved:
+                moved.remove(inode)
+                self._loans[inode].holder = (pid, descriptor)
+        for inode in moved:
+            self.release(inode)
+        self._sweep_at = len(self._loans) + SWEEP_AFTER
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        if self._loans:
+            self._timer = asyncio.get_running_loop().call_later(SWEEP_SECONDS, self.sweep)
+
+
+LENT: Final = LentSockets()
+"""There is one for the process, because it describes a part of the process's descriptor table."""
+
+
+def _inode_at(pid: int, descriptor: int) -> int:
+    try:
+        return inspection.socket_inode(pid, descriptor)
+    except OSError:
+        return 0
