@@ -1,0 +1,144 @@
+"""Writes the OCI bundle of a place: its root directory and its configuration for runc.
+
+The machine's programs, this checkout and its Python appear under overlays, so that nothing changes
+them. runc mounts everything in the container's namespace, so the bundle is safe to delete.
+"""
+
+import json
+import os
+import re
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from tests.places import seccomp_profiles
+from tests.places.catalog import Place
+
+CHECKOUT = Path(__file__).resolve().parents[2]
+SYSTEM = [Path("/", name) for name in ("bin", "etc", "lib", "lib64", "sbin", "usr", "var")]
+PATH = f"{Path(sys.executable).parent}:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+REGISTRY_VARIABLES = re.compile(
+    r"(?i)(https?|no)_proxy|SSL_CERT_FILE|NODE_EXTRA_CA_CERTS|PIP_INDEX_URL"
+)
+LISTENER_SOCKET = "listener"
+DOCKER_CAPABILITIES = (
+    "CAP_AUDIT_WRITE", "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL",
+    "CAP_MKNOD", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_SETFCAP", "CAP_SETGID", "CAP_SETPCAP",
+    "CAP_SETUID", "CAP_SYS_CHROOT",
+)  # fmt: skip
+DOCKER_PATHS = {
+    "maskedPaths": ["/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/timer_list", "/sys/firmware"],
+    "readonlyPaths": ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"],
+}
+DOCKER_SYSCTLS = {
+    "net.ipv4.ip_unprivileged_port_start": "0",
+    "net.ipv4.ping_group_range": "0 2147483647",
+}
+
+
+def write(bundle: Path, place: Place, shared: Sequence[Path], *, online: bool) -> None:
+    _make_root(bundle / "root", place)
+    mounts = [
+        *_kernel_mounts(place),
+        *(_overlay(bundle, directory) for directory in _borrowed_directories()),
+        *(_mount(directory, "bind", "bind", directory) for directory in shared),
+    ]
+    for name, text in _etc_files(place, online=online).items():
+        (bundle / "upper/etc" / name).write_text(text)
+    configuration = {
+        "ociVersion": "1.0.2",
+        "hostname": place.name,
+        "root": {"path": "root"},
+        "mounts": mounts,
+        "process": _process(place, shared[0] if shared else CHECKOUT, online=online),
+        "linux": _limits(bundle, place, online=online),
+    }
+    (bundle / "config.json").write_text(json.dumps(configuration))
+
+
+def _make_root(root, place):
+    for name in ("home", "mnt", "opt", "root", "run", "srv", "tmp"):
+        (root / name).mkdir(parents=True)
+    (root / "tmp").chmod(0o1777)
+    for link in filter(Path.is_symlink, SYSTEM):
+        (root / link.name).symlink_to(link.readlink())
+    if place.is_container:
+        (root / ".dockerenv").touch()
+    if place.home:
+        home = root / place.home.lstrip("/")
+        home.mkdir(exist_ok=True)
+        os.chown(home, place.user, place.user)
+
+
+def _etc_files(place, *, online):
+    files = {
+        "hosts": f"127.0.0.1 localhost\n::1 localhost\n127.0.1.1 {place.name}\n",
+        "resolv.conf": Path("/etc/resolv.conf").read_text() if online else "nameserver 127.0.0.1\n",
+    }
+    if place.user and place.home:
+        account = f"user:x:{place.user}:{place.user}::{place.home}:/bin/bash\n"
+        files["passwd"] = account + Path("/etc/passwd").read_text()
+    return files
+
+
+def _borrowed_directories():
+    system = [path for path in SYSTEM if path.is_dir() and not path.is_symlink()]
+    wanted = {*system, CHECKOUT, Path(sys.prefix), Path(sys.base_prefix)}
+    return sorted(path for path in wanted if wanted.isdisjoint(path.parents))
+
+
+def _overlay(bundle, directory):
+    upper = bundle / "upper" / directory.relative_to("/")
+    work = bundle / "work" / directory.relative_to("/")
+    upper.mkdir(parents=True)
+    work.mkdir(parents=True)
+    return _mount(directory, "overlay", f"lowerdir={directory},upperdir={upper},workdir={work}")
+
+
+def _kernel_mounts(place):
+    shared_memory = "noexec,size=64m" if place.is_container else "size=50%"
+    return [
+        _mount("/proc", "proc", "nosuid,nodev,noexec"),
+        _mount("/dev", "tmpfs", "nosuid,mode=755,size=64m"),
+        _mount("/dev/pts", "devpts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5"),
+        _mount("/dev/shm", "tmpfs", f"nosuid,nodev,mode=1777,{shared_memory}"),
+        _mount("/sys", "sysfs", "nosuid,nodev,noexec,ro"),
+        _mount("/sys/fs/cgroup", "cgroup", "nosuid,nodev,noexec,ro"),
+    ]
+
+
+def _mount(target, kind, options, source=None):
+    return {
+        "destination": str(target),
+        "type": kind,
+        "source": str(source or kind),
+        "options": options.split(","),
+    }
+
+
+def _process(place, directory, *, online):
+    kept = filter(REGISTRY_VARIABLES.fullmatch, os.environ) if online else ()
+    sets = ("bounding",) if place.user else ("bounding", "effective", "permitted")
+    # Process 1 ends with its input, and takes all others with it. Only a shell reaps orphans.
+    first = "echo started; exec cat" if place.is_container else "echo started; cat; exit"
+    return {
+        "args": ["bash", "-c", first],
+        "cwd": str(directory),
+        "env": [f"PATH={PATH}", *(f"{name}={os.environ[name]}" for name in kept)],
+        "user": {"uid": place.user, "gid": place.user},
+        "capabilities": dict.fromkeys(sets, DOCKER_CAPABILITIES),
+    }
+
+
+def _limits(bundle, place, *, online):
+    namespaces = ["ipc", "mount", "pid", "uts"] + ([] if online else ["network"])
+    limits = {
+        "namespaces": [{"type": kind} for kind in namespaces],
+        "resources": {"devices": [{"allow": False, "access": "rwm"}]},
+    }
+    if place.name == "ubuntu":
+        return limits | {"seccomp": seccomp_profiles.like_ubuntu()}
+    if place.name == "wsl-mirrored":
+        return limits | {"seccomp": seccomp_profiles.with_listener(bundle / LISTENER_SOCKET)}
+    profile = seccomp_profiles.like_docker(DOCKER_CAPABILITIES)
+    return limits | DOCKER_PATHS | {"seccomp": profile, "sysctl": {} if online else DOCKER_SYSCTLS}

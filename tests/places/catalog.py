@@ -1,0 +1,29 @@
+"""The places, and what a process must find in each."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Place:
+    name: str
+    user: int
+    home: str | None
+    """None for a user who has neither `HOME` nor an entry in /etc/passwd."""
+    traits: str
+    """Exactly what `traits.py` must print there."""
+
+    @property
+    def is_container(self) -> bool:
+        """Whether it has Docker's limits. The other places imitate whole machines."""
+        return self.name.startswith("container-")
+
+
+PLACES = {
+    place.name: place
+    for place in (
+        Place("container-root", 0, "/root", "account home chown listener"),
+        Place("container-user", 54321, None, "listener"),
+        Place("ubuntu", 54322, "/home/user", "account home user_namespace pidfd_getfd listener"),
+        Place("wsl-mirrored", 54323, "/home/user", "account home user_namespace mount pidfd_getfd"),
+    )
+}

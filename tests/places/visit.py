@@ -1,0 +1,61 @@
+"""Starts a place with runc, checks that it is that place, and removes it afterward."""
+
+import contextlib
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from subprocess import PIPE
+
+from tests.places import bundle
+from tests.places.catalog import Place
+from tests.places.seccomp_profiles import PODMAN_PROFILE
+
+TRAITS = bundle.CHECKOUT / "tests/places/traits.py"
+
+
+def obstacle() -> str:
+    """Return why no place can be made here, or an empty string."""
+    if not (shutil.which("runc") and PODMAN_PROFILE.exists()):
+        return "places need runc in the PATH and golang-github-containers-common; see .ci/install"
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
+        return "places need the right to make namespaces, which root has outside a container"
+    return ""
+
+
+@contextlib.contextmanager
+def visit(
+    place: Place, shared: Sequence[Path] = (), *, online: bool = False
+) -> Iterator[list[str]]:
+    """Yield the prefix that runs a command in the place, as `docker exec` does.
+
+    Commands start in the first of the `shared` directories, or else in the checkout. No process
+    outlasts the visit, and no file outside those directories. Unless the place is `online`, in the
+    machine's network, it has only a loopback interface.
+    """
+    with (
+        tempfile.TemporaryDirectory(prefix="podling-place-") as name,
+        socket.socket(socket.AF_UNIX) as keeper,
+    ):
+        directory = Path(name)
+        bundle.write(directory, place, shared, online=online)
+        # The seccomp listeners that runc sends here stay open, because they are never received.
+        keeper.bind(str(directory / bundle.LISTENER_SOCKET))
+        keeper.listen(socket.SOMAXCONN)
+        runc = [shutil.which("runc"), "--root", str(directory / "state")]
+        start = [*runc, "run", "--bundle", name, directory.name]
+        with subprocess.Popen(start, stdin=PIPE, stdout=PIPE) as first:
+            assert first.stdout.readline(), f"runc could not start {place.name}"
+            home = f"HOME={place.home}" if place.home else "--unset=HOME"
+            prefix = [*runc, "exec", directory.name, "env", home]
+            _verify(place, prefix)
+            yield prefix
+
+
+def _verify(place: Place, prefix: list[str]) -> None:
+    command = [*prefix, sys.executable, "-IS", TRAITS]
+    found = subprocess.check_output(command, stdin=subprocess.DEVNULL, text=True).strip()
+    assert found == place.traits, f"{place.name} should have [{place.traits}], but has [{found}]"
