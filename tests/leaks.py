@@ -9,9 +9,19 @@ import gc
 import sys
 
 import pytest
+from hypothesis import given, strategies
+
+
+@given(strategies.none())
+def _start_hypothesis(_):
+    """At its first run, Hypothesis warns unless `gc.get_referrers` finds its generator's owner.
+
+    That call overlooks frozen objects, and since Python 3.14 the owner would be one of them.
+    """
 
 
 def pytest_collection_finish():
+    _start_hypothesis()
     gc.collect()
     gc.freeze()
 
