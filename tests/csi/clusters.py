@@ -4,15 +4,13 @@ Its mounts end with the machine, and its /var/lib, where drivers keep data, is a
 """
 
 import json
-import os
 import shlex
-import shutil
-import subprocess
 import sys
 from contextlib import closing
 
 import pytest
 
+from tests import abilities
 from tests.csi import manifests
 from tests.csi.storage import Storage
 from tests.machines.lan import HOME, Lan
@@ -140,10 +138,6 @@ class Cluster:
 @pytest.fixture
 def cluster(tmp_path, request):
     """A cluster that is not up yet; root's, or that of the user given as indirect parameter."""
-    trial = "unshare --net --pid --fork --mount-proc ip link add type veth"
-    if os.geteuid() or not all(map(shutil.which, ("ip", "nsenter", "unshare"))):
-        pytest.skip("machines are namespaces: that takes root and iproute2")
-    if subprocess.run(trial.split(), capture_output=True, check=False).returncode:
-        pytest.skip("this machine allows no network namespaces")
+    abilities.require(abilities.MACHINES)
     with closing(Lan(tmp_path, getattr(request, "param", 0))) as lan:
         yield Cluster(lan[1])

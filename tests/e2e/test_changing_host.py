@@ -1,6 +1,5 @@
 """The host changes under a cluster: its directory, its owner, its clock."""
 
-import os
 import subprocess
 
 import pytest
@@ -9,6 +8,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cluster.identity import credentials
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
+from tests import abilities
 from tests.e2e.shell import SMALL, Shell, run_pod
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
@@ -49,7 +49,7 @@ def test_a_cluster_that_was_made_while_the_clock_was_ahead_starts(podling: Shell
     podling("kubectl", "get", "namespaces")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="changing the owner of files takes root")
+@abilities.needs(abilities.CHOWN)
 def test_root_does_not_start_the_cluster_of_another_user(podling: Shell):
     podling("up", "--replicas=1", "--nodes=0")
     podling("down")

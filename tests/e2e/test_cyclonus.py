@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from tests import abilities
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
 from tests.node.images import made_images
@@ -19,7 +20,7 @@ pytestmark = [
     pytest.mark.e2e,
     pytest.mark.foreign("cyclonus"),
     pytest.mark.timeout(3600),
-    pytest.mark.skipif(os.getuid() != 0, reason="only root can give pods another root"),
+    abilities.needs(abilities.CONTAINERS),
 ]
 
 IMAGE = "mfenwick100/cyclonus-worker:latest"

@@ -1,13 +1,13 @@
 """Images with files of their own, as pods of a cluster."""
 
 import asyncio
-import os
 import ssl
 from functools import partial
 from pathlib import Path
 
 import pytest
 
+from tests import abilities
 from tests.e2e.shell import Shell
 from tests.node.images import made_images
 from tests.node.images.registry import serving
@@ -17,7 +17,7 @@ from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.skipif(os.getuid() != 0, reason="only root can give pods another root"),
+    abilities.needs(abilities.CONTAINERS),
 ]
 
 

@@ -5,12 +5,13 @@ import os
 
 import pytest
 
+from tests import abilities
 from tests.node.kubelet.volumes.mounting import bind, hung, points
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount"),
+    abilities.needs(abilities.MOUNT),
 ]
 
 PLUGINS = "/var/lib/kubelet/plugins"

@@ -9,6 +9,7 @@ import pytest
 
 import podling as package
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
+from tests import abilities
 from tests.e2e.shell import SMALL, Shell, pid, run_pod
 from tests.waiting import eventually
 
@@ -82,7 +83,7 @@ def test_a_store_that_crashes_comes_back_with_its_replica(podling: Shell):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk takes root")
+@abilities.needs(abilities.MOUNT)
 def test_a_cluster_comes_back_when_its_full_disk_is_freed(tmp_path):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "none", tmp_path], check=True)
     podling = Shell(tmp_path / "c")

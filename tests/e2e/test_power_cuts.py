@@ -1,18 +1,18 @@
 """After a power cut, `podling up` is the only repair."""
 
 import json
-import os
 import shutil
 from pathlib import Path
 
 import pytest
 
+from tests import abilities
 from tests.e2e.powered_machine import PoweredMachine, powered_machine
 from tests.node.images.made_images import image, layer, programs, write_layout
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a disk"),
+    abilities.needs(abilities.MOUNT),
     pytest.mark.skipif(not Path("/dev/loop-control").exists(), reason="there are no loop devices"),
     pytest.mark.skipif(not shutil.which("mkfs.ext4"), reason="mkfs.ext4 is not installed"),
 ]

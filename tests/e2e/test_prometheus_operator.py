@@ -4,7 +4,6 @@ Its images are made here from the programs, and loaded under their usual names.
 """
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -14,6 +13,7 @@ from urllib.parse import quote
 
 import pytest
 
+from tests import abilities
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import Shell
 from tests.node.images import made_images
@@ -22,7 +22,7 @@ from tests.waiting import eventually
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.foreign("prometheus"),
-    pytest.mark.skipif(os.getuid() != 0, reason="only root can run these images as their users"),
+    abilities.needs(abilities.CONTAINERS),
     pytest.mark.skipif(shutil.which("prometheus") is None, reason="prometheus is not installed"),
 ]
 

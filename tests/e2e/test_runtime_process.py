@@ -17,6 +17,7 @@ import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.cripb.api_pb2_grpc import RuntimeServiceStub
+from tests import abilities
 from tests.e2e.go_programs import go_program
 from tests.e2e.shell import PODLING
 from tests.node.images.made_images import MadeImage, image, layer, link, programs
@@ -152,8 +153,9 @@ def critest_images() -> dict[str, MadeImage]:
 def test_critest(folder: Path) -> None:
     """In namespaces of its own, as critest mounts, and opens ports. `-s` shows the counts."""
     critest = go_program("critest")
-    if os.getuid() != 0 or not all(map(shutil.which, ("busybox", "nginx", "ip"))):
-        pytest.skip("needs root, busybox, nginx and iproute2")
+    abilities.require(abilities.MACHINES)
+    if not all(map(shutil.which, ("busybox", "nginx"))):
+        pytest.skip("needs busybox and nginx")
     unshare = ["unshare", "--net", "--mount", "--ipc", "--uts"]
     subprocess.run([*unshare, sys.executable, "-m", __name__, critest, folder], check=True)
     (suite,) = json.loads((folder / "report.json").read_text())

@@ -14,6 +14,7 @@ import string
 import subprocess
 from collections.abc import Iterator
 
+from tests import abilities
 from tests.faults.members import Place
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
@@ -129,12 +130,10 @@ class Networks:
 @functools.cache
 def why_not() -> str:
     """Why there can be no networks here; empty if there can."""
-    if os.geteuid() != 0:
-        return "network namespaces need root"
+    if not abilities.MACHINES:
+        return abilities.MACHINES.reason
     try:
         with Networks(1):
             return ""
-    except FileNotFoundError:
-        return "there is no `ip` (iproute2)"
     except NetworkError as error:
         return f"no networks can be made here: {error}"

@@ -3,7 +3,6 @@ it is back."""
 
 import contextlib
 import itertools
-import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -38,8 +37,6 @@ def small_disk(path: Path) -> Iterator[Path]:
 
 @pytest.fixture
 def members(folder: Path) -> Iterator[Members]:
-    if os.geteuid() != 0:
-        pytest.skip("to mount a small tmpfs needs root")
     with contextlib.ExitStack() as disks:
         data = {
             name: disks.enter_context(small_disk(folder / f"disk-{name}")) / "data"

@@ -1,24 +1,21 @@
 """Clusters over several machines; see `lan`."""
 
-import os
 import shutil
-import subprocess
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from tests import abilities
 from tests.machines.lan import ROOTLESS, Lan
 
 
 @pytest.fixture(scope="package", autouse=True)
 def _namespaces() -> None:
-    if os.geteuid() or not all(map(shutil.which, ("ip", "iptables", "nsenter", "unshare"))):
-        pytest.skip("machines are namespaces: that takes root, iproute2 and iptables")
-    trial = "unshare --net --pid --fork --mount-proc ip link add type veth"
-    if subprocess.run(trial.split(), capture_output=True, check=False).returncode:
-        pytest.skip("this machine allows no network namespaces")
+    abilities.require(abilities.MACHINES)
+    if not shutil.which("iptables"):
+        pytest.skip("iptables is not installed")
 
 
 @pytest.fixture

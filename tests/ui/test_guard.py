@@ -1,7 +1,6 @@
 """Who may reach the server of `podling ui`."""
 
 import asyncio
-import os
 from subprocess import PIPE
 
 import aiohttp
@@ -11,6 +10,7 @@ from yarl import URL
 from podling.kube.client.kubeconfig import Kubeconfig
 from podling.ui import server, session
 from podling.ui.redaction import redacted
+from tests import abilities
 from tests.ports import free_ports
 
 
@@ -41,7 +41,7 @@ async def test_the_link_for_the_browser_works_once(links):
     assert [await status(links.once), await status(links.once)] == [302, 403]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
+@abilities.needs(abilities.OTHER_USERS)
 async def test_another_user_cannot_take_the_link_for_the_browser(links):
     """It is in the browser's arguments, and the browser takes a while to start."""
     url = URL(links.once)

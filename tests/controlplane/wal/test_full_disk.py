@@ -1,7 +1,6 @@
 """A real file system that fills up: a tmpfs of a few megabytes, which only root may mount."""
 
 import errno
-import os
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -25,8 +24,6 @@ Resize = Callable[[str], None]
 
 @pytest.fixture
 def resize(tmp_path: Path) -> Iterator[Resize]:
-    if os.geteuid() != 0:
-        pytest.skip("only root may mount a tmpfs")
     mount = ["mount", "-t", "tmpfs", "-o", "size=4m", "podling-test", str(tmp_path)]
     if subprocess.run(mount, capture_output=True).returncode != 0:
         pytest.skip("mounting a tmpfs is not allowed here")

@@ -1,18 +1,16 @@
 """From a pod's `imagePullSecrets` to a registry that wants a password."""
 
 import json
-import os
-
-import pytest
 
 from podling.kube import kinds
+from tests import abilities
 from tests.node.images.made_images import image, programs
 from tests.node.images.registry import serving
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.node_harness import Node, phase_is
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")
+@abilities.needs(abilities.CONTAINERS)
 async def test_a_private_image_is_pulled_with_the_secret_that_fits(real: Node) -> None:
     async with serving() as registry:
         registry.user = "ann:secret"

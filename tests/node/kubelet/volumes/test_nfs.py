@@ -9,6 +9,7 @@ import pytest
 from podling.node.kubelet.containers import unsupported_fields
 from podling.node.kubelet.containers.references import MissingReferenceError, Sources
 from podling.node.kubelet.volumes import nfs, node_mounts
+from tests import abilities
 from tests.node.kubelet.builders import UID
 from tests.node.kubelet.volumes.builders import FACTS, volumes, with_volume
 from tests.node.kubelet.volumes.mounting import points
@@ -103,7 +104,7 @@ def test_a_failed_mount_says_why(machine, stand_in, script, seconds, said):
 def test_a_node_without_nfs_names_all_that_it_lacks(tmp_path):
     with pytest.raises(MissingReferenceError, match=r"mount\.nfs is not installed") as refusal:
         volumes(tmp_path).set_up(with_volume(nfs=EXPORT), Sources(), FACTS)
-    if os.geteuid():
+    if not abilities.MOUNT:
         assert "may not mount" in str(refusal.value)
     if not os.path.exists("/lib/modules"):
         has_client = "nfs" in Path("/proc/filesystems").read_text().split()

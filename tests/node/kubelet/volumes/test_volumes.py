@@ -23,6 +23,7 @@ from podling.node.kubelet.volumes import atomic_writer, node_mounts
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes
+from tests import abilities
 from tests.aiokit.deep_tree import make_deep_tree
 from tests.node.kubelet.builders import UID, pod
 from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
@@ -408,7 +409,7 @@ def test_fs_group_owns_the_files(tmp_path: Path, volume: Object, name: str, mode
     assert outside.stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to any group")
+@abilities.needs(abilities.CHOWN)
 def test_a_volume_that_its_driver_made_anew_gets_the_fs_group_after_a_reboot(
     tmp_path: Path,
 ) -> None:

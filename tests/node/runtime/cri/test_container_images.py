@@ -1,6 +1,5 @@
 """Containers from images with files of their own, through CRI."""
 
-import os
 import tarfile
 from collections.abc import AsyncIterator
 
@@ -10,13 +9,14 @@ import pytest
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import digest_of
 from podling.node.runtime.cri.image_calls import SUBSTITUTION
+from tests import abilities
 from tests.node.images.made_images import MadeImage, image, index, layer, programs
 from tests.node.images.registry import TestRegistry, serving
 from tests.node.runtime.cri.image_calls import found, pull
 from tests.node.runtime.served import Node
 from tests.waiting import until
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")
+pytestmark = abilities.needs(abilities.CONTAINERS)
 
 
 @pytest.fixture

@@ -1,25 +1,38 @@
 """What the runtime refuses under an image policy, or to a caller without the credentials."""
 
-import os
-
 import grpc
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.image_calls import LOGINS
+from tests import abilities
 from tests.node.images.made_images import image, layer
 from tests.node.images.registry import serving
 from tests.node.images.signing import Key, settings
 from tests.node.runtime.cri.image_calls import found, pull
 from tests.node.runtime.served import Node
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")
-
 SHOP = image([layer({"file": b"shop"})], Cmd=["true"])
 ANN, BOB = (cri.AuthConfig(username=name, password="secret") for name in ("ann", "bob"))
 Refusal = grpc.aio.AioRpcError
 
 
+async def test_a_policy_holds_at_the_level_that_cannot_run_images(node: Node) -> None:
+    signed = {"images": "127.0.0.1:1", "keys": [Key().pem]}
+    local = {"images": "docker.io/library/python", "local": True}
+    await node.stop()
+    await node.start(registries=settings(signed, local), images={"127.0.0.1:1/mapped": ["true"]})
+    sandbox = await node.sandbox("pod", "process")
+    for name in ("127.0.0.1:1/shop:1", "127.0.0.1:1/mapped", "busybox"):
+        wanted = cri.ImageSpec(image=name, runtime_handler="process")
+        with pytest.raises(Refusal, match="the image policy refuses"):
+            await node.images.PullImage(cri.PullImageRequest(image=wanted))
+        with pytest.raises(Refusal, match="ErrImagePull: the image policy refuses"):
+            await node.create(sandbox, "true", image=wanted)
+    assert await node.create(sandbox, "true", image=cri.ImageSpec(image="python"))
+
+
+@abilities.needs(abilities.CONTAINERS)
 async def test_programs_of_the_node_are_no_way_around_a_policy(node: Node) -> None:
     async with serving() as registry:
         cached = registry.push("shop:1", SHOP)
@@ -42,6 +55,7 @@ async def test_programs_of_the_node_are_no_way_around_a_policy(node: Node) -> No
     assert await node.create(sandbox, "true", image=cri.ImageSpec(image="python"))
 
 
+@abilities.needs(abilities.CONTAINERS)
 async def test_an_unreachable_registry_opens_a_private_image_to_nobody_else(node: Node) -> None:
     async with serving() as registry:
         registry.user = "ann:secret"

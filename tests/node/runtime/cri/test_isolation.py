@@ -14,6 +14,7 @@ import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.shim import process_table
+from tests import abilities
 from tests.node.runtime.launched import ShimProcess, marked
 from tests.node.runtime.served import Node
 from tests.node.runtime.streaming.sessions import connected
@@ -29,8 +30,8 @@ DEFAULT_SECCOMP = {"profile_type": cri.SecurityProfile.RuntimeDefault}
     params=["root", pytest.param("no-sys-admin", marks=pytest.mark.slow), "rootless"],
 )
 def shim(request: pytest.FixtureRequest) -> Iterator[ShimProcess]:
-    if request.param != "rootless" and os.getuid() != 0:
-        pytest.skip("needs root")
+    if request.param != "rootless":
+        abilities.require(abilities.OTHER_USERS)
     # Outside /tmp, so that the upper layers lie in a lower one, as they do in a home directory.
     with tempfile.TemporaryDirectory(prefix="pr-", dir="/var/tmp") as path:
         launched = ShimProcess(Path(path), hidden=path)

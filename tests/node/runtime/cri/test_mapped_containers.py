@@ -1,15 +1,15 @@
 """The user and the program paths of a mapped image, through CRI."""
 
-import os
 import shutil
 
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.mapped_images import MappedImage
+from tests import abilities
 from tests.node.runtime.served import Node
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can change users")
+pytestmark = abilities.needs(abilities.OTHER_USERS)
 
 SPEC = cri.ImageSpec(image="127.0.0.1:1/controller:7")
 

@@ -13,6 +13,7 @@ from podling.node.images.registry_settings import RegistrySettings
 from podling.node.runtime.cri import images
 from podling.node.runtime.cri.container_images import StandInRules
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
+from tests import abilities
 from tests.node.images.made_images import image, layer
 from tests.node.images.registry import serving
 from tests.node.runtime.cri.image_calls import found, pull
@@ -20,7 +21,7 @@ from tests.node.runtime.served import Node
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root"),
+    abilities.needs(abilities.CONTAINERS),
 ]
 MADE = image([layer({})])
 

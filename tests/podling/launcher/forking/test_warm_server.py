@@ -15,6 +15,7 @@ import pytest
 from podling.cluster.waiting import wait_for
 from podling.launcher.forking import process_lock, warm_client
 from podling.launcher.forking.warm_server import Descriptors
+from tests import abilities
 
 PROGRAM = """
 import json, os, select, sys
@@ -158,7 +159,7 @@ def test_a_process_with_other_mounts_is_not_served(tmp_path: Path) -> None:
         "held = 0, lock.fileno(), 0; "
         "print(warm_client.request_fork(sys.argv[1], Path(sys.argv[2]), held))"
     )
-    alone = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "--user", "--mount"]
+    alone = ["unshare", "--mount"] if abilities.MOUNT else ["unshare", "--user", "--mount"]
     if subprocess.run([*alone, "true"], capture_output=True, check=False).returncode:
         pytest.skip("this machine gives no mount namespaces")
     with running(tmp_path) as (address, _):

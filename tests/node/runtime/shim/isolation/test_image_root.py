@@ -1,7 +1,6 @@
 """Processes whose root is an image's."""
 
 import io
-import os
 from pathlib import Path
 
 import pytest
@@ -9,10 +8,11 @@ import pytest
 from podling.node.images import descriptors, layers
 from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
 from podling.node.runtime.shim.protocol import Bind, ExecSpec, Root, SandboxSpec, ShimError
+from tests import abilities
 from tests.node.images.made_images import layer, programs
 from tests.node.runtime.launched import Watcher, spec
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can give another root")
+pytestmark = abilities.needs(abilities.CONTAINERS)
 
 ENVIRONMENT = {"PATH": "/bin"}
 
