@@ -284,7 +284,7 @@ class RuntimeClient:
         request = cri.ContainerStatusRequest(container_id=container_id, verbose=True)
         call = self._runtime.ContainerStatus(request, timeout=self._timeout)
         info = (await _checked("ContainerStatus", call)).info
-        return list(json.loads(info.get("foreignPorts", "[]")))
+        return list(orjson.loads(info.get("foreignPorts", "[]")))
 
     async def stop_container(self, container_id: str, grace: float) -> None:
         """Stop a container with SIGTERM, then SIGKILL after `grace` seconds, and wait for its

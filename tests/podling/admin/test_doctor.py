@@ -5,40 +5,87 @@ from dataclasses import replace
 import pytest
 
 from podling.admin import doctor
-from podling.admin.setup_commands import System
 from podling.launcher import machine_limits
 from podling.launcher.machine_limits import Abilities
+from podling.launcher.setup_commands import System
+from podling.node.runtime.shim.protocol import OTHER_LISTENER
 
-ALL = Abilities("root", frozenset({"cpu", "memory", "pids"}), low_ports=True)
-NOTHING = Abilities("none", frozenset({"pids"}), low_ports=False)
+ALL = {
+    "mount_namespace": "root",
+    "uid": "0",
+    "cgroup_controllers": "cpu memory pids",
+    "redirects_sockets": "true",
+    "socket_access": "copied",
+}
+NO_SOCKETS = {"redirects_sockets": "", "socket_access": "none"}
 
 
-def findings(abilities):
-    return (
-        doctor.isolation(abilities, "why", System()),
-        doctor.cgroups(abilities, System()),
-        doctor.user_ids(abilities, System(), has_cluster=False),
-        doctor.low_ports(abilities),
+def having(**changes):
+    is_loopback = changes.get("mount_namespace") in ("none", "user")
+    return Abilities(ALL | changes, low_ports=True, loopback=is_loopback)
+
+
+def remedies(abilities, system):
+    findings = doctor.of_abilities(abilities, system)
+    return {check: each.remedy for check, each in findings.items() if not each.ok}
+
+
+@pytest.mark.parametrize("abilities", [having(), having(**NO_SOCKETS)])
+def test_a_machine_without_limits_gets_no_note_and_no_advice(abilities):
+    assert machine_limits.describe(abilities) == machine_limits.problems(abilities) == []
+    assert all(
+        one.ok and not one.remedy for one in doctor.of_abilities(abilities, System()).values()
     )
 
 
-def test_a_machine_without_limits_gets_no_note_and_no_advice():
-    assert machine_limits.describe(ALL) == []
-    assert all(each.ok and not each.remedy for each in findings(ALL))
+def test_every_limit_has_the_same_words_everywhere_and_a_remedy():
+    tried = having(mount_namespace="none", uid="7", cgroup_controllers="pids", **NO_SOCKETS)
+    nothing = replace(tried, low_ports=False)
+    findings = doctor.of_abilities(nothing, System()).values()
+    assert all(not each.ok and each.remedy for each in findings)
+    lines = machine_limits.describe(nothing)
+    assert "  cgroups do not enforce the CPU and memory limits of pods" in lines
+    for limit in machine_limits.limits(nothing):
+        assert lines.count(f"  {limit}") == sum(limit in each.summary for each in findings) == 1
+    assert machine_limits.problems(nothing)
 
 
-def test_every_limit_has_a_line_and_a_remedy():
-    _, *lines = machine_limits.describe(NOTHING)
-    assert len(lines) == 4
-    assert "the CPU and memory limits" in lines[2]
-    assert all(not each.ok and each.remedy for each in findings(NOTHING))
+def test_one_user_id_is_a_limit_with_its_cause_and_the_way_to_switch():
+    single = replace(having(mount_namespace="user", uid="7"), ids_problem="too few")
+    finding = doctor.of_abilities(single, System())["user IDs"]
+    assert "(too few)" in finding.summary
+    assert finding.remedy.endswith("--user-ids subordinate")
+    assert machine_limits.limits(having(mount_namespace="subordinate", uid="7")) == []
 
 
-def test_one_user_id_is_a_limit_with_its_cause_or_the_way_to_switch():
-    single = replace(ALL, namespaces="user")
-    assert "--user-ids subordinate" in machine_limits.limits(single)[0]
-    assert "(too few)" in machine_limits.limits(replace(single, ids_problem="too few"))[0]
-    assert machine_limits.limits(replace(ALL, namespaces="subordinate")) == []
+def test_root_in_a_container_is_told_about_the_container():
+    abilities = having(
+        mount_namespace="none",
+        cgroup_controllers="",
+        socket_access="lent",
+        socket_access_reason="pidfd_getfd: Operation not permitted",
+        other_users_reason="refused",
+    )
+    privileged = "start the container with --privileged"
+    assert remedies(abilities, System(is_root=True, place="container")) == {
+        **dict.fromkeys(("isolation", "cgroups", "network"), privileged),
+        "cuts": "start the container with --cap-add SYS_PTRACE",
+        "user IDs": "start the container with --cap-add SETUID --cap-add SETGID",
+    }
+    assert machine_limits.problems(abilities) == []
+
+
+def test_mirrored_networking_is_named_on_wsl():
+    abilities = having(mount_namespace="user", socket_access_reason=OTHER_LISTENER, **NO_SOCKETS)
+    wsl = System(kernel="6.6.87.2-microsoft-standard-WSL2")
+    assert "networkingMode=NAT" in remedies(abilities, wsl)["pod ports"]
+
+
+def test_a_shim_of_an_earlier_release_needs_a_restart_for_dns():
+    tried = {"mount_namespace": "none", "uid": "7", "redirects_sockets": "true"}
+    found = remedies(Abilities(tried, low_ports=True, loopback=True), System())
+    assert found["DNS"] == "podling down; podling up"
+    assert "pod ports" not in found
 
 
 @pytest.mark.parametrize(
@@ -55,8 +102,8 @@ def test_one_user_id_is_a_limit_with_its_cause_or_the_way_to_switch():
     ],
 )
 def test_each_distribution_gets_its_commands_for_user_ids(system, problem, remedy):
-    abilities = replace(ALL, namespaces="user", ids_problem=problem)
-    assert doctor.user_ids(abilities, system, has_cluster=False).remedy.startswith(remedy)
+    abilities = replace(having(mount_namespace="user", uid="7"), ids_problem=problem)
+    assert doctor.of_abilities(abilities, system)["user IDs"].remedy.startswith(remedy)
 
 
 def test_the_remedy_for_namespaces_fits_what_forbids_them():

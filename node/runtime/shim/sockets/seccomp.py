@@ -134,7 +134,7 @@ def is_waiting(call: Call) -> bool:
 def add_descriptor(call: Call, descriptor: int, flags: int) -> int:
     """Copy a descriptor into the caller, and return its number there. It needs Linux 5.9."""
     request = bytearray(struct.pack("=QIIII", call.id, 0, descriptor, 0, flags))
-    return fcntl.ioctl(call.listener, _ADD_DESCRIPTOR, request)
+    return int(fcntl.ioctl(call.listener, _ADD_DESCRIPTOR, request))
 
 
 def answer(call: Call, result: int | None) -> None:

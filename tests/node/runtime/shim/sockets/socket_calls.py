@@ -7,6 +7,7 @@ import ctypes
 import errno
 import itertools
 import json
+import os
 import signal
 import socket
 import struct
@@ -176,6 +177,25 @@ def refused(port: int) -> None:
     socket.socket().connect((LOCALHOST, port))
 
 
+def closed(kind: int, port: int) -> object:
+    server(kind, ANY, port).close()
+    listener = server(kind, ANY, port)
+    with new(kind) as client:
+        client.connect((LOCALHOST, port))
+        client.send(b"!")
+    if kind == UDP:
+        return listener.recv(1)
+    accepted = listener.accept()[0]
+    listener.close()
+    flags = socket.MSG_DONTWAIT
+    return accepted.recv(1), accepted.recv(1, flags), outcome(partial(refused, port))
+
+
+def inheritance(flags: int) -> object:
+    descriptor = LIBC.socket(socket.AF_INET, TCP | flags, 0)
+    return os.get_inheritable(descriptor), os.get_blocking(descriptor)
+
+
 def table(pod: str, outside: str) -> Iterator["partial[object]"]:
     ends = [(ANY, LOCALHOST), (ANY, pod), (ANY, ANY), (LOCALHOST, LOCALHOST), (pod, pod)]
     ends += [("::", LOCALHOST), ("::", f"::ffff:{LOCALHOST}"), ("::", f"::ffff:{pod}")]
@@ -199,6 +219,8 @@ def table(pod: str, outside: str) -> Iterator["partial[object]"]:
     yield from (partial(each, next(LOW)) for each in (address_used_twice, fast_open, refused))
     yield from (partial(bound_to, TCP, host) for host in (None, ANY, "::", LOCALHOST))
     yield partial(bound_to, UDP, ANY)
+    yield from (partial(closed, kind, next(HIGH)) for kind in (TCP, UDP))
+    yield from (partial(inheritance, each) for each in (0, os.O_CLOEXEC, os.O_NONBLOCK))
     yield partial(stream, LOCALHOST, 0, None, pod)
     yield partial(stream, pod, 0, None, LOCALHOST)
     yield partial(stream, "::", 0, None, "::1")

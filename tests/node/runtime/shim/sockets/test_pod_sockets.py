@@ -19,7 +19,7 @@ from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.sockets import pod_cuts, pod_sockets, seccomp, socket_keeper
 
-folder, program, pod = sys.argv[1:]
+folder, program, pod, access = sys.argv[1:]
 try:
     linux.unshare_user(0, 0)
     linux.unshare(0x40000000)  # CLONE_NEWNET
@@ -35,9 +35,12 @@ command = [sys.executable, program, pod, "192.0.2.1"]
 if not pod.startswith("127."):
     os.execv(sys.executable, command)
 linux.remove_capabilities([10, 12, 13])  # NET_BIND_SERVICE, NET_ADMIN, NET_RAW
+if access == "lent":  # Refuse pidfd_getfd.
+    rows = (0x20, 0, 0, 0), (0x15, 0, 1, 438), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)
+    linux.load_seccomp_filter(b"".join(struct.pack("=HBBI", *row) for row in rows))
 ours, theirs = socket.socketpair()
 if os.fork() == 0:
-    seccomp.hand_over(theirs)
+    seccomp.hand_over(theirs, creation=access == "lent")
     os.execv(sys.executable, command)
 theirs.close()
 
@@ -63,8 +66,8 @@ DIFFERENT = {
 }
 
 
-def outcomes(folder: Path, pod: str) -> dict[str, str]:
-    command = [sys.executable, "-c", IN_NAMESPACE, str(folder), socket_calls.__file__, pod]
+def outcomes(folder: Path, pod: str, access: str = "") -> dict[str, str]:
+    command = [sys.executable, "-c", IN_NAMESPACE, str(folder), socket_calls.__file__, pod, access]
     ran = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     if ran.returncode == 77:
         pytest.skip("needs a network namespace with IPv6")
@@ -72,7 +75,13 @@ def outcomes(folder: Path, pod: str) -> dict[str, str]:
     return dict(json.loads(ran.stdout.replace(pod, "POD")))
 
 
-def test_socket_calls_end_as_in_a_network_namespace(tmp_path: Path) -> None:
-    real, redirected = outcomes(tmp_path, "10.1.70.2"), outcomes(tmp_path, "127.1.70.2")
+@pytest.mark.parametrize("access", ["copied", "lent"])
+def test_socket_calls_end_as_in_a_network_namespace(tmp_path: Path, access: str) -> None:
+    real = outcomes(tmp_path, "10.1.70.2")
+    redirected = outcomes(tmp_path, "127.1.70.2", access)
     assert "timeout" not in real.values()
-    assert {row: seen for row, seen in redirected.items() if seen != real[row]} == DIFFERENT
+    expected = dict(DIFFERENT)
+    if access == "lent":  # Localhost and the pod's address cannot have the same TCP port.
+        shared = [row for row in real if row.startswith(("both 1", "restarted 1"))]
+        expected |= dict.fromkeys(shared, "EADDRINUSE")
+    assert {row: seen for row, seen in redirected.items() if seen != real[row]} == expected

@@ -12,13 +12,13 @@ WITHOUT_PIDFD_GETFD = """
 import asyncio, ctypes, ipaddress, os, pathlib, socket, struct, sys
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import linux
-from podling.node.runtime.shim.sockets import pod_cuts, pod_sockets, seccomp, socket_keeper
+from podling.node.runtime.shim.sockets import pod_cuts, pod_sockets, seccomp, socket_keeper, trial
 
 rows = (0x20, 0, 0, 0), (0x15, 0, 1, 438), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)
 program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *row) for row in rows))
 linux.forbid_new_privileges()
 linux.syscall(seccomp.NUMBERS.seccomp, 1, 0, struct.pack("HP", 4, ctypes.addressof(program)))
-assert socket_keeper.is_possible()
+assert trial.run().access == "lent"
 ours, theirs = socket.socketpair()
 if os.fork() == 0:
     seccomp.hand_over(theirs)
@@ -26,7 +26,7 @@ if os.fork() == 0:
     server = socket.create_server(("", port))
     beside = socket.create_server(("::", port), family=socket.AF_INET6)
     socket.create_connection(("127.0.0.1", port))
-    print(server.getsockname()[0], "nested:", socket_keeper.is_possible())
+    print(server.getsockname()[0], "nested:", trial.run().access)
     sys.exit()
 
 async def keep():
@@ -40,9 +40,9 @@ asyncio.run(keep())
 """
 
 
-def test_it_works_as_in_docker_and_is_known_not_to_below_another_listener(tmp_path: Path) -> None:
+def test_addresses_are_overwritten_and_another_listener_is_noticed(tmp_path: Path) -> None:
     command = [sys.executable, "-c", WITHOUT_PIDFD_GETFD, str(free_ports(1)[0]), str(tmp_path)]
-    assert subprocess.check_output(command, text=True, timeout=120) == "127.1.70.9 nested: False\n"
+    assert subprocess.check_output(command, text=True, timeout=120) == "127.1.70.9 nested: none\n"
 
 
 def test_without_it_and_without_a_namespace_the_port_is_named() -> None:
