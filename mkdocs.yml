@@ -79,6 +79,7 @@ nav:
   - Behavior:
       - docs/reference/differences.md
       - docs/reference/kinds.md
+      - docs/reference/places.md
       - docs/reference/pods.md
       - docs/reference/images.md
       - docs/reference/mapping.md

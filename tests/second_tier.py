@@ -79,6 +79,8 @@ podling/admin/backups/test_etcd_transfer.py
 machines/test_add_kubelet.py::the_script_gives
 
 # An ordinary user's cluster
+places/test_pod_network.py::each_pod
+places/test_pod_network.py::below_another_listener
 machines/test_rootless_images.py
 machines/test_subordinate_ids.py::users_groups_and_owners
 machines/test_subordinate_ids.py::a_mapped_command_reads

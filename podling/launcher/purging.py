@@ -13,6 +13,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.user_ids import user_namespace
 from podling.node.kubelet.volumes import node_mounts
+from podling.node.runtime import open_folders
 
 
 def release_node(layout: Layout, kubelet: Path) -> bool:
@@ -33,6 +34,8 @@ def purge(layout: Layout, say: Callable[[str], None], *, keep_volumes: bool) -> 
     if keep_volumes and any(layout.volumes.glob("*")):
         with contextlib.suppress(OSError):  # The names of most volumes tell the same.
             (root / ownership.KEPT_VOLUMES).touch()
+    for sandbox in root.glob("data/*/runtime/sandboxes/*"):
+        open_folders.remove(sandbox)
     is_complete = True
     # The keys come last: a store that outlived them could never be opened again.
     for folder in (*data, root / "images", root / "logs", root / "pki"):

@@ -13,6 +13,7 @@ from typing import TypeVar
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime import open_folders
 from podling.node.runtime.cri import (
     container_process,
     images,
@@ -129,8 +130,8 @@ class ContainerCalls:
         if record.started or record.id in self._starting:
             raise CriError("failed_precondition", f"container {record.id} has already been started")
         sandbox = self._table.sandbox(record.sandbox_id)
-        if container_process.user_name(record.config) and not sandbox.isolated:
-            self._table.files.open_to_all(sandbox.id)
+        if container_process.has_other_user(record) and not sandbox.isolated:
+            open_folders.provide(self._table.files.folder(sandbox.id))
         spec = container_process.process_spec(
             record,
             sandbox,

@@ -121,12 +121,16 @@ def user_name(config: cri.ContainerConfig) -> str:
     return security.run_as_username
 
 
+def has_other_user(record: ContainerRecord) -> bool:
+    return bool(record.config.linux.security_context.run_as_user.value)
+
+
 def _own_folders(
     record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath
 ) -> dict[str, str]:
     if sandbox.isolated:
         return {"HOME": isolation.HOME, "TMPDIR": "/tmp"}
-    if record.config.linux.security_context.run_as_user.value:
+    if has_other_user(record):
         return {}  # The way there may be closed to another user.
     return {"HOME": str(folder / "work"), "TMPDIR": str(folder / "tmp")}
 
@@ -134,7 +138,8 @@ def _own_folders(
 def working_folder(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> str:
     if record.image:
         return record.config.working_dir or record.image.working_directory or "/"
-    home = isolation.HOME if sandbox.isolated else str(folder / "work")
+    own = "open" if has_other_user(record) else "work"
+    home = isolation.HOME if sandbox.isolated else str(folder / own)
     return record.config.working_dir or home
 
 

@@ -4,12 +4,14 @@
                           /container-CID.json  ContainerRecord
                           /resolv.conf, hosts  what its containers see there
                           /tmp, /work          its /tmp and working directory at level `process`
+                          /open                see `open_folders`
                           /changes-CID         what it wrote over its image
 
 Configurations may hold secrets (environment variables), hence files are 0600.
 """
 
 import base64
+import contextlib
 import os
 from dataclasses import asdict
 from pathlib import Path
@@ -20,6 +22,7 @@ from google.protobuf.message import DecodeError, Message
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.descriptors import User
 from podling.node.isolation_levels import SANDBOXED
+from podling.node.runtime import open_folders
 from podling.node.runtime.cri import pod_files
 from podling.node.runtime.cri.records import ContainerImage, ContainerRecord, SandboxRecord
 from podling.node.runtime.shim.process_files import damaged, is_written, read_json, write_json
@@ -43,6 +46,8 @@ class RecordFiles:
         sandboxes, containers = [], []
         for path in sorted(filter(is_written, self._root.glob("*/sandbox.json"))):
             sandboxes.append(_sandbox(path))
+            with contextlib.suppress(OSError):  # In earlier releases, all users had `work`.
+                (path.parent / open_folders.LINK).symlink_to("work")
             for other in sorted(filter(is_written, path.parent.glob("container-*.json"))):
                 containers.append(_container(other, path.parent.name))
         if self._pod_logs is not None:
@@ -122,11 +127,6 @@ class RecordFiles:
         folder = self.folder(sandbox_id)
         (folder / "sandbox.json").unlink(missing_ok=True)
         return folder
-
-    def open_to_all(self, sandbox_id: str) -> None:
-        """Make a sandbox's `tmp` and `work` directories writable for containers of any user."""
-        for name in ("tmp", "work"):
-            os.chmod(self.folder(sandbox_id) / name, 0o1777)
 
     def record_path(self, sandbox_id: str, container_id: str) -> Path:
         return self.folder(sandbox_id) / f"container-{container_id}.json"

@@ -14,6 +14,7 @@ from podling.node.isolation_levels import CONTAINER, Feature, default_level
 from podling.node.network.address_pool import NetworkError
 from podling.node.network.host_ports import HostPort
 from podling.node.network.pod_network import PodNetwork
+from podling.node.runtime import open_folders
 from podling.node.runtime.cri import isolation, levels, statuses
 from podling.node.runtime.cri.container_calls import ContainerCalls
 from podling.node.runtime.cri.cri_errors import CriError
@@ -256,4 +257,5 @@ class SandboxCalls:
             await self._shim.delete_sandbox(sandbox_id)
 
     def _remove_folder(self, folder: Path) -> None:
+        self._remover.submit(open_folders.remove, folder)
         self._remover.submit(remove_tree, folder)

@@ -117,12 +117,23 @@ def accessing_files_as(user: int, group: int) -> Iterator[None]:
     former_group = _libc.setfsgid(group)
     former_user = _libc.setfsuid(user)
     try:
+        _raise_capabilities()
         yield
     finally:
         _libc.setfsuid(former_user)
         _libc.setfsgid(former_group)
         if was_traceable:
             allow_tracing()
+
+
+def _raise_capabilities() -> None:
+    """Make all permitted capabilities effective. A change of the user has lowered some."""
+    header = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION_3, 0)
+    sets = (ctypes.c_uint32 * 6)()
+    _check(_libc.capget(header, sets), "capget")
+    for first in (0, 3):
+        sets[first] = sets[first + 1]
+    _check(_libc.capset(header, sets), "capset")
 
 
 def allow_tracing() -> None:

@@ -17,7 +17,7 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
-from podling.proxy.dns.upstream import Upstream
+from podling.proxy.dns.upstream import MachineUpstream, Upstream
 from podling.simulate.api_server import MemoryApiServer
 from tests.proxy.objects import service
 
@@ -250,3 +250,33 @@ async def test_nonsense_gets_an_error_with_its_own_id(
 async def _receive(udp: socket.socket) -> bytes:
     async with asyncio.timeout(TIMEOUT):
         return await asyncio.get_running_loop().sock_recv(udp, 4096)
+
+
+async def test_short_names_are_completed_for_each_client_and_not_in_an_outer_cluster(
+    server, informers, tmp_path
+):
+    resolver = tmp_path / "resolv.conf"
+    outer = "ci.svc.cluster.local svc.cluster.local cluster.local"
+    resolver.write_text(f"search {outer}\nnameserver {server[0]}\n")
+    paths = {
+        OTHER_ADDRESS: ["default.svc.inner", "svc.inner"],
+        ADDRESS: ["shop.svc.inner", "svc.inner"],
+    }
+    config = DnsConfig(ADDRESS, free_port(), "inner", lambda client: paths.get(client, ()))
+    front = DnsServer(config, informers, MachineUpstream(resolver, server[1]))
+    await front.start()
+
+    async def found(name, source, send=dns.asyncquery.udp):
+        query = dns.message.make_query(name, "A")
+        response = await send(query, ADDRESS, port=config.port, source=source, timeout=TIMEOUT)
+        return [str(record) for each in response.answer for record in each]
+
+    web = ["web.default.svc.inner.", "127.23.0.9"]
+    assert await found("web", OTHER_ADDRESS) == web
+    assert await found("web", OTHER_ADDRESS, dns.asyncquery.tcp) == web
+    assert await found("web", ADDRESS) == []
+    assert await found("web.default", ADDRESS) == web
+    assert await found("web.default", "127.0.0.1") == []
+    assert await found("default", ADDRESS) == []
+    assert await found("web.default.svc.cluster.local", ADDRESS) == []
+    await front.stop()
