@@ -39,7 +39,7 @@ def parse(text: str) -> ResolvConf:
     return found
 
 
-def read(path: str = "/etc/resolv.conf") -> ResolvConf:
+def read(path: str) -> ResolvConf:
     """Return the content of the file, which is empty if it cannot be read."""
     try:
         with open(path, errors="replace") as file:

@@ -11,7 +11,7 @@ rebuilt entry by entry. With /home on a disk of its own:
 import posixpath
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 from podling.node.runtime.shim.protocol import Bind, ProcessSpec
@@ -68,10 +68,13 @@ class NodeTree:
     """Returns the kind of a path; None if it is missing, inaccessible, or a special file."""
     entries: Callable[[str], Iterable[str]]
     in_user_namespace: bool
+    needed: tuple[str, ...] = ()
+    """Paths whose file systems are never taken for those of other containers."""
 
 
 def plan(tree: NodeTree, files: NodeFiles) -> list[Step]:
     """The steps that build the root, parents first."""
+    tree = replace(tree, needed=files.shown)
     empty = (*PRIVATE, files.hidden) if files.hidden else PRIVATE
     steps = [*_show(tree, "/", (*KERNEL, *empty)), *(Step("empty", path) for path in PRIVATE)]
     for path in sorted({*files.shown, files.hidden} - {""}):
@@ -138,7 +141,8 @@ def is_in(path: str, directory: str) -> bool:
 
 def _show(tree: NodeTree, path: str, omitted: Sequence[str]) -> Iterator[Step]:
     filesystem = tree.mounts.get(path) if path != "/" else None
-    transient = filesystem in _TRANSIENT and path.count("/") > 1
+    is_deep = filesystem in _TRANSIENT and path.count("/") > 1
+    transient = is_deep and not any(is_in(each, path) for each in tree.needed)
     is_volume = filesystem is not None and _OF_KUBELETS.search(path)
     if transient or is_volume or any(is_in(path, other) for other in omitted):
         return

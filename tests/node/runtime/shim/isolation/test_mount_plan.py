@@ -23,6 +23,8 @@ OWN = "empty /run, empty /tmp"
         (False, {}, NodeFiles(), f"overlay /, {OWN}"),
         (False, {"/home": "xfs", "/home/a": "nfs4", "/home/b": "overlay"}, NodeFiles(),
          f"overlay /, overlay /home, read_only /home/a, {OWN}"),
+        (False, {"/home/a": "overlay"}, NodeFiles(shown=("/home/a/venv",)),
+         f"overlay /, overlay /home/a, {OWN}"),
         (True, {}, NodeFiles(), f"empty /, link /bin, overlay /home, {OWN}"),
         (True, {"/home/a": "nfs4"}, NodeFiles(),
          "empty /, link /bin, empty /home, read_only /home/a, overlay /home/b, "
