@@ -139,6 +139,7 @@ e2e/test_preview.py::the_copy_connects_to_nothing
 e2e/test_preview.py::secrets_that_are_not_stored_in_the_end_are_hidden_too
 e2e/test_preview_endings.py::it_interrupts[node]
 e2e/test_default_cluster.py::no_library_reaches
+e2e/test_proxy_and_outer_cluster.py::no_client
 e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 
 # The guides
