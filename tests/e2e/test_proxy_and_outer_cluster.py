@@ -3,13 +3,13 @@
 import os
 import re
 import socketserver
-import subprocess
 import sys
 import threading
 
 import pytest
 
 from podling.judging.outer_pod.sitecustomize import ACCOUNT
+from tests import abilities
 from tests.e2e.inner_pytest import inner_pytest
 from tests.e2e.shell import EXAMPLES
 
@@ -131,10 +131,9 @@ def test_no_client_calls_the_proxy(proxy, tmp_path):
     assert_passes(tmp_path, SUITE)
 
 
+@abilities.needs(abilities.CONTAINERS)
 def test_no_client_or_pod_uses_the_outer_cluster(wrong_port, tmp_path, monkeypatch):
     in_a_pod = ["unshare", "--mount", "sh", "-c", MOUNT_AN_ACCOUNT, "sh"]
-    if subprocess.run([*in_a_pod, "true"], capture_output=True).returncode:
-        pytest.skip("needs the right to create a mount namespace")
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
     monkeypatch.setenv("KUBERNETES_SERVICE_PORT", str(wrong_port))
     assert_passes(tmp_path, SUITE + ONLY_IN_A_POD, in_a_pod)

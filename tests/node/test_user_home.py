@@ -8,6 +8,7 @@ from click.testing import CliRunner
 from podling.cli.main import main
 from podling.node import user_home
 from podling.node.runtime.shim.isolation import credentials
+from tests import abilities
 
 
 @pytest.fixture(params=["no home", "an unwritable home"])
@@ -41,10 +42,8 @@ def test_a_substitute_that_others_control_is_refused_where_it_is_needed(substitu
     elif flaw == "link":
         substitute.symlink_to(substitute.rename(tmp_path / "elsewhere"))
     else:
-        try:
-            os.chown(substitute, os.geteuid() + 1, -1)
-        except OSError:
-            pytest.skip("needs the right to give files away")
+        abilities.require(abilities.CHOWN)
+        os.chown(substitute, os.geteuid() + 1, -1)
 
     assert "set HOME to a directory of yours" in podling("down").output
     assert podling("kind").output.startswith("false\n")
