@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).parent
 LEFT_OUT = """
-    docs e2e faults house machines releases twin ui
+    docs e2e faults house machines places releases twin ui
     aiokit/test_components.py aiokit/test_file_trees.py aiokit/test_log_rotation.py
     aiokit/test_output_files.py aiokit/test_pidfds.py controlplane/apiserver/audit/test_log_file.py
     controlplane/apiserver/custom_resources controlplane/apiserver/frontends

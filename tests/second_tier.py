@@ -43,6 +43,12 @@ podling/launcher/chaos/test_drill_faults.py
 ui/test_drills.py
 e2e/test_node_failure.py::a_killed_kubelet_comes_back
 
+# Containers, and Ubuntu's restricted user namespaces
+places/test_first_steps.py::getting_started
+places/test_first_steps.py::an_application_passes_a_drill_and_survives_a_killed_node[container-user]
+places/test_first_steps.py::both_pytest_fixtures_work[container-user]
+places/test_visit.py
+
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
 machines/test_etcd_partition.py

@@ -1,0 +1,44 @@
+"""The places are what they claim to be, and leave the machine as it was."""
+
+import dataclasses
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.node.runtime.launched import marked
+from tests.places.bundle import CHECKOUT
+from tests.places.catalog import PLACES
+from tests.places.visit import visit
+
+pytestmark = pytest.mark.slow
+
+
+def run(script, *arguments):
+    command = [sys.executable, "-m", "tests.places", *arguments, "sh", "-ec", script]
+    return subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("name", PLACES)
+def test_a_command_has_no_route_out_and_its_exit_status_is_passed_on(name):
+    done = run("ip route; id -u; exit 7", name)
+    assert (done.returncode, done.stdout) == (7, f"{PLACES[name].user}\n"), done.stderr
+
+
+def test_a_place_that_is_not_what_it_claims_is_refused():
+    wrong = dataclasses.replace(PLACES["container-user"], user=0)
+    with pytest.raises(AssertionError, match=r"but has .*chown"), visit(wrong):
+        pass
+
+
+def test_only_the_shared_directory_outlasts_a_visit(tmp_path):
+    name = f"visit-{os.getpid()}"
+    paths = [Path(top, name) for top in (tmp_path, "/etc", "/root", "/tmp", "/usr", CHECKOUT)]
+    seconds = f"600.{os.getpid()}"
+    script = f"touch {' '.join(map(str, paths))}; setsid sleep {seconds} >/dev/null 2>&1 &"
+    done = run(script, "--share", tmp_path, "container-root")
+    assert done.returncode == 0, done.stderr
+    assert [path for path in paths if path.exists()] == [tmp_path / name]
+    assert not marked(f"sleep\0{seconds}")
