@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 import logging
 import posixpath
 import signal
@@ -12,10 +13,12 @@ from typing import TypeVar
 from podling.aiokit.file_trees import remove_tree
 from podling.aiokit.ids import IdSource
 from podling.node.cripb import api_pb2 as cri
+from podling.node.runtime import open_folders
 from podling.node.runtime.cri import (
     container_process,
     images,
     isolation,
+    port_owners,
     seccomp_profiles,
     shown_limits,
     statuses,
@@ -127,8 +130,8 @@ class ContainerCalls:
         if record.started or record.id in self._starting:
             raise CriError("failed_precondition", f"container {record.id} has already been started")
         sandbox = self._table.sandbox(record.sandbox_id)
-        if container_process.user_name(record.config) and not sandbox.isolated:
-            self._table.files.open_to_all(sandbox.id)
+        if container_process.has_other_user(record) and not sandbox.isolated:
+            open_folders.provide(self._table.files.folder(sandbox.id))
         spec = container_process.process_spec(
             record,
             sandbox,
@@ -196,6 +199,8 @@ class ContainerCalls:
         process = self._table.process(record.id)
         if request.verbose and process is not None:
             response.info["info"] = f'{{"pid": {0 if process.finished_at else process.pid}}}'
+            ports = port_owners.foreign_ports(self._table, self._table.sandbox(record.sandbox_id))
+            response.info["foreignPorts"] = json.dumps(ports)
         return response
 
     async def UpdateContainerResources(
