@@ -9,6 +9,7 @@
 
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -63,12 +64,14 @@ def steps(markdown: str) -> Iterator[File | Command]:
 
 def missing_lines(expected: str, printed: str) -> list[str]:
     lines = [_normalized(line) for line in printed.splitlines()]
-    return [line for line in expected.splitlines() if line and not _occurs(line, lines)]
+    shown = [line for line in expected.splitlines() if line]
+    times = Counter(map(_normalized, shown))
+    return [line for line in shown if _occurrences(line, lines) < times[_normalized(line)]]
 
 
-def _occurs(expected: str, lines: list[str]) -> bool:
+def _occurrences(expected: str, lines: list[str]) -> int:
     pattern = ".*".join(re.escape(_normalized(part)) for part in expected.split("..."))
-    return any(re.fullmatch(pattern, line) for line in lines)
+    return sum(1 for line in lines if re.fullmatch(pattern, line))
 
 
 def _normalized(line: str) -> str:

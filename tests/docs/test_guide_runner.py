@@ -34,6 +34,12 @@ def test_only_what_differs_between_runs_is_ignored():
     assert missing_lines(shown, shown.replace("1/1", "0/1")) == [shown]
 
 
+def test_one_healthy_pod_does_not_stand_for_two():
+    shown = "web-x7k2p 1/1 Running\nweb-q9w4z 1/1 Running"
+    assert not missing_lines(shown, shown)
+    assert missing_lines(shown, "web-x7k2p 1/1 Running\nweb-q9w4z 0/1 Error")
+
+
 def test_a_command_that_shows_a_finding_exits_with_1(tmp_path):
     block = "$ echo Finding 1: a bug; exit 1\nFinding 1: a bug"
     Reader(tmp_path, os.environ).follow(f"```console\n{block}\n```\n")
