@@ -26,6 +26,10 @@ class Ability:
 
 MOUNT = Ability("mount", "unshare --mount mount -t tmpfs none /tmp")
 CONTAINERS = Ability("make containers", "unshare --ipc --uts --pid --fork --mount-proc true")
+PRIVATE_MOUNTS = Ability(
+    "give a process its own mounts",
+    f"{MOUNT.trial} || unshare --map-root-user --mount mount -t tmpfs none /tmp",
+)
 MACHINES = Ability(
     "make machines of namespaces with iproute2",
     "unshare --net --pid --fork --mount-proc ip link add type veth",

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from podling.testing.cluster import ClusterNamespace
+from tests import abilities
 
 pytestmark = pytest.mark.e2e
 
@@ -21,6 +22,7 @@ print(*[pod.metadata.name for pod in pods.items])
 """
 
 
+@abilities.needs(abilities.PRIVATE_MOUNTS)  # The clients read their token at a fixed path.
 def test_clients_in_a_pod_find_and_trust_the_api_server(
     podling_namespace: ClusterNamespace,
 ) -> None:

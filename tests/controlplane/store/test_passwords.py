@@ -1,6 +1,7 @@
 """Passwords and their hashes: what fits, what is refused, and how many at once."""
 
 import asyncio
+import threading
 from collections.abc import Iterator
 
 import bcrypt
@@ -50,9 +51,11 @@ async def test_a_password_that_would_be_cut_is_refused(cheap: BcryptPasswords) -
 
 
 async def test_the_queue_is_bounded(cheap: BcryptPasswords) -> None:
-    outcomes = await asyncio.gather(
-        *(cheap.hash("secret") for _ in range(5)), return_exceptions=True
-    )
-    refused = [each for each in outcomes if isinstance(each, errors.TooManyRequests)]
+    # The thread is held until all have asked, or it could finish one and make room for another.
+    all_asked = threading.Event()
+    calls = [cheap._run(all_asked.wait), *(cheap.hash("secret") for _ in range(4))]
+    outcomes = asyncio.gather(*calls, return_exceptions=True)
+    asyncio.get_running_loop().call_soon(all_asked.set)
+    refused = [each for each in await outcomes if isinstance(each, errors.TooManyRequests)]
     assert len(refused) == 2
     await cheap.hash("secret")
