@@ -43,6 +43,12 @@ podling/launcher/chaos/test_drill_faults.py
 ui/test_drills.py
 e2e/test_node_failure.py::a_killed_kubelet_comes_back
 
+# Containers, and Ubuntu's restricted user namespaces
+places/test_first_steps.py::getting_started
+places/test_first_steps.py::an_application_passes_a_drill_and_survives_a_killed_node[container-user]
+places/test_first_steps.py::both_pytest_fixtures_work[container-user]
+places/test_visit.py
+
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
 machines/test_etcd_partition.py
@@ -79,6 +85,8 @@ podling/admin/backups/test_etcd_transfer.py
 machines/test_add_kubelet.py::the_script_gives
 
 # An ordinary user's cluster
+places/test_pod_network.py::each_pod
+places/test_pod_network.py::below_another_listener
 machines/test_rootless_images.py
 machines/test_subordinate_ids.py::users_groups_and_owners
 machines/test_subordinate_ids.py::a_mapped_command_reads
@@ -137,6 +145,7 @@ e2e/test_preview.py::the_copy_connects_to_nothing
 e2e/test_preview.py::secrets_that_are_not_stored_in_the_end_are_hidden_too
 e2e/test_preview_endings.py::it_interrupts[node]
 e2e/test_default_cluster.py::no_library_reaches
+e2e/test_proxy_and_outer_cluster.py::no_client
 e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 
 # The guides

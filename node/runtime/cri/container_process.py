@@ -34,6 +34,7 @@ def process_spec(
     security = record.config.linux.security_context
     # In the node's network namespace they would capture and forge all of the machine's packets.
     raw_sockets = sandbox.has_network_namespace or sandbox.host_network
+    servers = sandbox.config.dns_config.servers
     return ProcessSpec(
         argv=record.argv,
         env=environment_of(record, sandbox, folder, environment),
@@ -53,6 +54,7 @@ def process_spec(
         withheld=linux_capabilities.withheld(security, raw_sockets=raw_sockets),
         address=sandbox.socket_address,
         host_network=sandbox.host_network,
+        name_servers=() if sandbox.isolated else tuple(each for each in servers if ":" not in each),
         stdin=record.config.stdin,
         stdin_once=record.config.stdin_once,
         terminal=record.config.tty,
@@ -92,6 +94,9 @@ def environment_of(
         env.update(TERMINAL)
     if sandbox.config.hostname:
         env["HOSTNAME"] = sandbox.config.hostname
+    dns = sandbox.config.dns_config
+    if dns.searches and not sandbox.isolated:  # They override the machine's resolv.conf(5).
+        env.update(LOCALDOMAIN=" ".join(dns.searches), RES_OPTIONS=" ".join(dns.options))
     env.update(variables(record.config))
     if record.venv:
         env.update(VIRTUAL_ENV=record.venv, PATH=f"{record.venv}/bin:{env['PATH']}")
@@ -116,12 +121,16 @@ def user_name(config: cri.ContainerConfig) -> str:
     return security.run_as_username
 
 
+def has_other_user(record: ContainerRecord) -> bool:
+    return bool(record.config.linux.security_context.run_as_user.value)
+
+
 def _own_folders(
     record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath
 ) -> dict[str, str]:
     if sandbox.isolated:
         return {"HOME": isolation.HOME, "TMPDIR": "/tmp"}
-    if record.config.linux.security_context.run_as_user.value:
+    if has_other_user(record):
         return {}  # The way there may be closed to another user.
     return {"HOME": str(folder / "work"), "TMPDIR": str(folder / "tmp")}
 
@@ -129,7 +138,8 @@ def _own_folders(
 def working_folder(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> str:
     if record.image:
         return record.config.working_dir or record.image.working_directory or "/"
-    home = isolation.HOME if sandbox.isolated else str(folder / "work")
+    own = "open" if has_other_user(record) else "work"
+    home = isolation.HOME if sandbox.isolated else str(folder / own)
     return record.config.working_dir or home
 
 
