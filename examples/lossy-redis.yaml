@@ -1,7 +1,7 @@
 # A Redis that loses data in a rolling restart, although it syncs every write to a persistent
 # volume. The new pod reads the file while the old one still accepts writes.
 #
-# The README has the drill that finds this. It needs Redis, such as Debian's redis-server.
+# The main README has the drill that finds this. It needs Redis, such as Debian's redis-server.
 # To fix the flaw, change the strategy to Recreate, and accept the outage with `--ignore recreate`.
 apiVersion: v1
 kind: Service
