@@ -33,6 +33,9 @@ class HollowProber(Prober):
     async def ask(self, question: Object, target: Target, timeout: float) -> Answer:
         return Answer(True, "")
 
+    async def if_own(self, answer: Answer, probe: Object, target: Target) -> Answer:
+        return answer
+
 
 class HollowLogDirectory(LogDirectory):
     """The log directory of a hollow kubelet, which creates and removes no files."""

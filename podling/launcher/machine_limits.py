@@ -29,6 +29,10 @@ SHARED_NETWORK = (
     "use a port on which a server of the machine listens at 0.0.0.0"
 )
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
+CHANGED_USER = (
+    "a process that changes its user without starting a new program escapes NetworkPolicies, and "
+    "may lose its pod's ports and DNS"
+)
 SWITCH_IDS = f"{RESTART} --user-ids subordinate"
 LIMITED = {"cpu": "CPU", "memory": "memory", "pids": "process"}
 """The cgroup controllers that enforce limits, and what each of them limits."""
@@ -124,6 +128,8 @@ def find(abilities: Abilities, system: System) -> Iterator[Limit]:
         yield Limit("isolation", NO_IMAGES, remedy, cause)
         if Feature.USER_IDS in abilities.lacking:
             yield Limit("user IDs", "pods run as your user, whatever their runAsUser", remedy)
+        else:
+            yield Limit("user IDs", "a container with runAsUser cannot use volumes", remedy)
     if abilities.namespaces == "user":
         cause = abilities.ids_problem
         remedy = f"{system.grant_ids(cause)}; {SWITCH_IDS}" if cause else SWITCH_IDS
@@ -136,12 +142,13 @@ def find(abilities: Abilities, system: System) -> Iterator[Limit]:
         effect = f"cgroups do not enforce the {abilities.unenforced} limits of pods"
         yield Limit("cgroups", effect, system.delegate_cgroups())
     if abilities.loopback:
-        has_ids = abilities.namespaces in ("root", "subordinate")
-        yield Limit("network", SHARED_NETWORK, system.private_network(has_all_ids=has_ids))
+        yield Limit("network", SHARED_NETWORK, system.private_network(abilities.namespaces))
     for feature, check in _SOCKET_CHECKS.items():
         if feature in abilities.lacking:
             cause = tried.get("socket_access_reason", "")
             yield Limit(check, EFFECTS[feature], system.allow_redirection(cause), cause)
+    if tried.get("socket_access") == "lent" and tried.get("uid") == "0":
+        yield Limit("policies", CHANGED_USER, system.add_capabilities("SYS_PTRACE"))
     if not abilities.low_ports:
         yield Limit("low ports", SHIFTED_PORTS, system.allow_low_ports())
 
@@ -165,7 +172,8 @@ def describe(abilities: Abilities | None) -> list[str]:
         by_remedy.setdefault(each.remedy, []).append(f"  {each.effect}")
     lines = ["limits of this machine (`podling doctor` shows their causes):"] if by_remedy else []
     for remedy, effects in by_remedy.items():
-        lines += [*effects, f"    hint: {remedy}"]
+        subject = f" for these {len(effects)}" if effects[1:] else ""
+        lines += [*effects, f"    hint{subject}: {remedy}"]
     return lines
 
 

@@ -121,14 +121,17 @@ class System:
             "pod": f"give the pod around Podling the sysctl {setting}",
         }[self.place]
 
-    def private_network(self, *, has_all_ids: bool) -> str:
-        """Return how to get a cluster whose pods have network namespaces."""
-        if not has_all_ids and (self.is_root or self.place != "machine"):
-            return self.gain_privileges()
+    def private_network(self, way: str) -> str:
+        """Return how to get a cluster whose pods have network namespaces, given the way in which
+        nodes create mount namespaces now.
+        """
+        if way == "none" or (way == "user" and self.is_root):
+            return self.allow_namespaces()
         commands = "podling up --network private"
         if not self.is_root and not self.has_network_helper:
             commands = f"{self.install('passt', 'passt')} && {commands}"
-        return f"for a new cluster{'' if has_all_ids else ' with all user IDs'}: {commands}"
+        first = "first get subordinate IDs, and then " if way == "user" else ""
+        return f"{first}create a new cluster with: {commands}"
 
     def grant_ids(self, problem: str) -> str:
         """Return how to get subordinate IDs. `problem` is the message of `IdsUnavailable`."""

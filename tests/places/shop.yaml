@@ -42,10 +42,16 @@ spec: {clusterIP: None, selector: {app: db}, ports: [{port: 8080}]}
 ---
 apiVersion: v1
 kind: Pod
-metadata: {name: sleeper}
+metadata: {name: sleeper, annotations: {kubectl.kubernetes.io/default-container: sleeper}}
 spec:
+  terminationGracePeriodSeconds: 1
   containers:
     - name: sleeper
       image: python
       command: [sleep, "3600"]
       readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1, timeoutSeconds: 30}
+    - name: tools
+      image: busybox
+      command: [sleep, "3600"]
+      securityContext: {runAsUser: 1234}
+      readinessProbe: {exec: {command: [curl, -fsS, "localhost:8080"]}, periodSeconds: 2, timeoutSeconds: 30}

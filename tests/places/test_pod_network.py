@@ -102,8 +102,21 @@ def test_each_pod_has_its_own_ports_also_as_another_user(shop):
     counts = shop.field("pods", ".items[*].status.containerStatuses[0].restartCount")
     assert counts == "0 0 0 0"
     shop.until("k events --for pod/sleeper | grep 'connection refused'")
-    assert shop.field("pod/sleeper", ".status.containerStatuses[0].ready") == "false"
+    assert shop.field("pod/sleeper", ".status.containerStatuses[*].ready") == "false false"
     assert "share their ports" not in shop.said
+
+
+def test_each_pod_s_localhost_is_not_the_machine_s(shop):
+    assert "exit code 7" in shop.run("""
+        python -m http.server 8099 >/dev/null 2>&1 &
+        trap "kill $!" EXIT
+        until curl -s localhost:8099; do [ $SECONDS -lt 180 ]; done
+        ! k exec sleeper -- curl -s localhost:8099""")
+
+
+@pytest.mark.skipif(not shutil.which("busybox"), reason="needs busybox")
+def test_each_pod_has_the_programs_of_its_stand_in_also_as_another_user(shop):
+    assert "/image/bin/httpd" in shop.run("k exec sleeper -c tools -- sh -c 'command -v httpd'")
 
 
 @pytest.mark.parametrize("variables", ["", "-u LOCALDOMAIN -u RES_OPTIONS"], ids=["libc", "bare"])
@@ -144,7 +157,9 @@ def test_below_another_listener_the_user_is_told_and_no_pod_is_ready_by_mistake(
         assert {"pod ports", "DNS", "policies"} <= limited
         shop.run(f"k apply -f {WORKLOADS} -l app!=web")
         shop.run("k rollout status --timeout=180s statefulset/db")
-        shop.until("k events --for pod/sleeper | grep 'another pod or a program of the machine'")
+        for name in ("sleeper", "tools"):
+            about = f"involvedObject.fieldPath=spec.containers{{{name}}}"
+            shop.until(f"k get events --field-selector {about} | grep 'another pod or a program'")
         shop.until("k events --for pod/sleeper | grep PortsShared")
-        assert shop.field("pod/sleeper", ".status.containerStatuses[0].ready") == "false"
+        assert shop.field("pod/sleeper", ".status.containerStatuses[*].ready") == "false false"
         assert "does not hold for calls from pods on node-1" in shop.run("k apply -f -", DENY_ALL)

@@ -147,7 +147,8 @@ def _container_features(pod: Object, spec: Object) -> Iterator[Row]:
         )
     for mount in spec.get("volumeMounts") or ():
         if not mount["name"].startswith(pod_spec.API_ACCESS):
-            yield Feature.NAMESPACES, f"mountPath {mount['mountPath']}", True
+            moved = f"mountPath {mount['mountPath']} (the volume gets another path)"
+            yield Feature.NAMESPACES, moved, True
             yield Feature.NAMESPACES, "readOnly of a volume", mount.get("readOnly")
         if mount.get("mountPropagation") not in (None, "None"):
             # The kubelet makes its own directory a shared mount, whatever the machine's root is.

@@ -204,6 +204,8 @@ class _ContainerProbes:
         while not state.over:
             await asyncio.sleep(max(0.0, state.next_at - loop.time()))
             answer = await self._prober.ask(probe, self._target, state.times.timeout)
+            if state.kind is ProbeKind.READINESS or "exec" not in probe:  # Never kill on a guess.
+                answer = await self._prober.if_own(answer, probe, self._target)
             is_reported = state.was_refused
             is_retried = answer.refused and state.retries_refusal(loop.time())
             if (answer.warning or not answer.success) and not (is_retried and is_reported):

@@ -7,6 +7,7 @@ success or failure, with a message.
 import asyncio
 import errno
 import os
+import re
 import socket
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -29,6 +30,7 @@ from podling.node.kubelet.planning.pod_view import Health
 
 USER_AGENT: Final = f"kube-probe/1.{versions.NEWEST}"
 DEFAULT_HEADERS: Final = {"User-Agent": USER_AGENT, "Accept": "*/*", "Accept-Encoding": ""}
+_LOCAL_PORT: Final = re.compile(r"(?:localhost|127\.0\.0\.1)(?:[:/ ]| -p ?)(\d{1,5})\b")
 REDIRECTS: Final = 10
 OUTPUT_LIMIT: Final = 10 * 1024
 """The most bytes of a response body or command output that are read and shown."""
@@ -96,8 +98,7 @@ class Prober:
                     return await self._execute(question["exec"], target, timeout)
                 for kind, call in (("httpGet", self._http), ("tcpSocket", _tcp), ("grpc", _grpc)):
                     if kind in question:
-                        answer = await call(question[kind], target)
-                        return await self._if_own(answer, question[kind], target)
+                        return await call(question[kind], target)
                 if "sleep" in question:
                     await asyncio.sleep(question["sleep"].get("seconds", 0))
                     return Answer(True, "")
@@ -113,15 +114,18 @@ class Prober:
             return Answer(False, f"{error.code().name}: {error.details()}")
         return Answer(False, "a probe must be one of exec, httpGet, tcpSocket and grpc")
 
-    async def _if_own(self, answer: Answer, action: Object, target: Target) -> Answer:
-        """Turn a success into a failure if it was not the pod that answered."""
-        if not answer.success or action.get("host"):
+    async def if_own(self, answer: Answer, probe: Object, target: Target) -> Answer:
+        """Turn a probe's success into a failure if it was not the pod that answered."""
+        called = _called_ports(probe, target.spec) if answer.success else []
+        ports = {actual_port(target.address, port) for port in called}
+        if not ports or not all(is_bound_everywhere(port, socket.SOCK_STREAM) for port in ports):
             return answer
-        port = actual_port(target.address, pod_spec.port_number(target.spec, action["port"]))
-        is_doubtful = is_bound_everywhere(port, socket.SOCK_STREAM)
-        if is_doubtful and port in await self._runtime.foreign_ports(target.container_id):
-            return Answer(False, f"another pod or a program of the machine answers on port {port}")
-        return answer
+        try:
+            foreign = await self._runtime.foreign_ports(target.container_id)
+        except RuntimeCallError as error:
+            return Answer(False, str(error), errored=True)
+        text = f"another pod or a program of the machine answers on port {min(ports)}"
+        return Answer(False, text) if ports.issubset(foreign) else answer
 
     async def _execute(self, action: Object, target: Target, timeout: float) -> Answer:
         command = action.get("command") or []
@@ -152,6 +156,18 @@ class Prober:
                 return Answer(True, text, warning=True)
             url = urljoin(url, location)
         return Answer(False, f"stopped after {REDIRECTS} redirects")
+
+
+def _called_ports(probe: Object, spec: Object) -> list[int]:
+    """Return the ports of the pod, of which a probe calls at least one.
+
+    A command is taken to call the ports of localhost that it names, or else the container's.
+    """
+    if action := probe.get("httpGet") or probe.get("tcpSocket") or probe.get("grpc"):
+        return [] if action.get("host") else [pod_spec.port_number(spec, action["port"])]
+    named = map(int, _LOCAL_PORT.findall(" ".join(probe["exec"].get("command") or ())))
+    declared = [each["containerPort"] for each in spec.get("ports") or ()]
+    return [port for port in named if port < 65536] or declared
 
 
 def http_url(action: Object, target: Target) -> str:

@@ -108,7 +108,10 @@ class ContainerCalls:
             log_path=log_path,
             seccomp=seccomp_profiles.program(config.linux.security_context),
         )
-        self._images.apply(record, sandbox, self._table.files.changes(record) / "image")
+        files = self._table.files
+        if container_process.other_user(record) and not sandbox.isolated:
+            open_folders.provide(files.folder(sandbox.id), files.changes(record).name)
+        self._images.apply(record, sandbox, files.changes(record) / "image")
         try:
             await self.plugins.notify(nri.CreateContainer, record)
             self._check(config, sandbox.id)  # Again: other calls may have overtaken this one.
@@ -130,8 +133,9 @@ class ContainerCalls:
         if record.started or record.id in self._starting:
             raise CriError("failed_precondition", f"container {record.id} has already been started")
         sandbox = self._table.sandbox(record.sandbox_id)
-        if container_process.has_other_user(record) and not sandbox.isolated:
-            open_folders.provide(self._table.files.folder(sandbox.id))
+        if (user := container_process.other_user(record)) and not sandbox.isolated:
+            files = self._table.files
+            open_folders.hand_over(files.folder(sandbox.id), files.changes(record).name, user)
         spec = container_process.process_spec(
             record,
             sandbox,

@@ -121,8 +121,9 @@ def user_name(config: cri.ContainerConfig) -> str:
     return security.run_as_username
 
 
-def has_other_user(record: ContainerRecord) -> bool:
-    return bool(record.config.linux.security_context.run_as_user.value)
+def other_user(record: ContainerRecord) -> int:
+    """Return the ID in `runAsUser`, or 0 if the container has none or is to be root."""
+    return record.config.linux.security_context.run_as_user.value
 
 
 def _own_folders(
@@ -130,7 +131,7 @@ def _own_folders(
 ) -> dict[str, str]:
     if sandbox.isolated:
         return {"HOME": isolation.HOME, "TMPDIR": "/tmp"}
-    if has_other_user(record):
+    if other_user(record):
         return {}  # The way there may be closed to another user.
     return {"HOME": str(folder / "work"), "TMPDIR": str(folder / "tmp")}
 
@@ -138,7 +139,7 @@ def _own_folders(
 def working_folder(record: ContainerRecord, sandbox: SandboxRecord, folder: PurePath) -> str:
     if record.image:
         return record.config.working_dir or record.image.working_directory or "/"
-    own = "open" if has_other_user(record) else "work"
+    own = "open" if other_user(record) else "work"
     home = isolation.HOME if sandbox.isolated else str(folder / own)
     return record.config.working_dir or home
 

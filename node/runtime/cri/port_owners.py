@@ -1,7 +1,6 @@
 """Tells a pod's own servers from those that answer at its address because they listen on all."""
 
-import contextlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from podling.node.network.kernel import listening_sockets
 from podling.node.runtime.cri.pod_table import PodTable
@@ -17,10 +16,10 @@ def foreign_ports(table: PodTable, sandbox: SandboxRecord) -> list[int]:
     listeners = [each for each in listening_sockets.listening() if each[2] == "TCP"]
     exact = {port for address, port, _, _ in listeners if address in sandbox.addresses}
     wide = {inode: port for address, port, _, inode in listeners if address == "0.0.0.0"}
-    held, is_complete = _sockets(_processes(table, sandbox.id))
+    held, is_complete = inspection.sockets_of(_processes(table, sandbox.id))
     foreign = wide.keys() - held
     if not is_complete:  # The pod may hold any socket that is not seen elsewhere.
-        foreign &= _sockets(each.pid for each in process_table.all_processes())[0]
+        foreign &= inspection.sockets_of(each.pid for each in process_table.all_processes())[0]
     own = {wide[inode] for inode in wide.keys() - foreign}
     return sorted(set(wide.values()) - own - exact)
 
@@ -36,16 +35,3 @@ def _processes(table: PodTable, sandbox_id: str) -> Iterator[int]:
         if owner in own or not owner:  # A daemon may have overwritten its environment.
             yield pid
             yield from process_table.descendants(pid)
-
-
-def _sockets(processes: Iterable[int]) -> tuple[set[int], bool]:
-    """Return the inodes of the processes' sockets, and whether all could be inspected."""
-    found: set[int] = set()
-    is_complete = True
-    for pid in processes:
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            try:
-                found.update(inspection.sockets(pid))
-            except PermissionError:
-                is_complete = False
-    return found, is_complete

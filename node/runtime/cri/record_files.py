@@ -11,7 +11,6 @@ Configurations may hold secrets (environment variables), hence files are 0600.
 """
 
 import base64
-import contextlib
 import os
 from dataclasses import asdict
 from pathlib import Path
@@ -46,8 +45,7 @@ class RecordFiles:
         sandboxes, containers = [], []
         for path in sorted(filter(is_written, self._root.glob("*/sandbox.json"))):
             sandboxes.append(_sandbox(path))
-            with contextlib.suppress(OSError):  # In earlier releases, all users had `work`.
-                (path.parent / open_folders.LINK).symlink_to("work")
+            open_folders.link_to_work(path.parent)  # In earlier releases, all users had that.
             for other in sorted(filter(is_written, path.parent.glob("container-*.json"))):
                 containers.append(_container(other, path.parent.name))
         if self._pod_logs is not None:
@@ -120,7 +118,10 @@ class RecordFiles:
 
     def changes(self, record: ContainerRecord) -> Path:
         """Return the directory of a container's writable layer."""
-        return self.folder(record.sandbox_id) / f"changes-{record.id}"
+        folder = self.folder(record.sandbox_id)
+        name = f"changes-{record.id}"
+        outside = open_folders.find(folder)
+        return outside / name if outside and (outside / name).exists() else folder / name
 
     def delete_sandbox(self, sandbox_id: str) -> Path:
         """Remove a sandbox's record, and return its directory for the caller to remove."""

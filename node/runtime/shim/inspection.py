@@ -7,7 +7,7 @@ helps with a process that has changed its user since its last exec. Functions ra
 
 import contextlib
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypeVar
 
 from podling.aiokit import pidfds
@@ -54,6 +54,19 @@ def sockets(pid: int) -> dict[int, int]:
             if inode := socket_inode(pid, descriptor):
                 found[inode] = descriptor
     return found
+
+
+def sockets_of(processes: Iterable[int]) -> tuple[set[int], bool]:
+    """Return the inodes of the processes' sockets, and whether all could be inspected."""
+    found: set[int] = set()
+    is_complete = True
+    for pid in processes:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            try:
+                found.update(sockets(pid))
+            except PermissionError:
+                is_complete = False
+    return found, is_complete
 
 
 def _trace(pid: int, call: Callable[[], T]) -> T:

@@ -69,7 +69,7 @@ def test_root_in_a_container_is_told_about_the_container():
     privileged = "start the container with --privileged"
     assert remedies(abilities, System(is_root=True, place="container")) == {
         **dict.fromkeys(("isolation", "cgroups", "network"), privileged),
-        "cuts": "start the container with --cap-add SYS_PTRACE",
+        **dict.fromkeys(("cuts", "policies"), "start the container with --cap-add SYS_PTRACE"),
         "user IDs": "start the container with --cap-add SETUID --cap-add SETGID",
     }
     assert machine_limits.problems(abilities) == []

@@ -5,12 +5,15 @@ loopback address cannot call. With TCP it stays as it is until `listen` or `conn
 it would receive at once, so it has the pod's address until it first sends to another host.
 """
 
+import os
 import socket
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from podling.aiokit.addresses import is_bound, is_bound_everywhere, is_local
 from podling.aiokit.low_ports import actual_port
+from podling.node.network.kernel import listening_sockets
+from podling.node.runtime.shim import inspection, process_table
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.node.runtime.shim.sockets.bound_ports import LOCALHOST_TTL, BoundPorts
 from podling.node.runtime.shim.sockets.duplicates import Duplicate
@@ -108,6 +111,18 @@ class PodSockets:
         if wanted.ip not in ITSELF:
             return Route(found, found, self.pod if is_wide else None)
         return Route(found, found if is_wide else found.with_ipv4(LOCALHOST_IPV4), LOCALHOST_IPV4)
+
+    def leads_to_machine(self, destination: Address) -> bool:
+        """Whether a TCP call of the pod to itself would reach the machine's server on 0.0.0.0."""
+        if self._host_network or destination.ipv4 != self.pod:
+            return False
+        if not is_bound_everywhere(destination.port, socket.SOCK_STREAM):
+            return False
+        # A pod's own server is there too, if its `bind` could not be redirected.
+        held, is_complete = inspection.sockets_of(process_table.descendants(os.getpid()))
+        wanted = (destination.port, "TCP")
+        servers = {each[3] for each in listening_sockets.listening() if each[1:3] == wanted}
+        return is_complete and held.isdisjoint(servers)
 
     def guess(self, call: str, wanted: Address) -> Address:
         """Choose the address of a call whose socket cannot be inspected.

@@ -141,6 +141,8 @@ class SocketKeeper:
         found = self._sockets.prepare_connection(own, meant)
         if own.is_udp:
             self._replies.expect(own, wanted, found)
+        elif self._sockets.leads_to_machine(found):
+            return -errno.ECONNREFUSED
         else:
             self._cuts.hold(own, self._pod, found)
             if not self._cuts.holds(own):
