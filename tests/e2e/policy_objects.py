@@ -1,5 +1,6 @@
 """The pods, Services and rules that the tests of NetworkPolicy share."""
 
+from tests import abilities
 from tests.e2e.echo_pods import pod, service
 from tests.proxy.policy.objects import named
 
@@ -12,7 +13,7 @@ DNS = {
 }
 PLAIN = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "plain"}}
 OBJECTS = [
-    PLAIN | {"handler": "sandboxed"},
+    PLAIN | {"handler": "sandboxed" if abilities.PRIVATE_MOUNTS else "process"},
     pod("a", "node-1", PORT),
     # It must outlast a test that kills its node, however long the restart takes.
     pod("b", "node-2", PORT, HOST_PORT, tolerations=[{"operator": "Exists"}]),
