@@ -26,8 +26,9 @@ OPTIONAL = OFF_BY_DEFAULT | {
 REQUIRED = frozenset({
     "CertificateApproval", "CertificateSigning", "CertificateSubjectRestriction",
     "ClusterTrustBundleAttest", "DeviceAdminAccess", "EscalationPrevention", "ParameterAccess",
+    "UnenforcedPolicies",
 })  # fmt: skip
-"""The plugins that authorization relies on, which cannot be disabled."""
+"""The plugins that cannot be disabled: authorization relies on them, or they only warn."""
 LACKING = frozenset({
     "AlwaysAdmit", "AlwaysDeny", "DenyServiceExternalIPs", "EventRateLimit",
     "ExtendedResourceToleration", "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology",
