@@ -16,6 +16,7 @@ all of it: when their last copies close, also by SIGKILL, the kernel removes eve
 import contextlib
 import errno
 import socket
+from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
 from podling.node import rootless
@@ -228,6 +229,14 @@ class Router:
             made = socket.socket(socket.AF_INET, kind)
         made.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
         return made
+
+    @contextlib.contextmanager
+    def socket_like_pod(self, pods: IPv4Network) -> Iterator[socket.socket]:
+        """Provide a TCP socket in the router at a range's last address, which no pod gets."""
+        self.host.put_route(self._host_route(pods[-1], source=pods[1]))
+        with self.transparent_socket(socket.SOCK_STREAM) as made:
+            made.bind((str(pods[-1]), 0))
+            yield made
 
     def _host_route(self, pod: IPv4Address, source: IPv4Address | None = None) -> Route:
         # In the table of the node's `local` route, which would win over any other table.

@@ -46,9 +46,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
     content, lines = seen.to_json() | fields, [_text(seen), "", *entrances]
     exceptions = cluster.exceptions_to_strict() if cluster.strict else []
     content |= {"strict": cluster.strict, "strict_exceptions": exceptions}
-    if cluster.strict:
-        but = f", except for {' '.join(exceptions)}" if exceptions else ""
-        lines += [f"the cluster is strict{but}", ""]
+    but = f", except for {' '.join(exceptions)}" if exceptions else ""
+    lines += [f"the cluster is strict{but}", ""] if cluster.strict else []
     content["clock_offset_seconds"] = offset = _clock_offset(layout, cluster)
     if offset:
         lines += [f"the cluster's clock is {durations.show(offset)} ahead of real time", ""]
@@ -59,9 +58,12 @@ def status(layout: Layout, output: str, check: bool) -> None:
         well = "nothing is wrong"
     else:
         machines = diagnosis.observe(layout, cluster)
-        makers, here = roster.load(layout).backup_makers, cluster.machine.name
+        makers = roster.load(layout).backup_makers
         if not host.lost_address:  # That explains all that the others seem to have.
-            problems += diagnosis.problems(machines, system_wall_clock(), makers, here)
+            problems += diagnosis.problems(
+                machines, system_wall_clock(), makers, cluster.machine.name
+            )
+            problems += diagnosis.stray_nodes(layout, cluster, machines)
         version = diagnosis.cluster_version(machines)
         content |= {"machines": list(map(dataclasses.asdict, machines)), "cluster_version": version}
         lines += [*_machines(machines), ""]

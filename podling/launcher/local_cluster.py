@@ -186,14 +186,14 @@ class LocalCluster:
         return True
 
     def _ensure_credentials(self, cluster: Cluster) -> None:
-        """Create or renew credentials. A renewed CA stops the processes, which read it only at
-        startup.
+        """Create or renew credentials. If those of the CA or the machine are renewed, this stops
+        the processes, which read them only at startup.
         """
-        authority = self.layout.certificate("ca")
-        before = authority.read_bytes() if authority.exists() else None
+        files = map(self.layout.certificate, ("ca", cluster_file.AGENT))
+        before = {file: file.read_bytes() for file in files if file.exists()}
         for text in self._fork.ensure_credentials():
             self._say(text)
-        if before is not None and before != authority.read_bytes():
+        if any(file.read_bytes() != content for file, content in before.items()):
             self.stop([name for name in cluster.process_names if not name.endswith(SHIM_SUFFIX)])
 
     def check_startable(self) -> None:

@@ -86,18 +86,24 @@ class Machine(Host):
         self.name, self.address = f"vm{number}", f"192.168.77.{number}"
         self.home = lan.folder / self.name
         self.home.mkdir()
+        self.variables: dict[str, str] = {}
         os.chown(self.home, lan.user, lan.user)
         self.layout = Layout(self.home / ".podling")
         """As the test sees it."""
 
-    def boot(self) -> None:
-        super().boot()
+    def plug_in(self) -> None:
+        """Create the machine's interface."""
         switch, mac = self._lan.switch, f"02:00:00:00:00:{self._number:02x}"
         veth = f"ip link add {self.name} netns {switch.pid} type veth"
         subprocess.check_call(f"{veth} peer name eth0 address {mac} netns {self.pid}".split())
         switch.root(f"ip link set {self.name} master switch up")
+        self.root(f"ip address add {self.address}/24 dev eth0; ip link set eth0 up")
+
+    def boot(self) -> None:
+        super().boot()
+        self.plug_in()
         self.root(
-            f"""hostname {self.name}; ip address add {self.address}/24 dev eth0; ip link set eth0 up
+            f"""hostname {self.name}
             {_reachable_by_all() if self._lan.user else ""}
             mount --bind {shlex.quote(str(self.home))} {HOME}
             {self._account() if self._lan.user == ROOTLESS else ""}
@@ -128,7 +134,8 @@ class Machine(Host):
         user = [f"--setuid={self._lan.user}", f"--setgid={self._lan.user}"]
         return subprocess.run(
             [*self.enter(), *user, "sh", "-c", f"cd; {line}"],
-            env={"HOME": HOME, "PATH": f"{Path(sys.executable).parent}:/usr/sbin:{os.defpath}"},
+            env={"HOME": HOME, "PATH": f"{Path(sys.executable).parent}:/usr/sbin:{os.defpath}"}
+            | self.variables,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

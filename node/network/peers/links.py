@@ -97,6 +97,9 @@ class Links:
     async def connect(self, peer: Peer) -> None:
         await self._switchboard.connect(peer)
 
+    async def check(self, peer: Peer) -> str:
+        return self._switchboard.check(peer)
+
     def _link(self, peer: Peer) -> Link:
         redirected = self._records.redirected
         if not redirected:

@@ -62,6 +62,9 @@ class Backend(Protocol):
     async def connect(self, peer: Peer) -> None:
         """Connect to one peer, and return when this should be called again."""
 
+    async def check(self, peer: Peer) -> str:
+        """Return what keeps the pods' traffic from a peer now, with the remedy, or ""."""
+
     async def stop(self) -> None: ...
 
 
@@ -133,6 +136,15 @@ class PeerNetwork:
     async def stop(self) -> None:
         await self._tasks.close()
         await self._backend.stop()
+
+    async def check(self) -> dict[str, str]:
+        """Try the pods' path to each peer, and return its problem, or "" if traffic passes."""
+        peers = [peer for peer in self._connecting if not peer.foreign]
+        found = await asyncio.gather(*map(self._backend.check, peers), return_exceptions=True)
+        return {
+            peer.name: getattr(problem, "strerror", "") or str(problem)
+            for peer, problem in zip(peers, found, strict=True)
+        }
 
     async def _follow(self) -> None:
         changed = asyncio.Event()

@@ -11,8 +11,10 @@ router's link as their source, so the kernel removes them with that link.
 
 import asyncio
 import contextlib
+import socket
 from ipaddress import IPv4Address, IPv4Network
 
+from podling.aiokit.tasks import TaskSet, contain
 from podling.node.network import firewall
 from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.kernel.namespaces import set_sysctls
@@ -24,6 +26,10 @@ TUNNEL = "vxlan"
 VXLAN_OVERHEAD = 50
 PROBE_SECONDS = 1.5
 RECHECK_SECONDS = 10.0
+CHECK_SECONDS = 3.0
+CHECK_BYTES = 8192
+"""Enough for several packets of the full size, which a wrong MTU drops."""
+_ESTABLISHED = b"\1"
 
 
 class Routes:
@@ -38,7 +44,9 @@ class Routes:
         """The peers that are directly reachable on one of the machine's interfaces, with that
         interface's index.
         """
+        self._peers: list[Peer] = []
         self._probes: asyncio.Server | None = None
+        self._checks = TaskSet("checks", contain)
 
     async def start(self, own: Peer, on_problem: OnProblem) -> None:
         router, self._own = self._router, own
@@ -57,20 +65,21 @@ class Routes:
     async def stop(self) -> None:
         if self._probes is not None:
             self._probes.close()
+        await self._checks.close()
 
     def set_peers(self, peers: list[Peer]) -> None:
         router = self._router
-        self._neighbours = {peer: link for peer in peers if (link := self._shared_link(peer))}
-        routed = [(link, peer.pods) for peer, link in self._neighbours.items()]
+        self._peers = peers
+        neighbours = {peer: link for peer in peers if (link := self._shared_link(peer))}
+        routed = [(link, peer.pods) for peer, link in neighbours.items()]
         # kube-proxy and the machine's own processes call pods from the machine's address.
-        hosts = [
-            (link, IPv4Network(p.address)) for p, link in self._neighbours.items() if p.foreign
-        ]
+        hosts = [(link, IPv4Network(p.address)) for p, link in neighbours.items() if p.foreign]
         tunnelled = [peer.address for peer in peers if not peer.foreign]
         router.put_rules(
             firewall.guard(router.ranges, router.link.index, routed + hosts, tunnelled),
             firewall.egress(router.ranges, [address for _, address in hosts]),
         )
+        self._neighbours = neighbours
         for route in router.host.routes():
             ours = route.source == self._own.pods[1] and route.table == MAIN_TABLE
             if ours and not any(route.destination.subnet_of(peer.pods) for peer in peers):
@@ -78,6 +87,8 @@ class Routes:
                 router.inside.delete_route(Route(route.destination, self._tunnel))
 
     async def connect(self, peer: Peer) -> None:
+        if self._shared_link(peer) != self._neighbours.get(peer, 0):
+            self.set_peers(self._peers)  # An interface that is created again has another index.
         if not peer.foreign:
             await self._probe(peer)
         elif peer in self._neighbours:
@@ -85,6 +96,24 @@ class Routes:
         else:
             raise OSError(f"it runs no Podling, so it must share a link with {self._own.address}")
         await asyncio.sleep(RECHECK_SECONDS)
+
+    async def check(self, peer: Peer) -> str:
+        """Call the peer from the router, so that the packets are forwarded as a pod's are."""
+        router = self._router
+        router.repair(self._own.pods)
+        with router.socket_like_pod(self._own.pods) as caller:
+            try:
+                async with asyncio.timeout(CHECK_SECONDS):
+                    await _echo(caller, peer.pods[1])
+                return ""
+            except OSError:
+                is_connected = caller.getsockopt(socket.SOL_TCP, socket.TCP_INFO, 1) == _ESTABLISHED
+        if is_connected:
+            return "large packets are lost; give both machines the MTU of the network between them"
+        if router.host.route_to(peer.pods[1]).gateway != peer.address:
+            return f"allow UDP port {firewall.VXLAN_PORT} between the machines"
+        rule = f"iptables -I FORWARD -i {router.link.name} -j ACCEPT"
+        return f"if a firewall on {self._own.address} drops forwarded packets, run there: {rule}"
 
     async def _probe(self, peer: Peer) -> None:
         if self._router.host.route_to(peer.pods[1]).gateway != peer.address:
@@ -94,14 +123,19 @@ class Routes:
             if await _answers(self._own.pods[0], peer.pods[0]):
                 self._use_link(peer)
         if not await _answers(self._own.pods[1], peer.pods[1]):
+            if await _answers(self._own.address, peer.address):
+                self._use_tunnel(peer)  # The peer runs, so the link may have begun to drop pods.
             raise OSError(
                 f"no answer from {peer.pods[1]}; if that node runs, allow UDP port "
                 f"{firewall.VXLAN_PORT} between {self._own.address} and {peer.address}"
             )
 
-    def _probed(self, _: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def _probed(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Switch to a direct route on an incoming probe, whose handshake proves both directions."""
         caller = writer.get_extra_info("peername") or ("",)
+        if caller[0] in (str(peer.pods[-1]) for peer in self._peers):
+            self._checks.spawn(_mirror(reader, writer), name="mirror")
+            return
         writer.close()
         for peer in self._neighbours:
             if caller[0] == str(peer.pods[0]):
@@ -141,3 +175,20 @@ async def _answers(source: IPv4Address, destination: IPv4Address) -> bool:
         return False
     writer.close()
     return True
+
+
+async def _echo(caller: socket.socket, destination: IPv4Address) -> None:
+    """Send data to `_mirror`, and wait for the end of its answer. Raises OSError."""
+    loop = asyncio.get_running_loop()
+    caller.setblocking(False)
+    await loop.sock_connect(caller, (str(destination), PEER_NETWORK_PORT))
+    with contextlib.suppress(ConnectionError):  # A peer of an earlier release hangs up at once.
+        await loop.sock_sendall(caller, bytes(CHECK_BYTES))
+        while await loop.sock_recv(caller, CHECK_BYTES):
+            pass
+
+
+async def _mirror(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
+        async with asyncio.timeout(2 * CHECK_SECONDS):
+            writer.write(await reader.readexactly(CHECK_BYTES))

@@ -74,6 +74,11 @@ class TlsLink(asyncio.Protocol):
             self.close()
             await self._tasks.close()
 
+    @property
+    def is_heard(self) -> bool:
+        """Whether the peer has sent something in the last few seconds."""
+        return self._silence <= PINGS_MISSED // 2
+
     def close(self) -> None:
         if not self._closed.is_set():
             self._closed.set()
@@ -178,6 +183,11 @@ class Switchboard(Generic[L]):
         except OSError as error:
             raise OSError(f"{str(error) or 'timed out'}; {remedy}") from None
         await self._run(peer, link)
+
+    def check(self, peer: Peer) -> str:
+        if peer in self.links and self.links[peer].is_heard:
+            return ""
+        return f"their link is down; allow TCP port {PEER_NETWORK_PORT} between the machines"
 
     async def _accept(self, listener: socket.socket) -> None:
         while True:

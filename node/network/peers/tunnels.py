@@ -117,6 +117,11 @@ class Tunnels:
     async def connect(self, peer: Peer) -> None:
         await self._switchboard.connect(peer)
 
+    async def check(self, peer: Peer) -> str:
+        self._router.repair(self._own.pods)
+        self._put_routes()
+        return self._switchboard.check(peer)
+
     async def _keep_routes(self) -> None:
         """Restore the machine's routes, which it loses if the router's link goes down."""
         while True:

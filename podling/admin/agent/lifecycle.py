@@ -25,6 +25,7 @@ log = logging.getLogger(__name__)
 
 INTERVAL = 2.0
 REQUEST_SECONDS = 10.0
+WRONG_CLOCK_SECONDS = 30.0
 ROTATE_FROM, ROTATE_BY = 0.7, 0.9
 """The fractions of a certificate's lifetime between which it is rotated, as in upstream's
 kubelet.
@@ -70,15 +71,26 @@ class Lifecycle:
 
     async def _run(self) -> None:
         monitor, uid = self._monitor, membership.entry(self._cluster).uid
-        issued, expires = certificates.validity(self._layout.certificate(AGENT))
+        expires = self._expiry_on_disk()
         while me := monitor.roster.find(uid):
-            age = (self._clock() - issued) / (expires - issued)
+            age = self._age(expires)
             if is_due(age, me, monitor.roster.replicas, monitor.serving) and await self._renew(me):
+                if self._age(self._expiry_on_disk()) >= ROTATE_FROM:
+                    log.warning("even new certificates seem old, so this machine's clock is ahead")
+                    await asyncio.sleep(WRONG_CLOCK_SECONDS)
+                    continue
                 log.info("renewed the certificates; restarting to use them")
                 await self._command("upgrade", "--certificates")
             await asyncio.sleep(INTERVAL)
         log.error("this machine was removed from the cluster; stopping it")
         await self._command("down")
+
+    def _expiry_on_disk(self) -> float:
+        return certificates.validity(self._layout.certificate(AGENT))[1]
+
+    def _age(self, expires: float) -> float:
+        """Return the elapsed fraction of the lifetime. A certificate begins with its CA's."""
+        return 1 - (expires - self._clock()) / credentials.MACHINE_LIFETIME.total_seconds()
 
     async def _renew(self, me: Machine) -> bool:
         layout = self._layout

@@ -1,7 +1,9 @@
 """Reports the health of this machine and of its links to the others, measured on request."""
 
 import asyncio
+import contextlib
 import json
+import shutil
 from collections.abc import Set
 from dataclasses import dataclass
 
@@ -18,13 +20,14 @@ from podling.cluster.identity import certificates
 from podling.cluster.identity.credentials import MACHINE_UID
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
-from podling.cluster.machines.machine_messages import Hello, Link, Report
+from podling.cluster.machines.machine_messages import PATHS_SOCKET, Hello, Link, Report
 from podling.cluster.machines.roster import Machine
 from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
 from podling.kube.objects.errors import ApiError
+from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.forking import process_lock
 from podling.launcher.status import STATE_PATH
 from podling.node.network.firewall import VXLAN_PORT
@@ -32,6 +35,7 @@ from podling.node.runtime.shim import protocol
 
 LINK_SECONDS = 2.0
 DIAL_SECONDS = 4.0
+LARGE = "x" * 8192
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,8 +67,11 @@ class Reporter:
     async def report(self, *, with_links: bool) -> Report:
         uid = membership.entry(self.cluster).uid
         others = [each for each in self.monitor.roster.machines if with_links and each.uid != uid]
-        links, role, version = await asyncio.gather(
-            asyncio.gather(*map(self._link, others)), self._store_role(), self._cluster_version()
+        links, role, version, paths = await asyncio.gather(
+            asyncio.gather(*map(self._link, others)),
+            self._store_role(),
+            self._cluster_version(),
+            self._pod_paths(others),
         )
         names = self.cluster.process_names
         return Report(
@@ -78,7 +85,23 @@ class Reporter:
             backup_overdue=schedule.is_overdue(self.layout, self.clock()),
             unbound_ports=self._unbound_ports(uid),
             cluster_version=version,
+            paused=tuple(filter(ClusterProcesses(self.layout).is_paused, names)),
+            disk_free=shutil.disk_usage(self.layout.root).free,
+            pod_paths=paths,
         )
+
+    async def _pod_paths(self, others: list[Machine]) -> dict[str, str]:
+        """Have the node try its paths. The result is empty if the node does not answer."""
+        if not any(each.has_node for each in others):
+            return {}
+        try:
+            async with asyncio.timeout(DIAL_SECONDS):
+                path = str(self.layout.socket(PATHS_SOCKET))
+                reader, writer = await asyncio.open_unix_connection(path)
+                with contextlib.closing(writer):
+                    return dict(json.loads(await reader.read()))
+        except (OSError, ValueError):
+            return {}
 
     def _unbound_ports(self, uid: str) -> tuple[int, ...]:
         """Return this machine's ports that nothing listens on. It tests by binding, to bypass the
@@ -127,8 +150,20 @@ class Reporter:
         except agent_client.AgentError as error:
             return Link(error=str(error).partition(": ")[2])
         ended = self.clock()
-        closed = tuple(await self._closed_tcp_ports(other, LINK_SECONDS))
-        return Link(ended - began, hello.time - (began + ended) / 2, closed_ports=closed)
+        offset = hello.time - (began + ended) / 2
+        closed, loses = await asyncio.gather(
+            self._closed_tcp_ports(other, LINK_SECONDS), self._loses_large_packets(other)
+        )
+        return Link(ended - began, offset, closed_ports=tuple(closed), loses_large_packets=loses)
+
+    async def _loses_large_packets(self, other: Machine) -> bool:
+        try:
+            await agent_client.call(
+                self.session, other, "POST /v1/echo", LARGE, answer=str, timeout=LINK_SECONDS
+            )
+        except agent_client.AgentError:
+            return True
+        return False
 
 
 async def _is_open(address: str, port: int, seconds: float) -> bool:

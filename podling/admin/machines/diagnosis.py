@@ -1,19 +1,22 @@
 """Determines the state and the problems of a cluster's machines, for `podling status`."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+import itertools
+from collections.abc import Collection, Iterable, Iterator, Mapping, Set
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from podling.cluster.clients.api_client import ApiProbe
+from podling.cluster.clients.api_client import ApiProbe, ProbeError
 from podling.cluster.layout import Layout
 from podling.cluster.machines import machine_reports
-from podling.cluster.machines.machine_messages import CLOCK_SKEW_MAX, Report
+from podling.cluster.machines.machine_messages import CLOCK_SKEW_MAX, Link, Report
 from podling.cluster.machines.roster import Machine
-from podling.cluster.state.cluster_file import Cluster
-from podling.kube.objects import timestamps
-from podling.launcher import status
+from podling.cluster.state.cluster_file import Cluster, member_of
+from podling.kube.objects import meta, timestamps
+from podling.launcher import health, hollow_nodes, status
+from podling.node.network.peers.peer_network import ROUTED_LABEL
 
 EXPIRY_WARNING = 14 * 24 * 3600.0
+RESTORE = "`podling down` and `podling backup` here, then restore it"
 STORE_PROBLEMS = {
     "learner": "its store is a learner, and votes once it has caught up with the leader",
     "no leader": "its store has no leader",
@@ -28,17 +31,49 @@ class MachineState:
     """The machine's report, or None if its agent does not respond."""
     ready: str = "Unknown"
     """The Ready condition of its node."""
+    time: float | None = None
+    """The time on a machine that gives no report, but answers without certificates."""
 
 
 def observe(layout: Layout, cluster: Cluster) -> list[MachineState]:
     """Query all machines concurrently, which needs no quorum. Raises MachineError."""
-    with ThreadPoolExecutor(1) as pool:
-        reports = pool.submit(machine_reports.collect, layout)
+    with ThreadPoolExecutor() as pool:
+        asked = pool.submit(machine_reports.collect, layout)
         ready = status.readiness(cluster, ApiProbe.of(layout), machine_reports.ASK_SECONDS)
-        return [
-            MachineState(machine, report, ready.get(machine.node_name, "Unknown"))
-            for machine, report in reports.result()
-        ]
+        silent = [machine for machine, report in asked.result() if report is None]
+        times = dict(zip(silent, pool.map(machine_reports.time_of, silent), strict=True))
+    return [
+        MachineState(machine, report, ready.get(machine.node_name, "Unknown"), times.get(machine))
+        for machine, report in asked.result()
+    ]
+
+
+def stray_nodes(layout: Layout, cluster: Cluster, states: list[MachineState]) -> Iterator[str]:
+    """Yield the differences between the Nodes and the roster, if there is an API to ask."""
+    if not any(each.report and each.report.serving for each in states):
+        return
+    path = f"{hollow_nodes.REAL},!{ROUTED_LABEL}"
+    try:
+        nodes = ApiProbe.of(layout).get_json(
+            cluster.api_address, cluster.api_port, path, machine_reports.ASK_SECONDS
+        )
+    except ProbeError as error:
+        yield f"the Nodes were not checked: {error.message}"
+    else:
+        yield from compare_nodes(set(map(meta.name, nodes["items"])), states)
+
+
+def compare_nodes(nodes: Set[str], states: list[MachineState]) -> Iterator[str]:
+    known = {each.machine.node_name: each for each in states if each.machine.has_node}
+    for name in sorted(nodes - known.keys()):
+        yield (
+            f"the Node {name} belongs to no machine of this cluster, so its pods cannot be "
+            f"reached: stop what runs it, and then run: podling kubectl delete node {name}"
+        )
+    for name in sorted(known.keys() - nodes):
+        if known[name].report is not None:
+            where = known[name].machine.name
+            yield f"{where} has no Node: run `podling down` and `podling up` there"
 
 
 def problems(
@@ -50,31 +85,32 @@ def problems(
     """
     reports = {each.machine.name: each.report for each in states if each.report}
     served = any(report.serving for report in reports.values())
+    if not served and len(states) > 1 and reports.keys() == {here}:
+        yield from _alone(states, now, here)
+        return
     if not served:
         replicas = sum(each.machine.has_replica for each in states)
         yield (
             f"no API server has a quorum: {replicas // 2 + 1} of {replicas} replicas must reach "
             "each other"
         )
-        yield "if they are lost for good: `podling down` and `podling backup` here, then restore it"
+        if 2 * sum(each.machine.has_replica and each.report is None for each in states) >= replicas:
+            yield f"if they are lost for good: {RESTORE}"
     for state in states:
         name, report = state.machine.name, state.report
-        if report is None and name == here:
-            yield f"the agent of this machine ({name}) does not answer; start it with: podling up"
-            continue
         if report is None:
-            yield (
-                f"{name} does not answer from here: run `podling up` there, or if it is lost: "
-                f"podling machine remove {name}"
-            )
+            yield _silent(state, now, here, reports)
             continue
         if report.stopped:
             stopped = ", ".join(report.stopped)
             yield f"{stopped} stopped on {name}: run `podling up` there, and follow its advice"
-        elif served:
+        elif served and not report.paused:
             yield from _out_of_service(state, report)
+        if name != here:  # `health` has these for the local machine.
+            yield from _of_host(name, report)
         yield from _neglected(name, report, now)
         yield from _broken_links(name, report, reports)
+    yield from _pod_paths(states) if served else ()
     if backup_makers and not any(s.report and s.machine.uid in backup_makers for s in states):
         yield (
             "the machine that made scheduled backups is gone: on one with a replica, run "
@@ -89,6 +125,79 @@ def cluster_version(states: list[MachineState]) -> int:
     none.
     """
     return max((each.report.cluster_version for each in states if each.report), default=0)
+
+
+def _alone(states: list[MachineState], now: float, here: str) -> Iterator[str]:
+    """Yield what a machine knows that gets no other's report. The fault may well be its own."""
+    if clocks := [text for each in states if (text := _wrong_clock(each, now))]:
+        yield from clocks
+        return
+    yield (
+        f"this machine ({here}) reaches none of the others, and no API server has a quorum as far "
+        "as it knows: check its network and firewall, and run `podling status` on another machine"
+    )
+    for state in states:
+        if state.report and state.report.stopped:
+            yield f"{', '.join(state.report.stopped)} stopped on {here}: run `podling up`"
+        if state.report and state.machine.has_replica:
+            yield f"only if all the other replicas are lost for good: {RESTORE}"
+
+
+def _silent(state: MachineState, now: float, here: str, reports: Mapping[str, Report]) -> str:
+    """Return why a machine gives no report. Only one that nobody reaches may be lost."""
+    name = state.machine.name
+    if clock := _wrong_clock(state, now):
+        return clock
+    if name == here:
+        return f"the agent of this machine ({name}) does not answer; start it with: podling up"
+    for other, report in reports.items():
+        if name in report.links and not report.links[name].error:
+            return f"{name} does not answer from here, but {other} reaches it: check firewalls"
+    is_alive = state.time is not None or state.ready == "True"
+    if is_alive or not reports:
+        return f"{name} does not answer from here: run `podling status` and `podling up` there"
+    return (
+        f"{name} does not answer from here: run `podling up` there, or if it is lost: "
+        f"podling machine remove {name}"
+    )
+
+
+def _wrong_clock(state: MachineState, now: float) -> str:
+    if state.time is None or abs(state.time - now) <= CLOCK_SKEW_MAX:
+        return ""
+    return (
+        f"the clock of {state.machine.name} shows {timestamps.format_time(state.time)}, and that "
+        f"of this machine {timestamps.format_time(now)}: set the one that is wrong"
+    )
+
+
+def _of_host(name: str, report: Report) -> Iterator[str]:
+    if report.disk_free is not None and report.disk_free < health.DISK_FREE_MIN:
+        free = f"{report.disk_free >> 20} MiB are free"
+        yield f"the disk of {name} is full or nearly so ({free}): free some space there"
+    for member in dict.fromkeys(map(member_of, report.paused)):
+        yield f"{member} is paused on {name}; run there: podling chaos resume {member}"
+
+
+def _pod_paths(states: list[MachineState]) -> Iterator[str]:
+    """Yield each pair of nodes between which no traffic has passed, unless that is explained."""
+    running = {
+        each.machine: each.report
+        for each in states
+        if each.machine.has_node and each.report and not (each.report.stopped or each.report.paused)
+    }
+    for one, other in itertools.permutations(running, 2):
+        link = running[one].links.get(other.name, Link())
+        problem = running[one].pod_paths.get(other.node_name)
+        if link.error or link.closed_ports or link.loses_large_packets:
+            continue
+        if problem is None:
+            yield (
+                f"the traffic of pods from {one.name} to {other.name} was not checked; unless one "
+                f"is starting or runs an earlier version, run `podling logs` on {one.name}"
+            )
+        elif problem:
+            yield f"pods on {one.name} cannot reach those on {other.name}: {problem}"
 
 
 def _out_of_service(state: MachineState, report: Report) -> Iterator[str]:
@@ -117,6 +226,11 @@ def _broken_links(name: str, report: Report, reports: Mapping[str, Report]) -> I
                 yield f"{name} cannot reach {other} ({link.error}): check routes and firewalls"
             elif closed:
                 yield f"{name} cannot reach TCP port {_listed(closed)} of {other}: check firewalls"
+            elif link.loses_large_packets:
+                yield (
+                    f"large packets between {name} and {other} are lost: give both machines the "
+                    "MTU of the network between them"
+                )
         if link.clock_offset > CLOCK_SKEW_MAX:
             yield f"the clock of {other} is {link.clock_offset:.0f} s ahead of {name}: set both"
 

@@ -76,12 +76,16 @@ class Authority:
         name: str,
         key: ec.EllipticCurvePrivateKey,
         clock: WallClock,
-        lifetime: datetime.timedelta = LIFETIME,
+        former: x509.Certificate | None = None,
     ) -> "Authority":
         subject = _name(Subject(name))
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
+        begins, ends = _period(clock, LIFETIME)
+        if former is not None:  # The clock may be what is wrong, and may be corrected.
+            begins = min(begins, former.not_valid_before_utc)
+            ends = max(ends, former.not_valid_after_utc)
         certificate = (
-            _builder(subject, subject, key.public_key(), clock, lifetime)
+            _builder(subject, subject, key.public_key(), begins, ends)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
             .add_extension(_usage(authority=True), critical=True)
             .add_extension(identifier, critical=False)
@@ -126,11 +130,8 @@ class Authority:
         """
         reason = _out_of_date(self._certificate, self._clock())
         if reason:
-            # Should it be the clock that is wrong now, the certificate must outlast its correction.
-            left = self._certificate.not_valid_after_utc.timestamp() - self._clock()
-            lifetime = max(LIFETIME, datetime.timedelta(seconds=left))
             (name,) = self._certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-            renewed = self._self_signed(str(name.value), self._key, self._clock, lifetime)
+            renewed = self._self_signed(str(name.value), self._key, self._clock, self._certificate)
             self._certificate = renewed._certificate
             write_private(certificate, self.pem, durable=True)
         return reason
@@ -198,8 +199,11 @@ class Authority:
         return self._certify(subject, key).decode()
 
     def _certify(self, subject: Subject, key: ec.EllipticCurvePublicKey) -> bytes:
+        begins, ends = _period(self._clock, self.lifetime)
+        # What a machine signs while its clock is ahead must stay valid when that is corrected.
+        begins = min(begins, self._certificate.not_valid_before_utc)
         builder = (
-            _builder(_name(subject), self._certificate.subject, key, self._clock, self.lifetime)
+            _builder(_name(subject), self._certificate.subject, key, begins, ends)
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(_usage(authority=False), critical=True)
             .add_extension(
@@ -336,22 +340,28 @@ def _named(certificate: x509.Certificate) -> list[x509.GeneralName]:
     return list(found.value)
 
 
+def _period(
+    clock: WallClock, lifetime: datetime.timedelta
+) -> tuple[datetime.datetime, datetime.datetime]:
+    now = datetime.datetime.fromtimestamp(clock(), datetime.UTC)
+    return now - BACKDATE, now + lifetime
+
+
 def _builder(
     subject: x509.Name,
     issuer: x509.Name,
     key: ec.EllipticCurvePublicKey,
-    clock: WallClock,
-    lifetime: datetime.timedelta,
+    begins: datetime.datetime,
+    ends: datetime.datetime,
 ) -> x509.CertificateBuilder:
-    now = datetime.datetime.fromtimestamp(clock(), datetime.UTC)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - BACKDATE)
-        .not_valid_after(now + lifetime)
+        .not_valid_before(begins)
+        .not_valid_after(ends)
     )
 
 

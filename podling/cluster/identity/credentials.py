@@ -159,8 +159,8 @@ def _check_unexpired(certificate: Path, clock: WallClock) -> None:
             raise ValueError("it has expired by this machine's clock")
     except (OSError, ValueError) as error:
         raise CredentialsError(
-            f"{certificate} cannot be used ({error}): remove this machine from the cluster, run "
-            "`podling down --purge --keep-volumes`, and join again"
+            f"{certificate} cannot be used ({error}): if the clock is right, remove this machine "
+            "from the cluster, run `podling down --purge --keep-volumes`, and join again"
         ) from None
 
 

@@ -21,6 +21,8 @@ from dataclasses import dataclass, field
 
 from podling.cluster.machines.roster import Machine, Roster
 
+PATHS_SOCKET = "pod-paths"
+"""The name of the socket on which the agent asks its node for `Report.pod_paths`."""
 CLOCK_SKEW_MAX = 60.0
 """The seconds by which clocks may differ: ServiceAccount tokens are valid only this much early."""
 
@@ -75,6 +77,7 @@ class Link:
     error: str = ""
     closed_ports: tuple[int, ...] = ()
     """The TCP ports that this machine needs there, and cannot connect to."""
+    loses_large_packets: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +101,12 @@ class Report:
     """The machine's TCP ports on which nothing listens yet, for example while it starts."""
     cluster_version: int = 0
     """The cluster version in its store; 0 if it has no store, or the store does not respond."""
+    paused: tuple[str, ...] = ()
+    """The machine's processes that a signal has stopped."""
+    disk_free: int | None = None
+    """The free bytes on the disk of the cluster's directory."""
+    pod_paths: dict[str, str] = field(default_factory=dict)
+    """For each other node that was tried, what keeps the pods' traffic from it, or ""."""
 
 
 def version_skew(ours: str, theirs: str) -> int:

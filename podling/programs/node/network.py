@@ -16,6 +16,7 @@ from podling.aiokit.tasks import OnDeath
 from podling.cluster.config import optional_parts
 from podling.cluster.identity.roster_watch import RosterWatch
 from podling.cluster.layout import Layout
+from podling.cluster.machines.machine_messages import PATHS_SOCKET
 from podling.cluster.machines.roster import Machine
 from podling.cluster.network import cluster_network
 from podling.cluster.state.cluster_file import Cluster, NodeEntry
@@ -42,6 +43,7 @@ from podling.node.runtime.shim.sockets import pod_addresses
 from podling.programs.node.api_contact import ApiContact
 from podling.programs.node.journal import Journal
 from podling.programs.node.lagging_informer import LaggingInformer
+from podling.programs.node.path_server import PathServer
 from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
@@ -168,7 +170,10 @@ class NodeNetwork:
             yield Announcer(node.name, pool, informers, LocalRoutes(), events, on_death)
         if backend is not None:
             pods = IPv4Network(cluster.pod_network)
-            yield PeerNetwork(node.name, pods, backend, self._machines, informers, events, on_death)
+            peers = PeerNetwork(
+                node.name, pods, backend, self._machines, informers, events, on_death
+            )
+            yield from (peers, PathServer(self._layout.socket(PATHS_SOCKET), peers))
 
     def _proxies(self, context: NodeContext, metrics: CollectorRegistry) -> Iterator[Component]:
         if (mesh := self._mesh(context, metrics)) is not None:

@@ -12,7 +12,10 @@ from podling.cluster.machines.roster import Machine
 
 DAY = 24 * 3600.0
 MACHINES = (*(Machine(name, "", name) for name in "abc"), Machine("n", "", "n", "node"))
-WELL = Report("0.4.2", store="follower", serving=tuple("abc"), certificates_expire=100 * DAY)
+PATHS = {each.node_name: "" for each in MACHINES}
+WELL = Report(
+    "0.4.2", store="follower", serving=tuple("abc"), certificates_expire=100 * DAY, pod_paths=PATHS
+)
 
 
 def states(**changes: dict[str, Any] | None) -> list[MachineState]:
@@ -37,7 +40,7 @@ def states(**changes: dict[str, Any] | None) -> list[MachineState]:
         ({"n": {"serving": ()}}, ["n reaches no API server"]),
         (
             {name: {"serving": ()} for name in "abcn"},
-            ["2 of 3 replicas must reach each other", "restore"],
+            ["2 of 3 replicas must reach each other"],
         ),
         ({"a": {"links": {"b": Link(error="timed out")}}}, ["a cannot reach b (timed out)"]),
         ({"a": {"links": {"b": Link(closed_ports=(2380,))}}}, ["reach TCP port 2380 of b"]),
@@ -53,6 +56,16 @@ def states(**changes: dict[str, Any] | None) -> list[MachineState]:
             ["the clock of b is 3600 s ahead of a"],
         ),
         ({"n": {"certificates_expire": 13 * DAY}}, ["certificates of n expire at 1970-01-14"]),
+        ({"b": {"disk_free": 0}}, ["the disk of b is full"]),
+        ({"b": {"paused": ("node-b",), "pod_paths": {}}}, ["podling chaos resume node-b"]),
+        ({"a": {"pod_paths": PATHS | {"node-c": "why"}}}, ["on a cannot reach those on c: why"]),
+        ({"a": {"pod_paths": {}}}, [f"from a to {name} was not checked" for name in "bcn"]),
+        ({"a": {"links": {"b": Link(loses_large_packets=True)}}}, ["packets between a and b"]),
+        ({"b": None, "c": {"links": {"b": Link()}}}, ["but c reaches it"]),
+        (
+            {"a": {"serving": ()}, "n": {"serving": ()}, "b": None, "c": None},
+            ["2 of 3 replicas", "restore", "b does not answer", "c does not answer"],
+        ),
         ({"a": {"backup_overdue": True}}, ["scheduled backups fail on a"]),
         ({"n": {"version": "0.4.1"}}, ["different versions"]),
     ],
@@ -81,3 +94,33 @@ def test_scheduled_backups_are_missed_with_their_last_machine(
 def test_the_cluster_version_is_the_highest_that_a_store_has_applied() -> None:
     seen = states(a={"cluster_version": 2}, b={"cluster_version": 3}, c=None)
     assert diagnosis.cluster_version(seen) == 3
+
+
+def test_a_machine_that_is_cut_off_does_not_blame_the_others() -> None:
+    alone = states(a={"serving": ()}, b=None, c=None, n=None)
+    first, second = diagnosis.problems(alone, 0.0, ["b"], here="a")
+    assert "this machine (a) reaches none of the others" in first
+    assert second.startswith("only if all the other replicas are lost")
+
+
+def test_a_clock_that_makes_the_certificates_invalid_is_named() -> None:
+    a, b, *others = states(b=None)
+    (found,) = diagnosis.problems([a, replace(b, time=400 * DAY), *others], 0.0, here="a")
+    assert found.startswith("the clock of b shows 1971-")
+    alone = [replace(a, report=replace(WELL, serving=())), replace(b, time=0.0)]
+    (found,) = diagnosis.problems(alone, 400 * DAY, here="a")
+    assert "that of this machine 1971-" in found
+
+
+@pytest.mark.parametrize(("ready", "may_be_lost"), [("True", False), ("Unknown", True)])
+def test_only_a_machine_without_a_sign_of_life_may_be_removed(ready, may_be_lost) -> None:
+    *others, node = states(n=None)
+    (found,) = diagnosis.problems([*others, replace(node, ready=ready)], 0.0)
+    assert ("machine remove" in found) == may_be_lost
+
+
+def test_the_nodes_must_match_the_roster() -> None:
+    assert not list(diagnosis.compare_nodes(set(PATHS), states()))
+    ghost, missing = diagnosis.compare_nodes(set(PATHS) ^ {"node-x", "node-b"}, states())
+    assert "node-x belongs to no machine" in ghost
+    assert missing.startswith("b has no Node")

@@ -1,0 +1,108 @@
+"""Three machines under steady writes go through mishaps, and all works again after each.
+
+`MISHAP_SEEDS=5-24` chooses other seeds. An odd one runs without root.
+"""
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+import time
+from random import Random
+
+import pytest
+
+from tests.e2e.echo_pods import ask, pod, service
+from tests.machines import mishaps
+from tests.machines.lan import USER, Lan
+from tests.machines.register import Register
+from tests.waiting import eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+needs_compiler = pytest.mark.skipif(not shutil.which("cc"), reason="clock steps need a C compiler")
+
+FIRST, LAST = map(int, os.environ.get("MISHAP_SEEDS", "0-1").split("-"))
+HEALING_SECONDS = 90
+PORT = 8080
+POLICY = {
+    "apiVersion": "networking.k8s.io/v1",
+    "kind": "NetworkPolicy",
+    "metadata": {"name": "only-pods"},
+    "spec": {"podSelector": {}, "ingress": [{"from": [{"podSelector": {}}]}]},
+}
+
+
+@contextlib.contextmanager
+def three_machines(folder, user, *, own_clocks):
+    with contextlib.ExitStack() as disks, contextlib.closing(Lan(folder, user)) as lan:
+        for machine in (lan[1], lan[2], lan[3]):
+            machine.power_off()
+            options = f"{mishaps.DISK},uid={user},gid={user},mode=755"
+            subprocess.check_call(["mount", "-t", "tmpfs", "-o", options, "disk", machine.home])
+            disks.callback(subprocess.check_call, ["umount", "--lazy", machine.home])
+            machine.boot()
+            if own_clocks:
+                mishaps.give_own_clock(machine)
+        yield lan.cluster("both", "both")
+
+
+def deploy(machine):
+    """Run a pod on each machine, which answers with its node's name. Returns their Service."""
+    spec = pod("web", "", PORT)["spec"] | {"terminationGracePeriodSeconds": 1}
+    node = {"fieldRef": {"fieldPath": "spec.nodeName"}}
+    spec["containers"][0]["env"] = [{"name": "NAME", "valueFrom": node}]
+    template = {"metadata": {"labels": {"name": "web"}}, "spec": spec}
+    daemons = {
+        "apiVersion": "apps/v1",
+        "kind": "DaemonSet",
+        "metadata": {"name": "web"},
+        "spec": {"selector": {"matchLabels": {"name": "web"}}, "template": template},
+    }
+    machine.apply(daemons, service("web", PORT), POLICY)
+    return json.loads(machine("podling kubectl get service web -o json"))["spec"]["clusterIP"]
+
+
+def wait_until_all_works(machines, address):
+    expected = {f"node-{each.name}" for each in machines}
+    seen = {}
+
+    def works():
+        for each in machines:
+            seen[each.name] = {each.call(ask, address, PORT).partition(" ")[0] for _ in range(6)}
+        return all(found == expected for found in seen.values())
+
+    eventually(works, HEALING_SECONDS, lambda: f"{seen}\n{machines[0]('podling status')}")
+
+
+def go_through(folder, user, rng, chosen):
+    with three_machines(folder, user, own_clocks=mishaps.clock_step in chosen) as machines:
+        address = deploy(machines[0])
+        register = Register(machines)
+        wait_until_all_works(machines, address)
+        with register.under_load():
+            for mishap in chosen:
+                # The register's clients have the first machine's certificate.
+                victim = rng.choice(machines[1:] if mishap is mishaps.replacement else machines)
+                observer = rng.choice([each for each in machines if each is not victim])
+                print(time.strftime("%X"), mishap.__name__, "on", victim.name)  # noqa: T201
+                mishap(rng, victim, observer)
+                wait_until_all_works(machines, address)
+                register.is_written_from(*machines)
+                observer.wait_until_well()
+
+
+def test_a_recreated_interface_heals_and_a_firewall_is_named(tmp_path):
+    go_through(tmp_path, 0, Random(0), [mishaps.blocked_forwarding, mishaps.recreated_interface])
+
+
+@needs_compiler
+def test_a_clock_that_jumps_ahead_and_back_heals(tmp_path):
+    go_through(tmp_path, 0, Random(0), [mishaps.clock_step] * 2)
+
+
+@needs_compiler
+@pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
+def test_ten_random_mishaps(tmp_path, seed):
+    rng = Random(seed)
+    go_through(tmp_path, USER if seed % 2 else 0, rng, rng.sample(mishaps.ALL, 10))
