@@ -86,7 +86,8 @@ class Machine(Host):
         self.name, self.address = f"vm{number}", f"192.168.77.{number}"
         self.home = lan.folder / self.name
         self.home.mkdir()
-        self.variables: dict[str, str] = {}
+        self.profile = "cd"
+        """The commands that precede every command line."""
         os.chown(self.home, lan.user, lan.user)
         self.layout = Layout(self.home / ".podling")
         """As the test sees it."""
@@ -133,9 +134,8 @@ class Machine(Host):
     def run(self, line: str, seconds: float = SECONDS) -> "subprocess.CompletedProcess[str]":
         user = [f"--setuid={self._lan.user}", f"--setgid={self._lan.user}"]
         return subprocess.run(
-            [*self.enter(), *user, "sh", "-c", f"cd; {line}"],
-            env={"HOME": HOME, "PATH": f"{Path(sys.executable).parent}:/usr/sbin:{os.defpath}"}
-            | self.variables,
+            [*self.enter(), *user, "sh", "-c", f"{self.profile}; {line}"],
+            env={"HOME": HOME, "PATH": f"{Path(sys.executable).parent}:/usr/sbin:{os.defpath}"},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

@@ -104,7 +104,7 @@ def give_own_clock(machine):
     source = Path(__file__).with_name("stepped_clock.c")
     subprocess.check_call(["cc", "-shared", "-fPIC", "-o", machine.home / "clock.so", source])
     (machine.home / "clock-step").write_bytes(bytes(8))
-    machine.variables["LD_PRELOAD"] = f"{HOME}/clock.so"
+    machine.profile += f"; export LD_PRELOAD={HOME}/clock.so"
 
 
 def clock_step(rng, victim, observer):
@@ -127,6 +127,20 @@ def replacement(rng, victim, observer):
 
 def restart_as_in_an_upgrade(rng, victim, observer):
     victim("podling upgrade --certificates")
+
+
+def restore(machines):
+    """This is not among `ALL`, because it undoes the writes that follow its backup."""
+    first, *others = machines
+    value = "podling kubectl get configmap register -o jsonpath={.data.value}"
+    before = first(value)
+    first("podling backup saved")
+    for machine in machines:
+        machine("podling down --purge")
+    join = join_line(first(f"podling up --advertise {first.address} --restore saved"))
+    for machine in others:
+        machine(join)
+    assert first(value) == before
 
 
 ALL = [

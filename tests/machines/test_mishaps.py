@@ -69,13 +69,15 @@ def wait_until_all_works(machines, address):
 
     def works():
         for each in machines:
-            seen[each.name] = {each.call(ask, address, PORT).partition(" ")[0] for _ in range(6)}
-        return all(found == expected for found in seen.values())
+            seen[each.name] = {each.call(ask, address, PORT).partition(" ")[0] for _ in range(3)}
+            if seen[each.name] != expected:
+                return False
+        return True
 
     eventually(works, HEALING_SECONDS, lambda: f"{seen}\n{machines[0]('podling status')}")
 
 
-def go_through(folder, user, rng, chosen):
+def go_through(folder, user, rng, chosen, *, then_restore=False):
     with three_machines(folder, user, own_clocks=mishaps.clock_step in chosen) as machines:
         address = deploy(machines[0])
         register = Register(machines)
@@ -85,11 +87,17 @@ def go_through(folder, user, rng, chosen):
                 # The register's clients have the first machine's certificate.
                 victim = rng.choice(machines[1:] if mishap is mishaps.replacement else machines)
                 observer = rng.choice([each for each in machines if each is not victim])
-                print(time.strftime("%X"), mishap.__name__, "on", victim.name)  # noqa: T201
+                print(f"{mishap.__name__} on {victim.name}")  # noqa: T201
                 mishap(rng, victim, observer)
+                began = time.monotonic()
                 wait_until_all_works(machines, address)
+                print(f"  traffic is back after {time.monotonic() - began:.0f} s")  # noqa: T201
                 register.is_written_from(*machines)
                 observer.wait_until_well()
+        if then_restore:
+            mishaps.restore(rng.sample(machines, len(machines)))
+            wait_until_all_works(machines, address)
+            machines[0].wait_until_well()
 
 
 def test_a_recreated_interface_heals_and_a_firewall_is_named(tmp_path):
@@ -105,4 +113,6 @@ def test_a_clock_that_jumps_ahead_and_back_heals(tmp_path):
 @pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
 def test_ten_random_mishaps(tmp_path, seed):
     rng = Random(seed)
-    go_through(tmp_path, USER if seed % 2 else 0, rng, rng.sample(mishaps.ALL, 10))
+    go_through(
+        tmp_path, USER if seed % 2 else 0, rng, rng.sample(mishaps.ALL, 10), then_restore=True
+    )
