@@ -1,9 +1,11 @@
-"""Creates many Events in one transaction, for the scheduler and controllers of the same process.
+"""Creates many Events at once, for the scheduler and controllers of the same process.
 
-Written one by one, Events cost the store as much as the pods that they are about, and fall behind
-in a burst. Each Event is still authorized, admitted and validated like one that a client posts.
+Written one after another, Events fall behind in a burst. Written at once, they share the store's
+rounds of replication. They share no transaction, because a watch could not resume in the middle of
+one revision. Each Event is authorized, admitted and validated like one that a client posts.
 """
 
+import asyncio
 import logging
 from collections.abc import Sequence
 
@@ -49,9 +51,9 @@ class EventBatches:
         self._ids = ids
 
     async def create(self, user: User, events: Sequence[Object]) -> bool:
-        """Store at most `TRANSACTION_MAX` Events, which may be modified; rejected ones are logged.
+        """Store Events, which may be modified; rejected ones are logged.
 
-        Returns False if the transaction failed or its outcome is unknown.
+        Returns False if any write failed, or its outcome is unknown.
         """
         try:
             for namespace in dict.fromkeys(map(meta.namespace, events)):
@@ -63,10 +65,14 @@ class EventBatches:
                     puts.append(await self._prepare(user, event))
                 except (errors.Forbidden, errors.NotFound, errors.Invalid, Refusal) as error:
                     log.info("event %s was not written: %s", meta.key(event), error)
-            return not puts or bool(await self._storage.put_all(puts))
+            return all(await asyncio.gather(*map(self._store, puts)))
         except (errors.ApiError, StorageError) as error:
             log.debug("cannot write %d Events as one batch: %s", len(events), error)
             return False
+
+    async def _store(self, put: Put) -> bool:
+        result = await self._storage.put(put.key, put.value, expected_revision=0, lease=put.lease)
+        return result.succeeded
 
     async def _prepare(self, user: User, event: Object) -> Put:
         resource, strategy = self._resource, self._resource.strategy

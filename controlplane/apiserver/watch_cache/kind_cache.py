@@ -11,7 +11,7 @@ has the object's previous state, so the present can be rewound (`past`) and no c
 import heapq
 import logging
 from collections import deque
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Protocol
 
@@ -146,6 +146,10 @@ class KindCache:
         """The revision of the kind's newest event; nothing of the kind has changed since."""
         self.forgotten = 0
         """The event window holds every event after this revision."""
+        self.shared = 0
+        """The newest revision that changed several objects of the kind."""
+        self._forgotten_shared = 0
+        """The newest such revision that has left the window."""
         self._entries: dict[bytes, Encoded] = {}
         """The objects that are ready to be served, by storage key."""
         self._unencoded: dict[bytes, Stored] = {}
@@ -214,6 +218,7 @@ class KindCache:
         self._window.clear()
         self._window_bytes = 0
         self.forgotten = revision
+        self._forgotten_shared = self.shared
 
     def expire(self, revision: int) -> None:
         """Drop the events up to `revision`, except for the newest few."""
@@ -240,6 +245,8 @@ class KindCache:
             key, before.labels if before else NO_LABELS, after.labels if after else NO_LABELS
         )
         change = Change(event.kv.mod_revision, before, after)
+        if change.revision == self.changed:
+            self.shared = change.revision
         self.changed = change.revision
         self._remember(change)
         return change
@@ -260,6 +267,17 @@ class KindCache:
             found.append(change)
         found.reverse()
         return found
+
+    def check_resumable(self, revision: int, is_watched: Callable[[Change], object]) -> None:
+        """Raise TooOld if a watch got several events at `revision`, as when many Events expire.
+
+        Its client may have read only some of them, and the revision does not say which.
+        """
+        if revision > self.shared:
+            return
+        changes = (each for each in self._window if each.revision == revision)
+        if revision == self._forgotten_shared or len(list(filter(is_watched, changes))) > 1:
+            raise TooOld(revision, revision + 1)
 
     def past(self, revision: int, prefix: bytes, start: bytes) -> Past:
         """Return how a range of keys differed at `revision`. Raises TooOld."""
@@ -342,7 +360,12 @@ class KindCache:
     def _drop_oldest(self) -> None:
         oldest = self._window.popleft()
         self._window_bytes -= oldest.size
+        if oldest.revision == self.forgotten or self._window_begins_at(oldest.revision):
+            self._forgotten_shared = oldest.revision
         self.forgotten = oldest.revision
+
+    def _window_begins_at(self, revision: int) -> bool:
+        return bool(self._window) and self._window[0].revision == revision
 
 
 def prefix_end(prefix: bytes) -> bytes:

@@ -12,6 +12,7 @@ Source: the Kubernetes document "Kubernetes API concepts", sections "Semantics f
 """
 
 import asyncio
+import contextlib
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass, replace
 from itertools import islice
@@ -32,6 +33,7 @@ from podling.controlplane.apiserver.storage.interface import (
     FutureRevision,
     KeyValue,
     Storage,
+    StorageError,
 )
 from podling.controlplane.apiserver.watch_cache.kind_cache import (
     UNCHANGED,
@@ -48,6 +50,8 @@ REFRESH_SECONDS = 10.0
 """Seconds that a request waits for the store's revision and for the cache to reach it."""
 CHARACTERS_OF_A_REQUIREMENT = 4
 """The assumed minimum length of a selector requirement, with its comma, for estimating cost."""
+NEXT_REVISION = b"/podling/next-revision"
+"""A key that is written only to get a new revision."""
 STORE_PAGE = 500
 STEP = 1024
 """The number of selector requirements that are evaluated between checks of the time slice."""
@@ -106,6 +110,7 @@ class ObjectLists:
             await self.catch_up(exact)
         else:
             await self.catch_up_for(options.resource_version)
+            await self._leave_shared_revision(resource)
         try:
             return await self._page_at(resource, selection, Position(exact, start), options.limit)
         except Compacted as error:
@@ -116,6 +121,17 @@ class ObjectLists:
             raise ContinueExpired(continue_tokens.encode(resume, selection.prefix)) from error
         except FutureRevision as error:
             raise errors.too_large_resource_version(exact, self._cache.revision) from error
+
+    async def _leave_shared_revision(self, resource: Resource) -> None:
+        """Move the store on if a watch could not begin at the revision that a list would have."""
+        if self._cache.of(resource).shared != self._cache.revision:
+            return
+        with contextlib.suppress(StorageError, TimeoutError):  # Then the client has to list again.
+            async with asyncio.timeout(self._catch_up_seconds):
+                found = (await self._storage.get(NEXT_REVISION)).kv
+                expected = found.mod_revision if found else 0
+                await self._storage.put(NEXT_REVISION, b"", expected_revision=expected)
+                await self._cache.refresh(REFRESH_SECONDS)
 
     async def _page_at(
         self, resource: Resource, selection: Selection, position: Position, limit: int

@@ -123,6 +123,9 @@ class WatchStreams:
             state = cache.snapshot(stream.selection.prefix, labels=stream.selection.labels)
         elif version:
             changes = cache.since(version)
+            cache.check_resumable(
+                version, lambda one: stream.selection.change(one.before, one.after)
+            )
         watcher = Watcher(
             stream.selection,
             stream.form,

@@ -87,6 +87,7 @@ class Watcher:
         self._sink = sink
         self._after = after
         """Changes up to this revision are covered by the initial events, or were not requested."""
+        self._has_skipped = False
         self._buffer_bytes_max = buffer_bytes_max
         self._held: deque[tuple[Change, str]] | None = deque()
         """The changes that are queued behind the initial events; None once the watch is live."""
@@ -97,6 +98,10 @@ class Watcher:
 
     def offer(self, change: Change, seen_as: str) -> None:
         """Send or queue a change that the selection sees as the event type `seen_as`."""
+        if change.revision == self._after:  # The client was ahead; see `check_resumable`.
+            if self._has_skipped:
+                self.end(End.EXPIRED)
+            self._has_skipped = True
         if change.revision <= self._after or self.ended is not None:
             return
         if self._held is not None:
