@@ -36,8 +36,8 @@ def test_a_place_that_is_not_what_it_claims_is_refused():
 def test_only_the_shared_directory_outlasts_a_visit(tmp_path):
     name = f"visit-{os.getpid()}"
     paths = [Path(top, name) for top in (tmp_path, "/etc", "/root", "/tmp", "/usr", CHECKOUT)]
-    seconds = f"600.{os.getpid()}"
-    script = f"touch {' '.join(map(str, paths))}; setsid sleep {seconds} >/dev/null 2>&1 &"
+    seconds = f"6000.{os.getpid()}"
+    script = f"touch {' '.join(map(str, paths))}; setsid sleep {seconds} &"
     done = run(script, "--share", tmp_path, "container-root")
     assert done.returncode == 0, done.stderr
     assert [path for path in paths if path.exists()] == [tmp_path / name]

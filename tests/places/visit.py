@@ -15,6 +15,9 @@ from tests.places.catalog import Place
 from tests.places.seccomp_profiles import PODMAN_PROFILE
 
 TRAITS = bundle.CHECKOUT / "tests/places/traits.py"
+# The output goes around runc, which would wait for every background job that holds its pipes.
+PASS_OUTPUT = ("/bin/sh", "-c", 'exec "$@" 3>&1 4>&2', "sh")
+TAKE_OUTPUT = ("/bin/sh", "-c", 'exec "$@" >&3 2>&4 3>&- 4>&-', "sh")
 
 
 def obstacle() -> str:
@@ -50,7 +53,8 @@ def visit(
         with subprocess.Popen(start, stdin=PIPE, stdout=PIPE) as first:
             assert first.stdout.readline(), f"runc could not start {place.name}"
             home = f"HOME={place.home}" if place.home else "--unset=HOME"
-            prefix = [*runc, "exec", directory.name, "env", home]
+            enter = [*runc, "exec", "--preserve-fds=2", directory.name]
+            prefix = [*PASS_OUTPUT, *enter, *TAKE_OUTPUT, "env", home]
             _verify(place, prefix)
             yield prefix
 
