@@ -30,6 +30,7 @@ class Host:
     restarting: tuple[str, ...] = ()
     paused: tuple[str, ...] = ()
     outdated: Outdated = Outdated()  # noqa: RUF009 - it is frozen
+    upgrade_command: str = "up"
     disk_free: int = DISK_FREE_MIN
     lost_address: str = ""
     """An explanation if the machine no longer has its advertised address, otherwise empty."""
@@ -62,6 +63,7 @@ def observe(layout: Layout, cluster: Cluster) -> Host:
         restarting=tuple(restarting),
         paused=tuple(filter(processes.is_paused, cluster.process_names)),
         outdated=outdated.find(layout, cluster),
+        upgrade_command="upgrade" if cluster.machine else "up",
         disk_free=shutil.disk_usage(layout.root).free,
         lost_address=membership.lost_address(cluster),
         misplaced_service=str(supervision.misplaced_service(layout) or ""),
@@ -86,7 +88,7 @@ def host_problems(host: Host, directory: str) -> Iterator[str]:
     if host.outdated:
         yield (
             f"old code is running: the processes have Podling {host.outdated.version}, and a "
-            "later version is installed. Restart them with: podling up"
+            f"later version is installed. Restart them with: podling {host.upgrade_command}"
         )
     if host.disk_free < DISK_FREE_MIN:
         yield (

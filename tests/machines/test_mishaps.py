@@ -41,6 +41,8 @@ def three_machines(folder, user, *, own_clocks):
             options = f"{mishaps.DISK},uid={user},gid={user},mode=755"
             subprocess.check_call(["mount", "-t", "tmpfs", "-o", options, "disk", machine.home])
             disks.callback(subprocess.check_call, ["umount", "--lazy", machine.home])
+            logs = machine.layout.root / "logs"
+            disks.callback(subprocess.call, ["cp", "-r", logs, folder / f"{machine.name}-logs"])
             machine.boot()
             if own_clocks:
                 mishaps.give_own_clock(machine)
