@@ -74,6 +74,7 @@ controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_reco
 # Several machines
 machines/test_guide.py::the_guide_works_as_written[Three machines-1234]
 machines/test_faults.py::only_the_larger_side_of_a_cut_accepts_writes
+machines/test_mishaps.py::a_recreated_interface
 machines/test_faults.py::all_machines_reboot_at_once
 machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxlan]
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines

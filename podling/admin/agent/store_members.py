@@ -1,10 +1,8 @@
 """Manages store membership through etcd's Cluster service on this machine's own store socket."""
 
-import asyncio
 import contextlib
 import logging
 from collections.abc import Iterator, Sequence
-from typing import Any
 from urllib.parse import urlsplit
 
 import grpc.aio
@@ -17,14 +15,18 @@ log = logging.getLogger(__name__)
 
 TIMEOUT = 10.0
 STATUS_TIMEOUT = 2.0
+CHANNEL_OPTIONS = (
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 500),
+)
 
 
 class StoreMembers:
     """A client for store membership. Changes are idempotent and raise MachineError."""
 
-    def __init__(self, target: str) -> None:
-        self._target = target
-        grpc.aio.init_grpc_aio()  # Otherwise grpcio would shut down with each channel.
+    def __init__(self, channel: grpc.aio.Channel) -> None:
+        self._cluster = rpc_pb2_grpc.ClusterStub(channel)
+        self._maintenance = rpc_pb2_grpc.MaintenanceStub(channel)
 
     async def add_learner(self, machine: Machine) -> int:
         """Add a machine's replica as a learner, unless it is already a member, and return its
@@ -35,7 +37,7 @@ class StoreMembers:
             if member is None:
                 urls = [machine.replica.peer_url]
                 request = rpc_pb2.MemberAddRequest(peerURLs=urls, isLearner=True)
-                member = (await self._call("MemberAdd", request)).member
+                member = (await self._cluster.MemberAdd(request, timeout=TIMEOUT)).member
         return member.ID
 
     async def has_started(self, machine: Machine) -> bool:
@@ -58,40 +60,28 @@ class StoreMembers:
         with _explained():
             if (member := await self._find(machine)) is not None:
                 request = rpc_pb2.MemberRemoveRequest(ID=member.ID)
-                await self._call("MemberRemove", request)
+                await self._cluster.MemberRemove(request, timeout=TIMEOUT)
 
     async def promote_learners(self) -> None:
         """Promote the learners that have caught up to voters. The store rejects the others."""
         with contextlib.suppress(grpc.aio.AioRpcError):
-            listed = await self._call("MemberList", rpc_pb2.MemberListRequest())
+            listed = await self._cluster.MemberList(rpc_pb2.MemberListRequest(), timeout=TIMEOUT)
             for member in listed.members:
                 if member.isLearner and member.name:
                     request = rpc_pb2.MemberPromoteRequest(ID=member.ID)
-                    await self._call("MemberPromote", request)
+                    await self._cluster.MemberPromote(request, timeout=TIMEOUT)
                     log.info("promoted %s to a voter", member.name)
 
     async def role(self) -> str:
         """Return the role of this machine's store member, as a value of `Report.store`."""
         try:
-            async with self._channel() as channel, asyncio.timeout(STATUS_TIMEOUT):
-                status = await rpc_pb2_grpc.MaintenanceStub(channel).Status(rpc_pb2.StatusRequest())
-        except TimeoutError:
+            status = await self._maintenance.Status(rpc_pb2.StatusRequest(), timeout=STATUS_TIMEOUT)
+        except grpc.aio.AioRpcError as error:
             # The store accepts connections immediately, but responds only once it knows a leader.
-            return "no leader"
-        except grpc.aio.AioRpcError:
-            return "down"
+            return "no leader" if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED else "down"
         if status.isLearner:
             return "learner"
         return {0: "no leader", status.header.member_id: "leader"}.get(status.leader, "follower")
-
-    def _channel(self) -> grpc.aio.Channel:
-        """Open a channel for one call. A lasting one may not reconnect after the clock is set."""
-        return grpc.aio.insecure_channel(self._target, [("grpc.use_local_subchannel_pool", 1)])
-
-    async def _call(self, method: str, request: object) -> Any:
-        async with self._channel() as channel:
-            call = getattr(rpc_pb2_grpc.ClusterStub(channel), method)
-            return await call(request, timeout=TIMEOUT)
 
     async def _find(self, machine: Machine) -> rpc_pb2.Member | None:
         members = await self._members()
@@ -99,7 +89,7 @@ class StoreMembers:
 
     async def _members(self) -> Sequence[rpc_pb2.Member]:
         request = rpc_pb2.MemberListRequest(linearizable=True)
-        return tuple((await self._call("MemberList", request)).members)
+        return tuple((await self._cluster.MemberList(request, timeout=TIMEOUT)).members)
 
 
 @contextlib.contextmanager

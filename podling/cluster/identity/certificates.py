@@ -24,6 +24,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.private_files import write_private
 
 LIFETIME = datetime.timedelta(days=3650)
+ALWAYS = [datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (1970, 2200)]
 P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 """The order of the curve SECP256R1 (FIPS 186-4, section D.1.2.3)."""
 BACKDATE = datetime.timedelta(days=1)
@@ -64,11 +65,11 @@ class Authority:
 
     @classmethod
     def of_secret(cls, name: str, secret: bytes, clock: WallClock) -> "Authority":
-        """Return the CA whose key is derived from `secret`."""
+        """Return the CA whose key is derived from `secret`. No clock can make it invalid."""
         # 64 random-looking bytes modulo the order of the curve are as good as a drawn number.
         drawn = int.from_bytes(hashlib.sha512(b"podling authority\0" + secret).digest(), "big")
         number = drawn % (P256_ORDER - 1) + 1
-        return cls._self_signed(name, ec.derive_private_key(number, ec.SECP256R1()), clock)
+        return cls._self_signed(name, ec.derive_private_key(number, ec.SECP256R1()), clock, ALWAYS)
 
     @classmethod
     def _self_signed(
@@ -76,16 +77,13 @@ class Authority:
         name: str,
         key: ec.EllipticCurvePrivateKey,
         clock: WallClock,
-        former: x509.Certificate | None = None,
+        covered: Sequence[datetime.datetime] = (),
     ) -> "Authority":
         subject = _name(Subject(name))
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
-        begins, ends = _period(clock, LIFETIME)
-        if former is not None:  # The clock may be what is wrong, and may be corrected.
-            begins = min(begins, former.not_valid_before_utc)
-            ends = max(ends, former.not_valid_after_utc)
+        moments = [*_period(clock, LIFETIME), *covered]
         certificate = (
-            _builder(subject, subject, key.public_key(), begins, ends)
+            _builder(subject, subject, key.public_key(), min(moments), max(moments))
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
             .add_extension(_usage(authority=True), critical=True)
             .add_extension(identifier, critical=False)
@@ -130,8 +128,10 @@ class Authority:
         """
         reason = _out_of_date(self._certificate, self._clock())
         if reason:
+            # Should it be the clock that is wrong now, the certificate must outlast its correction.
+            former = self._certificate.not_valid_before_utc, self._certificate.not_valid_after_utc
             (name,) = self._certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-            renewed = self._self_signed(str(name.value), self._key, self._clock, self._certificate)
+            renewed = self._self_signed(str(name.value), self._key, self._clock, former)
             self._certificate = renewed._certificate
             write_private(certificate, self.pem, durable=True)
         return reason

@@ -3,6 +3,8 @@
 import contextlib
 import socket
 
+import grpc.aio
+
 from podling.admin.agent import agent_client
 from podling.admin.agent.agent_server import AgentServer
 from podling.admin.agent.forwarder import Forwarder
@@ -10,7 +12,7 @@ from podling.admin.agent.lifecycle import Lifecycle
 from podling.admin.agent.registrar import Registrar
 from podling.admin.agent.replica_monitor import ReplicaMonitor
 from podling.admin.agent.reporter import Reporter
-from podling.admin.agent.store_members import StoreMembers
+from podling.admin.agent.store_members import CHANNEL_OPTIONS, StoreMembers
 from podling.aiokit import components
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component, Shutdown
@@ -40,7 +42,10 @@ async def _serve(layout: Layout, cluster: Cluster, api: socket.socket) -> int:
         monitor = ReplicaMonitor(layout, membership.entry(cluster).uid, session, stop.fail)
         store = client = registrar = None
         for replica in cluster.stores:
-            store = StoreMembers(f"unix:{layout.socket(replica.etcd_socket)}")
+            target = f"unix:{layout.socket(replica.etcd_socket)}"
+            channel = grpc.aio.insecure_channel(target, CHANNEL_OPTIONS)
+            stack.push_async_callback(channel.close)
+            store = StoreMembers(channel)
         for replica in cluster.replicas:
             transport = HttpTransport([replica.api_url], tls.client_context(layout, ADMIN))
             stack.push_async_callback(transport.close)

@@ -21,7 +21,7 @@ from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
-from podling.cluster.identity.certificates import Authority, Subject
+from podling.cluster.identity.certificates import ALWAYS, Authority, Subject
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import faults
@@ -43,7 +43,6 @@ from podling.controls.fault_watch import FaultWatch
 from podling.programs.adapters.storage_socket.storage_server import Service, StorageServer
 from podling.programs.store.embedded_storage import EmbeddedStorage
 
-PEER_BACKDATE = 365 * 24 * 3600
 METRICS_NAMESPACE = "podling_store"
 """The prefix of the store's process metrics, which the API server serves next to its own."""
 
@@ -182,10 +181,12 @@ def _peer_tls(layout: Layout, cluster: Cluster, entry: ReplicaEntry) -> PeerTls:
             layout.certificate("ca"), layout.certificate(name), layout.key(name)
         )
     # Members come and go, so they cannot be authorized by name. Like kubeadm's etcd they have their
-    # own CA, which only replicas can derive. It is backdated to tolerate clock skew.
+    # own CA, which only replicas can derive. The member's key ends with this process, so its
+    # certificate need not expire, and then a wrong clock at the start does no lasting harm.
     authority = Authority.of_secret(
-        "podling-peers", layout.key("ca").read_bytes(), lambda: system_wall_clock() - PEER_BACKDATE
+        "podling-peers", layout.key("ca").read_bytes(), system_wall_clock
     )
+    authority.lifetime = max(ALWAYS) - min(ALWAYS)
     return PeerTls(
         authority.pem, *authority.sign(Subject(entry.name, (), [entry.address])), by_host=True
     )
