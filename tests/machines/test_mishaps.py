@@ -66,13 +66,17 @@ def deploy(machine):
 
 
 def wait_until_all_works(machines, address):
+    """Wait until each machine reaches each pod, and the Service."""
     expected = {f"node-{each.name}" for each in machines}
+    addresses = "podling kubectl get pods -o jsonpath={..podIP} --request-timeout=5s 2>/dev/null"
     seen = {}
 
     def works():
+        pods = machines[0].run(addresses).stdout.split()
         for each in machines:
-            seen[each.name] = {each.call(ask, address, PORT).partition(" ")[0] for _ in range(3)}
-            if seen[each.name] != expected:
+            seen[each.name] = [each.call(ask, one, PORT).split(" ")[0] for one in (address, *pods)]
+            served, *direct = seen[each.name]
+            if served not in expected or set(direct) != expected:
                 return False
         return True
 
