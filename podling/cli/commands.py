@@ -73,6 +73,8 @@ def _operating(name: str) -> click.Command:
             from podling.cli.machines import machine as command
         case "install":
             from podling.cli.maintenance import install as command
+        case "uninstall":
+            from podling.cli.maintenance import uninstall as command
         case "supervise":
             from podling.cli.maintenance import supervise as command
         case "upgrade":
@@ -116,7 +118,8 @@ SECTIONS = {
         _testing, "explore preview chaos clock snapshot rbac envtest kind conformance simulate"
     ),
     "Operate machines": _section(
-        _operating, "join token machine install supervise upgrade backup encryption unshare"
+        _operating,
+        "join token machine install uninstall supervise upgrade backup encryption unshare",
     ),
     "Run one component in the foreground": _section(
         _components, "server node store apiserver kubelet runtime"

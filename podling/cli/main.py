@@ -18,6 +18,7 @@ LINUX_ONLY = [
     "image",
     "join",
     "install",
+    "uninstall",
     "supervise",
     "unshare",
     "node",

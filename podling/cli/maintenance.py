@@ -1,4 +1,4 @@
-"""The commands `podling install`, `supervise` and `upgrade`."""
+"""The commands `podling install`, `uninstall`, `supervise` and `upgrade`."""
 
 import os
 import pwd
@@ -16,6 +16,7 @@ from podling.aiokit import durable_files
 from podling.cli.launching import announcing_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
+from podling.cluster import ownership
 from podling.cluster.clients.api_client import ProbeError
 from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.layout import Layout
@@ -65,11 +66,9 @@ def install(layout: Layout, unit: str) -> None:
         command = shlex.join(supervision.command(layout, "supervise"))
         say(f"warning: systemd does not run here; have this started at boot instead: {command}")
         return
-    systemctl = ["systemctl"]
+    systemctl = _systemctl(user=user)
     if user:
         _enable_linger()
-        # After `su` or `sudo -u` the variable is missing, or another user's.
-        systemctl = ["env", f"XDG_RUNTIME_DIR=/run/user/{os.geteuid()}", "systemctl", "--user"]
     _run(*systemctl, "daemon-reload")
     _run(*systemctl, "enable", path.name)
     os.sync()  # systemd syncs neither the link that enables the unit nor the mark for lingering.
@@ -79,6 +78,45 @@ def install(layout: Layout, unit: str) -> None:
     write_private(layout.service, shlex.join([*systemctl, "start", path.name]), durable=True)
     launcher.up(ClusterSpec(), TIMEOUT)
     click.echo(f"{path.name} runs, and starts at boot")
+
+
+@click.command()
+@directory
+@click.pass_obj
+def uninstall(layout: Layout) -> None:
+    """Stop and remove the systemd service of `podling install`, and keep all data.
+
+    This machine's processes and pods stop with the service. `podling up` starts them without it.
+    """
+    layout.check_owner()
+    user = os.geteuid() != 0
+    systemctl, units = _systemctl(user=user), supervision.units(layout, user=user)
+    for path in units:
+        if SYSTEMD_RUNS.is_dir():
+            _run(*systemctl, "stop", path.name)
+        supervision.remove_unit(path)
+        click.echo(f"removed {path}")
+    if ownership.is_cluster(layout.root):
+        layout.service.unlink(missing_ok=True)
+        layout.service_environment.unlink(missing_ok=True)
+        durable_files.sync_folder(layout.root)
+    if not units:
+        click.echo(f"no service is installed for {layout.root}")
+    elif not SYSTEMD_RUNS.is_dir():
+        say("warning: systemd does not run here; remove what starts `podling supervise` at boot")
+    else:
+        _run(*systemctl, "daemon-reload")
+        if user:
+            say("if no other service of yours must start at boot, run: loginctl disable-linger")
+        if layout.cluster_file.exists():
+            click.echo(f"the data stays in {layout.root}; start the cluster with: podling up")
+
+
+def _systemctl(*, user: bool) -> list[str]:
+    if not user:
+        return ["systemctl"]
+    # After `su` or `sudo -u` the variable is missing, or another user's.
+    return ["env", f"XDG_RUNTIME_DIR=/run/user/{os.geteuid()}", "systemctl", "--user"]
 
 
 def _check_unit(layout: Layout, name: str, path: Path) -> None:
@@ -108,7 +146,8 @@ def _enable_linger() -> None:
 def _run(*command: str) -> None:
     say(shlex.join(command))
     if subprocess.call(command):
-        raise click.ClickException("that failed; repeat `podling install` once it works")
+        name = click.get_current_context().info_name
+        raise click.ClickException(f"that failed; repeat `podling {name}` once it works")
 
 
 @click.command()

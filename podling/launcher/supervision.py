@@ -13,7 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from podling.aiokit import user_paths
+from podling.aiokit import durable_files, user_paths
 from podling.aiokit.backoff import Backoff
 from podling.cluster.layout import Layout
 from podling.cluster.private_files import write_private
@@ -199,6 +199,31 @@ def misplaced_service(layout: Layout) -> Path | None:
         if other and not (other.exists() and other.parent.samefile(layout.root)):
             return None if other == layout.cluster_file else path
     return None
+
+
+def units(layout: Layout, *, user: bool) -> list[Path]:
+    """Return the units that `podling install` wrote for this cluster, even if it was since purged
+    or moved. The unit of the cluster that this one was copied from is not among them.
+    """
+    found, heading = [], UNIT.partition("\n")[0]
+    for path in sorted(unit_directory(user=user).glob("*.service")):
+        with contextlib.suppress(OSError, UnicodeError):
+            if path == damaged_service(layout):
+                found.append(path)
+            elif path.read_text().startswith(heading) and (owner := cluster_of(path)):
+                was_moved = path == misplaced_service(layout) and not owner.exists()
+                if was_moved or owner.resolve() == layout.cluster_file.resolve():
+                    found.append(path)
+    return found
+
+
+def remove_unit(path: Path) -> None:
+    """Remove a unit with the links that enable it, which `systemctl disable` leaves if it is
+    empty.
+    """
+    for each in (*path.parent.glob(f"*.wants/{path.name}"), path):
+        each.unlink()
+        durable_files.sync_folder(each.parent)
 
 
 def unit_directory(*, user: bool) -> Path:

@@ -154,3 +154,11 @@ def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     machine("podling down --purge")
     assert machine.run(f"{systemctl} is-active podling").stdout == "inactive\n"
     assert not machine.layout.root.exists()
+    assert "removed" in machine("podling uninstall")
+
+    machine("podling up --replicas 1 --nodes 0 && podling kubectl create configmap kept")
+    assert "the data stays" in machine("podling install --unit other && podling uninstall")
+    assert not machine.run("pgrep -f '[.]podling'").stdout
+    assert machine.run(f"{systemctl} cat other").returncode
+    machine("podling up && podling kubectl get configmap kept")
+    assert "no service is installed" in machine("podling uninstall")
