@@ -1,6 +1,6 @@
 """The settings of a kubelet."""
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -36,7 +36,7 @@ class KubeletConfig:
     server_key: Path
     client_authority: Path
     """The CA that signs the client certificates for the node API."""
-    revoked_groups: Set[str] = frozenset()
+    revoked_groups: Container[str] = frozenset()
     """Client certificates with one of these groups are refused; the set may grow."""
     addresses: tuple[str, ...] = ()
     """The node's IP addresses. By default, the first address of each of its pod CIDRs."""

@@ -1,6 +1,6 @@
 """The dependencies of the mesh on a node."""
 
-from collections.abc import Set
+from collections.abc import Container, Set
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -18,7 +18,7 @@ class Machines:
 
     nodes: Set[tuple[str, str]]
     """The name and address of each machine's node."""
-    revoked_groups: Set[str]
+    revoked_groups: Container[str]
     """The certificate groups of removed machines."""
     certificate: Path
     key: Path

@@ -95,7 +95,8 @@ class TunnelClient:
         presented = opening.transport.get_extra_info("peercert") or {}
         subject = {pair for part in presented.get("subject", ()) for pair in part}
         groups = {value for key, value in subject if key == "organizationName"}
-        is_node = "system:nodes" in groups and groups.isdisjoint(machines.revoked_groups)
+        is_revoked = any(group in machines.revoked_groups for group in groups)
+        is_node = "system:nodes" in groups and not is_revoked
         if not is_node or common_name(presented) != f"system:node:{node}":
             raise OSError("the certificate at its address is not that node's")
 

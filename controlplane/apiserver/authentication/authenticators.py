@@ -1,6 +1,6 @@
 """Authenticates by client certificate, or else by the first authenticator that knows the token."""
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -35,7 +35,7 @@ class Authenticators:
         self,
         tokens: Sequence[TokenAuthenticator],
         audiences: Sequence[str],
-        revoked_groups: Set[str] = frozenset(),
+        revoked_groups: Container[str] = frozenset(),
         *,
         anonymous: bool = True,
     ) -> None:
@@ -47,7 +47,7 @@ class Authenticators:
 
     def is_revoked(self, user: User) -> bool:
         """Whether the certificate that names this user is no longer accepted."""
-        return not self._revoked_groups.isdisjoint(user.groups)
+        return any(group in self._revoked_groups for group in user.groups)
 
     async def request(self, certificate: Mapping[str, Any] | None, authorization: str) -> User:
         """Authenticate an HTTP request by its certificate or its `Authorization` header.

@@ -1,6 +1,6 @@
 """The authentication settings of a server, and the authenticators built from them."""
 
-from collections.abc import Awaitable, Callable, Mapping, Set
+from collections.abc import Awaitable, Callable, Container, Mapping
 from dataclasses import dataclass, field
 
 from podling.aiokit import cluster_clock
@@ -33,10 +33,10 @@ class AuthenticationConfig:
     bootstrap_tokens: bool = False
     """Whether bootstrap tokens are accepted (--enable-bootstrap-token-auth)."""
     oidc: OidcConfig = NO_OIDC
-    revoked_groups: Set[str] = frozenset()
+    revoked_groups: Container[str] = frozenset()
     """Client certificates with one of these groups are rejected.
 
-    The set may grow at run time; see `ApiServer.disconnect_revoked`.
+    They may change at run time; see `ApiServer.disconnect_revoked`.
     """
     anonymous: bool = True
     """Whether a request without credentials is served as `system:anonymous` (--anonymous-auth)."""

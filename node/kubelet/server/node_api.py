@@ -18,7 +18,7 @@ opens /healthz.
 
 import asyncio
 import ssl
-from collections.abc import Callable, Set
+from collections.abc import Callable, Container
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -61,7 +61,7 @@ class NodeApiConfig:
     """The CA bundle that verifies client certificates."""
     port: int
     """The port to listen on; 0 picks a free one."""
-    revoked_groups: Set[str] = frozenset()
+    revoked_groups: Container[str] = frozenset()
     """Client certificates with one of these groups are refused; the set may grow."""
     anonymous: AnonymousLimits = field(default_factory=AnonymousLimits)
     traffic: Callable[[float], object] | None = None
@@ -145,7 +145,7 @@ class NodeApi:
     async def _check(self, request: web.Request) -> int:
         """Authenticate and authorize a request, and return the resulting HTTP status."""
         groups = _groups(request)
-        if groups and not groups.isdisjoint(self._config.revoked_groups):
+        if any(group in self._config.revoked_groups for group in groups or ()):
             return 401
         if groups is not None and (GROUP in groups or request.path == "/healthz"):
             return 200

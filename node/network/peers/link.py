@@ -9,7 +9,7 @@ import asyncio
 import itertools
 import socket
 from collections import OrderedDict
-from collections.abc import Callable, Set
+from collections.abc import Callable, Container
 from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv4Address
@@ -36,7 +36,7 @@ class LinkDependencies:
     """The node's identity, settings and callbacks, which all of its links share."""
 
     own: Peer
-    revoked_groups: Set[str]
+    revoked_groups: Container[str]
     moved_ports: dict[Listener, int]
     redirected: bool
     """Whether this node's pods are bound to their own address when they bind the wildcard address.

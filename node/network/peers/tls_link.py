@@ -9,7 +9,7 @@ import logging
 import socket
 import ssl
 import struct
-from collections.abc import Callable, Set
+from collections.abc import Callable, Container
 from functools import partial
 from pathlib import Path
 from typing import Generic, NamedTuple, TypeVar, cast
@@ -37,8 +37,8 @@ class NodeCredentials(NamedTuple):
     certificate: Path
     key: Path
     authority: Path
-    revoked_groups: Set[str] = frozenset()
-    """The certificate groups of removed machines, whose successors may reuse name and address."""
+    revoked_groups: Container[str] = frozenset()
+    """The groups of machines outside the roster, which may have a member's name and address."""
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
@@ -55,7 +55,7 @@ class TlsLink(asyncio.Protocol):
 
     _transport: asyncio.Transport
 
-    def __init__(self, peer: Peer, revoked_groups: Set[str]) -> None:
+    def __init__(self, peer: Peer, revoked_groups: Container[str]) -> None:
         self._peer = peer
         self._revoked_groups = revoked_groups
         self._groups: set[str] = set()
@@ -91,7 +91,8 @@ class TlsLink(asyncio.Protocol):
             self.close()
 
     def _is_node(self) -> bool:
-        return "system:nodes" in self._groups and self._groups.isdisjoint(self._revoked_groups)
+        is_revoked = any(group in self._revoked_groups for group in self._groups)
+        return "system:nodes" in self._groups and not is_revoked
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self.authenticated:

@@ -9,7 +9,7 @@ in plain text. TCP connections of pods outlast a restart of either process.
 import asyncio
 import contextlib
 import os
-from collections.abc import Set
+from collections.abc import Container
 from ipaddress import IPv4Network
 
 from podling.aiokit.tasks import TaskSet
@@ -46,7 +46,7 @@ class Addresses:
 class PacketLink(TlsLink):
     """One end of a link. The peer can send only from its own pod CIDR, and only to this node's."""
 
-    def __init__(self, peer: Peer, own: Peer, revoked_groups: Set[str], device: int) -> None:
+    def __init__(self, peer: Peer, own: Peer, revoked_groups: Container[str], device: int) -> None:
         super().__init__(peer, revoked_groups)
         self._theirs, self._ours = Addresses(peer.pods), Addresses(own.pods)
         self._device = device

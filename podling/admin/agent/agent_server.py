@@ -151,7 +151,7 @@ class AgentServer:
         """Return the caller's groups. Raises PermissionError unless one of them is `allowed`."""
         groups = _groups(request)
         if self._reporter.is_revoked(groups):
-            raise PermissionError("this machine was removed from the cluster")
+            raise PermissionError("this machine is not in the cluster's roster")
         if groups.isdisjoint(allowed):
             raise PermissionError(f"this requires a certificate of {' or '.join(allowed)}")
         self._server.anonymous.authenticated(request)

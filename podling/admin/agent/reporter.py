@@ -16,6 +16,7 @@ from podling.admin.machines import tunnel_probe
 from podling.aiokit.clock import WallClock
 from podling.cluster.identity import certificates
 from podling.cluster.identity.credentials import MACHINE_UID
+from podling.cluster.identity.roster_watch import Outsiders
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.machines.machine_messages import Hello, Link, Report
@@ -49,16 +50,19 @@ class Reporter:
         """Return the response to `GET /v1/hello` for a caller whose certificate has these
         groups.
         """
+        # A machine that the roster merely lacks may have just joined, and must not stop itself.
+        was_removed = any(MACHINE_UID + uid in groups for uid in self.monitor.roster.revoked)
         return Hello(
             self.layout.certificate("ca").read_text(),
             self.clock(),
             has_store=not self.cluster.etcd_servers,
             has_tunnel=self.cluster.uses_vxlan,
-            removed_from=self.cluster.cluster_id if self.is_revoked(groups) else 0,
+            removed_from=self.cluster.cluster_id if was_removed else 0,
+            cluster_id=self.cluster.cluster_id if groups else 0,
         )
 
     def is_revoked(self, groups: Set[str]) -> bool:
-        return any(MACHINE_UID + uid in groups for uid in self.monitor.roster.revoked)
+        return any(group in Outsiders(self.monitor.roster.machines) for group in groups)
 
     async def report(self, *, with_links: bool) -> Report:
         uid = membership.entry(self.cluster).uid

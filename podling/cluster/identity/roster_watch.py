@@ -6,14 +6,29 @@ The machine agent keeps that file up to date, and it is available after a restar
 import asyncio
 import contextlib
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.cluster.identity.credentials import MACHINE_UID
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
-from podling.cluster.machines.roster import MachineError
+from podling.cluster.machines.roster import Machine, MachineError
 
 INTERVAL = 0.5
+
+
+@dataclass(slots=True)
+class Outsiders:
+    """Contains the certificate group of every machine except the `members`.
+
+    The certificates of users and of Kubernetes' own kubelets have no such group.
+    """
+
+    members: tuple[Machine, ...] = ()
+
+    def __contains__(self, group: object) -> bool:
+        is_of_machine = isinstance(group, str) and group.startswith(MACHINE_UID)
+        return is_of_machine and all(group != MACHINE_UID + each.uid for each in self.members)
 
 
 class RosterWatch:
@@ -25,8 +40,8 @@ class RosterWatch:
         self._layout = layout
         self._tasks = TaskSet(self.name, fatal)
         self._roster: roster.Roster | None = None
-        self.revoked_groups: set[str] = set()
-        """The revoked groups. Every certificate of a removed machine has one of them."""
+        self.revoked_groups = Outsiders()
+        """The groups whose certificates are refused."""
         self.nodes: set[tuple[str, str]] = set()
         """The name and address of each machine's node."""
         self.replicas: set[str] = set()
@@ -55,7 +70,7 @@ class RosterWatch:
         current = roster.load(self._layout)
         if current != self._roster:
             self._roster = current
-            self.revoked_groups.update(MACHINE_UID + uid for uid in current.revoked)
+            self.revoked_groups.members = current.machines
             self.nodes.clear()
             self.nodes.update((m.node_name, m.address) for m in current.machines if m.has_node)
             self.addresses.clear()

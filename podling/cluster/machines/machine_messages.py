@@ -40,6 +40,8 @@ class Hello:
     """Whether nodes need the UDP port of VXLAN."""
     removed_from: int = 0
     """The cluster's id if it has revoked the caller's certificate."""
+    cluster_id: int = 0
+    """The cluster's id, for a caller with a certificate. A restore changes it, but not the CA."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,13 +5,13 @@ import dataclasses
 import errno
 import ipaddress
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from podling.cluster.clients.api_client import ApiProbe, ProbeError, ProbeSession
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
-from podling.cluster.machines.roster import Machine, MachineError
+from podling.cluster.machines.roster import Machine, MachineError, Roster
 from podling.cluster.network import addresses
 from podling.cluster.state.cluster_file import SHIM_SUFFIX, STORE_SUFFIX, Cluster, MachineEntry
 from podling.kube.objects import names, own_volumes
@@ -142,24 +142,50 @@ def link_shared_volumes(layout: Layout, cluster: Cluster) -> None:
 
 
 def check_not_removed(layout: Layout, me: MachineEntry) -> None:
-    """Raise MachineError if this machine was removed, perhaps while it was offline.
-
-    If no other machine responds, the local roster decides.
+    """Raise MachineError if this machine was removed or left behind by a restore, perhaps while it
+    was offline.
     """
     known = roster.load(layout)
+    if problem := exclusion(known, me, _hellos(layout, known)):
+        raise MachineError(problem)
+
+
+def _hellos(layout: Layout, known: Roster) -> Iterator[tuple[Machine, Mapping[str, object]]]:
     for other in known.replicas:
         with contextlib.suppress(ProbeError, OSError, ValueError):
             ask = ApiProbe.of(layout).get_json
-            hello = ask(other.address, addresses.AGENT_PORT, "/v1/hello", ASK_SECONDS)
-            if hello.get("removed_from") == known.cluster_id:
-                known = known.revoking(me.uid)
-            if other.uid != me.uid:
-                break
-    if known.find(me.uid) is None:
-        raise MachineError(
-            f"{me.name} was removed from the cluster; to come back, run `podling down --purge` "
-            "and join with a new token"
-        )
+            yield other, ask(other.address, addresses.AGENT_PORT, "/v1/hello", ASK_SECONDS)
+
+
+def exclusion(
+    known: Roster, me: MachineEntry, hellos: Iterable[tuple[Machine, Mapping[str, object]]]
+) -> str:
+    """Return why this machine is no longer a member, or "". No I/O.
+
+    The first other replica of the same cluster decides. If none responds, the local roster does.
+    """
+    rejoin = "run `podling down --purge --keep-volumes` and join with a new token"
+    removed = f"{me.name} was removed from the cluster; to come back, {rejoin}"
+    if (own := known.find(me.uid)) is None:
+        return removed
+    restored = []
+    for other, hello in hellos:
+        if hello.get("removed_from") == known.cluster_id:
+            return removed
+        if hello.get("cluster_id", known.cluster_id) != known.cluster_id:
+            restored.append(other.address)
+        elif other.uid != me.uid:
+            return ""
+    # A replica must start for as long as the remaining ones could still form a quorum with it.
+    if not restored or (own.has_replica and 2 * len(restored) < len(known.replicas)):
+        return ""
+    save = (
+        "save this replica's objects with `podling backup FILE`, then " if own.has_replica else ""
+    )
+    return (
+        f"{restored[0]} now has another cluster with the same keys, as after a restore, and "
+        f"{me.name} is not one of its machines; to become one, {save}{rejoin}"
+    )
 
 
 def check_served(session: ProbeSession, cluster: Cluster) -> None:

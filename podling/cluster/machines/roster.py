@@ -82,7 +82,7 @@ class Roster:
     cluster_id: int
     machines: tuple[Machine, ...]
     revoked: tuple[str, ...] = ()
-    """The uids of removed machines, whose certificates are refused."""
+    """The uids of removed machines, which are told to stop. Earlier releases refuse only these."""
     backup_makers: tuple[str, ...] = ()
     """The uids of machines with scheduled backups. A removed one stays until another takes over."""
 
@@ -149,7 +149,9 @@ class Roster:
         Raises MachineError if another machine has its name or address, or if it was removed.
         """
         if machine.uid in self.revoked:
-            raise MachineError("this machine's key was revoked; first run: podling down --purge")
+            raise MachineError(
+                "this machine's key was revoked; first run: podling down --purge --keep-volumes"
+            )
         others = self.without(machine).machines
         for other in others:
             remove = f"if this one replaces it, first run: podling machine remove {other.name}"

@@ -1,0 +1,27 @@
+"""Which certificates a machine's servers accept."""
+
+import asyncio
+
+from podling.aiokit.components import Shutdown
+from podling.cluster.identity.credentials import MACHINE_UID
+from podling.cluster.identity.roster_watch import RosterWatch
+from podling.cluster.layout import Layout
+from podling.cluster.machines import roster
+from podling.cluster.machines.roster import Machine, Roster
+
+
+async def test_a_machine_is_admitted_only_while_the_roster_has_it(tmp_path):
+    layout, changed = Layout.at(tmp_path), asyncio.Event()
+    roster.save(Roster(1, (Machine("vm1", "192.0.2.1", "old"),)), layout)
+    watch = RosterWatch(layout, Shutdown().fail)
+    refused = watch.revoked_groups
+    groups = MACHINE_UID + "old", MACHINE_UID + "new", "system:nodes"
+    await watch.start()
+    try:
+        assert [each in refused for each in groups] == [False, True, False]
+        watch.subscribers.append(changed.set)
+        roster.save(Roster(1, (Machine("vm1", "192.0.2.1", "new"),)), layout)
+        await asyncio.wait_for(changed.wait(), 60)
+        assert [each in refused for each in groups] == [True, False, False]
+    finally:
+        await watch.stop()
