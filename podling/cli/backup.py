@@ -27,6 +27,7 @@ from podling.cluster.waiting import Deadline
 from podling.kube import kinds
 from podling.kube.objects.errors import ApiError
 from podling.launcher import missing_volumes
+from podling.node.images.image_store import ImageStore
 
 
 @click.command()
@@ -64,7 +65,7 @@ def backup(
 ) -> None:
     """Back up the cluster's objects and keys to the file or directory PATH.
 
-    The contents of volumes are not included. Without PATH, the backup goes to `backups` in the
+    Images and volume contents are not included. Without PATH, the backup goes to `backups` in the
     cluster's directory. Restore it with `podling up --restore FILE`. Any backup can be restored
     into the built-in store, or with --etcd-servers into an etcd.
     """
@@ -153,6 +154,12 @@ def restore(
         former = archive.restore(
             layout, path, spec, given, new_keys=new_keys, passphrase=passphrase, say=say
         )
+    signed = "" if new_keys else "ServiceAccounts and their tokens, static tokens, replaced keys, "
+    say(
+        "access is as it was at the time of the backup, so revoke again what you have revoked "
+        f"since: join and bootstrap tokens, {signed}roles and their bindings, passwords in "
+        "Secrets, and what policies, OIDC settings or --allow-from allowed"
+    )
     if former is not None:
         say(f"warning: the backup schedule was not restored; to resume it, run: {former.command()}")
 
@@ -160,8 +167,14 @@ def restore(
 @click.command()
 @click.pass_obj
 def name_missing_data(layout: Layout) -> None:
-    """After a restore, name the volumes whose data it could not bring back."""
-    cluster = cluster_file.load(layout.cluster_file)
+    """After a restore, name the images and volumes that it could not bring back."""
+    cluster, store = cluster_file.load(layout.cluster_file), ImageStore(layout.image_store)
+    if images := [name for name in cluster.real_images.split() if store.find(name) is None]:
+        say(
+            f"warning: a backup does not hold images, and these are missing: {', '.join(images)}. "
+            "Their pods wait until they are pulled, or until you run on each machine: "
+            "podling image load FILE"
+        )
     try:
         volumes = AdminClient.of(layout).request("GET", kinds.PERSISTENT_VOLUME.path())["items"]
     except (Unreachable, ApiError) as error:

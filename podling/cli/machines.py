@@ -182,11 +182,13 @@ def remove(layout: Layout, name: str) -> None:
     click.echo(f"removed {name}, and revoked its certificates")
     if removed.has_node:
         say(
-            "the data of its local volumes is gone: delete their PersistentVolumeClaims and the "
-            "pods that use them, so that new volumes are provisioned"
+            f"its local volumes stay on its disk, and come back if it joins again as {name} after "
+            "`podling down --purge --keep-volumes`. Only if that data is lost, delete their "
+            "PersistentVolumeClaims and the pods that use them, to get empty volumes"
         )
     if removed.has_replica:
         say(
-            "its disk has the keys of the cluster: erase it. If it was stolen, replace them: "
+            "its disk has the keys of the cluster, which `podling down --purge --keep-volumes` "
+            "deletes there. If it was stolen, replace them: "
             "`podling backup FILE`, then begin again with `podling up --restore FILE --new-keys`"
         )

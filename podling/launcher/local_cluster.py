@@ -154,7 +154,7 @@ class LocalCluster:
             if spec.in_memory:
                 raise ClusterError(
                     f"the cluster in {self.layout.root} is not in memory: choose another --dir, or "
-                    "remove it with: podling down --purge"
+                    f"{cluster_file.MAKE_ROOM}"
                 )
             return
         in_memory.check(spec)

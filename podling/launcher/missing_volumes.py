@@ -33,7 +33,8 @@ def elsewhere(cluster: Cluster, volumes: Iterable[Object]) -> Iterator[str]:
         csi = volume["spec"].get("csi") or {}
         node = csi.get("volumeHandle", "").partition("/")[0]
         if csi.get("driver") == own_volumes.LOCAL and node not in (n.name for n in cluster.nodes):
-            yield f"the volume {meta.name(volume)} is back only once the machine {node} has joined"
+            name = node.removeprefix("node-")
+            yield f"the volume {meta.name(volume)} is back only once the machine {name} has joined"
 
 
 def _folder(layout: Layout, cluster: Cluster, volume: Object) -> Path | None:

@@ -12,7 +12,7 @@ from podling.cluster.cluster_spec import ClusterSpec
 from podling.cluster.config.settings import PRIVATE_NETWORK
 from podling.cluster.errors import LauncherError
 from podling.cluster.network.cluster_network import AUTO, LOOPBACK
-from podling.cluster.state.cluster_file import Cluster
+from podling.cluster.state.cluster_file import MAKE_ROOM, Cluster
 from podling.node import rootless
 
 _PROBE = """
@@ -44,8 +44,8 @@ def check(cluster: Cluster) -> None:
         return
     if not cluster.has_private_network:
         raise _refusal(
-            "this cluster has the loopback network; make a new one with another --dir, or after: "
-            "podling down --purge"
+            "the existing cluster has the loopback network; make a new one with another --dir, or "
+            f"{MAKE_ROOM}"
         )
     _check_namespaces()
 

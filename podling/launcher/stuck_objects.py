@@ -160,7 +160,7 @@ def claims(listed: Lister) -> Iterator[str]:
             volume = claim["spec"].get("volumeName")
             yield (
                 f"the claim {meta.key(claim)} has lost its volume {volume}. "
-                "Create that PersistentVolume again, or delete the claim"
+                "Create that PersistentVolume again, or if its data is gone too, delete the claim"
             )
         elif phase == "Pending" and wanted:
             classes = sorted(map(meta.name, listed(kinds.STORAGE_CLASS)))

@@ -9,7 +9,9 @@ from podling.cluster.identity import certificates, credentials
 from podling.cluster.machines import roster
 from podling.cluster.state import cluster_file
 from tests.e2e.pki import Pki
-from tests.machines.lan import Lan, join_line
+from tests.machines import busybox_image
+from tests.machines.lan import Lan, join_line, until
+from tests.machines.removal import wait_until_locked_out
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
@@ -97,6 +99,35 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
             lan[4](f"kubectl --kubeconfig config --context {context} get svc kept {address}")
             == before
         )
+
+
+@pytest.mark.skipif(not shutil.which("busybox"), reason="there is no busybox (apt install busybox)")
+def test_a_restore_admits_no_later_machine_and_replaces_no_image(lan: Lan) -> None:
+    first, later, image = lan[1], lan[2], busybox_image.IMAGE
+    up = f"podling up --advertise {first.address}"
+    join = join_line(first(up))
+    busybox_image.write_image(first)
+    first("podling image load image")
+    run = f"podling kubectl run --image {image} --command"
+    sleep = "sh -c 'trap exit TERM; sleep 999 & wait'"
+    first(f"{run} old -- {sleep} && podling kubectl wait pod/old --for condition=Ready")
+    first("podling backup saved")
+    first(f"podling image remove {image}; podling kubectl exec old -- kill 1; true")
+    until(first, "podling kubectl events --for pod/old", "the real image has run before")
+    later(f"{join} --role node && podling down")
+
+    restored = first(f"podling down --purge --keep-volumes && {up} --restore saved")
+
+    wait_until_locked_out(later, first)
+    assert "join and bootstrap tokens" in restored
+    assert f"these are missing: {image}." in restored
+    assert "podling down --purge --keep-volumes" in later.refuses("podling up")
+    later(f"podling down --purge --keep-volumes && {join_line(restored)} --role node")
+    first(f"""{run} new --overrides '{{"spec": {{"nodeName": "node-vm2"}}}}' -- {sleep}""")
+    for pod in ("old", "new"):
+        until(first, f"podling kubectl events --for pod/{pod}", "the real image has run before")
+    first("podling image load image")
+    until(first, "podling kubectl exec old -- cat /www/index.html", "hello")
 
 
 def test_new_keys_end_all_credentials_and_keep_the_objects(lan: Lan) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
+from podling.node import real_images
 from podling.node.kubelet.planning import pod_spec, resize
 from podling.node.kubelet.planning.pod_plan import LOST_EXIT_CODE, PodPlan
 from podling.node.kubelet.planning.pod_view import PodView, Waiting
@@ -46,9 +47,11 @@ class _Maker:
         health = self._view.health_of(current)
         state, last = self._states(current, recorded, init=init)
         completed = init and not pod_spec.is_sidecar(spec)
+        # Next to the new name in a changed spec, a program's ID would pass for a real image's.
+        is_program = current.image_ref == real_images.program_id(current.image)
         return {
             "name": name,
-            "image": spec.get("image") or current.image,
+            "image": current.image if is_program else spec.get("image") or current.image,
             "imageID": current.image_ref,
             "containerID": self._id(current),
             "restartCount": current.attempt,
@@ -113,7 +116,7 @@ class _Maker:
             state, last = (_end_of(recorded), {}) if over else (state, _end_of(recorded))
         return {
             "name": name,
-            "image": spec.get("image", ""),
+            "image": (recorded or spec).get("image", ""),
             "imageID": recorded.get("imageID", "") if recorded else "",
             **({"containerID": recorded["containerID"]} if recorded else {}),
             "restartCount": int(recorded.get("restartCount", 0)) if recorded else 0,

@@ -8,6 +8,7 @@ from functools import cached_property
 
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
+from podling.node import real_images
 from podling.node.kubelet.planning import container_hash, pod_spec, restart_policy, static_pod
 from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.resize import ResizeState
@@ -207,6 +208,15 @@ class PodView:
                 only_created = "waiting" in entry.get("state", ()) and not entry.get("lastState")
                 return None if only_created else entry
         return None
+
+    def ran_real_image(self, name: str, image: str) -> bool:
+        """Return whether a container last ran `image` itself, and not programs of the node."""
+        if current := self.runtime.newest(name):
+            return current.image == image and real_images.is_real(image, current.image_ref)
+        status = self.recorded(name) or {}
+        return status.get("image") == image and real_images.is_real(
+            image, status.get("imageID", "")
+        )
 
     def _created_after(self, container: Container, ended: Container) -> bool:
         return self.timeline.created(container) > self.timeline.finished(ended)

@@ -6,7 +6,7 @@ from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
 from podling.kube.objects.meta import Object
-from podling.node import lasting_volumes
+from podling.node import lasting_volumes, real_images
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.containers import (
     container_config,
@@ -40,7 +40,7 @@ class ContainerStart:
     def __init__(self, tools: NodeTools, view: PodView, start: Start) -> None:
         self._tools = tools
         self._start = start
-        self._runtime = view.runtime
+        self._view = view
         self._sandbox = view.runtime.sandboxes[0]
         self._pod = tools.mountable(view.pod, self._sandbox.handler)
         self._spec = pod_spec.container(self._pod, start.name) or {}
@@ -89,6 +89,8 @@ class ContainerStart:
     def _image_spec(self, spec: Object) -> cri.ImageSpec:
         name = spec.get("image", "")
         notes = lasting_volumes.annotations(self._tools.volumes.lasting(self._pod, spec))
+        if self._view.ran_real_image(self._start.name, name):
+            notes[real_images.ANNOTATION] = "true"
         return cri.ImageSpec(image=name, user_specified_image=name, annotations=notes)
 
     async def _environment(self) -> dict[str, str]:
@@ -141,7 +143,7 @@ class ContainerStart:
         security_context.complete(context, image, tools.facts.seccomp_directory)
         # An ephemeral container sees the processes of the container that it is to debug.
         if name := spec.get("targetContainerName"):
-            target = self._runtime.newest(name)
+            target = self._view.runtime.newest(name)
             if target is None or not target.running:
                 raise MissingReferenceError(f"unable to find target container {name}")
             context.namespace_options.pid = cri.TARGET

@@ -14,21 +14,22 @@
 An image that is not pulled, also if its registry is unreachable, runs on the node's files: as a
 stand-in if it is one of `official_images`, or else by the container's own command. That never
 happens once a registry has said that it has the image or that it does not, for a container that
-could change the data of a real image, or with `StandInRules.never`.
+has run the real image or could change the data of one, or with `StandInRules.never`.
 
 Under an image policy, the store has only the images that the policy accepts, and nothing runs on
 the node's files unless the rule for its name says `local`.
 """
 
 import asyncio
+import contextlib
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from podling.node import lasting_volumes, rootless
+from podling.node import lasting_volumes, real_images, rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
 from podling.node.images.descriptors import InvalidImage
@@ -65,6 +66,8 @@ class StandInRules:
     """Returns whether `sleep` in BusyBox's stand-in should use its grace period at this time."""
     never: bool = False
     """Whether only mappings and the built-in names may run programs of the node."""
+    real: Collection[str] = ()
+    """The complete names of the real images that pods ran before the cluster was restored."""
 
 
 class ContainerImages:
@@ -301,11 +304,20 @@ class ContainerImages:
             if self._is_incomplete(name, level):
                 text = f'ErrImagePull: image "{name}" was not pulled completely'
                 raise CriError("not_found", text)
-        self.check_volumes(config, level, "ErrImagePull: ")
+        self.check_replaceable(config, level, "ErrImagePull: ")
 
-    def check_volumes(self, config: cri.ContainerConfig, level: str, prefix: str = "") -> None:
-        """Raise CriError if a stand-in or a fallback could change the data of a real image."""
+    def check_replaceable(self, config: cri.ContainerConfig, level: str, prefix: str = "") -> None:
+        """Raise CriError if a stand-in or a fallback would follow a real image, or could change the
+        data of one.
+        """
         name = config.image.image
+        if self._needs_real_image(config.image):
+            why = self.substitution(name, level) or "this node does not pull it"
+            raise CriError(
+                "not_found",
+                f'{prefix}image "{name}" is not on this node ({why}), and no program of the node '
+                "runs in its place, because the real image has run before: pull or load it",
+            )
         if not self._rules.written or self._programs.mapped(name) or self._is_built_in(name):
             return
         for path, volume in lasting_volumes.of(config.image).items():
@@ -318,6 +330,12 @@ class ContainerImages:
                     f"the node runs in its place, because the volume at {path} has data of a real "
                     "image: pull or load the image, or mount that volume read-only",
                 )
+
+    def _needs_real_image(self, wanted: cri.ImageSpec) -> bool:
+        has_run = real_images.ANNOTATION in wanted.annotations
+        with contextlib.suppress(InvalidReference):
+            has_run = has_run or str(references.parse(wanted.image)) in self._rules.real
+        return has_run and not (self._programs.mapped(wanted.image) or self.keeps_stand_in(wanted))
 
     def _is_of_stand_in(self, volume: str, name: str) -> bool:
         official, written = self._programs.official(name), self._rules.written

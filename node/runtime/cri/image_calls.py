@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
+from podling.node import real_images
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.image_store import Image, ImageStore
 from podling.node.images.logins import Credentials
@@ -51,9 +52,9 @@ class ImageCalls:
         if not self._images.keeps_stand_in(request.image):
             self._images.check_runnable(name, level)
         found = self._find(request.image)
-        is_program = found is not None and found.id == images.image_id(name)
+        is_program = found is not None and found.id == real_images.program_id(name)
         if is_program:  # Otherwise the kubelet would announce a stand-in that is then refused.
-            self._images.check_volumes(cri.ContainerConfig(image=request.image), level)
+            self._images.check_replaceable(cri.ContainerConfig(image=request.image), level)
         if found and is_program and (mismatch := await self._images.version_mismatch(name)):
             found.spec.annotations[OTHER_VERSION] = mismatch
         return cri.ImageStatusResponse(image=found)
@@ -62,12 +63,14 @@ class ImageCalls:
         name, auth = request.image.image, request.auth
         _check(name)
         if self._images.keeps_stand_in(request.image):
-            return cri.PullImageResponse(image_ref=images.image_id(name))
+            return cri.PullImageResponse(image_ref=real_images.program_id(name))
         credentials = Credentials(
             auth.username, auth.password, auth.registry_token, auth.identity_token
         )
         pulled = await self._images.pull(name, request.image.runtime_handler, credentials)
-        return cri.PullImageResponse(image_ref=pulled.id if pulled else images.image_id(name))
+        return cri.PullImageResponse(
+            image_ref=pulled.id if pulled else real_images.program_id(name)
+        )
 
     async def RemoveImage(self, request: cri.RemoveImageRequest) -> cri.RemoveImageResponse:
         if found := self._store.find(request.image.image):
@@ -102,7 +105,7 @@ class ImageCalls:
             STAND_IN: self._images.stand_in(name),
         }
         return cri.Image(
-            id=images.image_id(name),
+            id=real_images.program_id(name),
             repo_tags=[name if tagged else f"{name}:latest"],
             size=1,
             pinned=True,

@@ -12,7 +12,6 @@ replace only the image's arguments. In addition, `$(NAME)` in a configured comma
 container's variable, and `$$` to a dollar sign, so a mapped image can bind `$(POD_IP)`.
 """
 
-import hashlib
 import re
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
@@ -107,12 +106,6 @@ def _filled(word: str, variables: Mapping[str, str]) -> str:
 
 def is_valid(image: str) -> bool:
     return len(image) <= 1000 and _REFERENCE.fullmatch(image) is not None
-
-
-def image_id(image: str) -> str:
-    """A stable id in the form of a digest; names without tag and with `:latest` share it."""
-    name = image if "@" in image or ":" in image.rpartition("/")[2] else f"{image}:latest"
-    return "sha256:" + hashlib.sha256(name.encode()).hexdigest()
 
 
 def _spellings(image: str) -> list[str]:

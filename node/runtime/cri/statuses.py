@@ -13,8 +13,8 @@ ended otherwise              CONTAINER_EXITED     Error
 
 from collections.abc import Mapping
 
+from podling.node import real_images
 from podling.node.cripb import api_pb2 as cri
-from podling.node.runtime.cri import images
 from podling.node.runtime.cri.records import ContainerRecord, SandboxRecord
 from podling.node.runtime.shim.protocol import EXIT_UNKNOWN, STATUS_UNKNOWN, ProcessRecord
 
@@ -28,7 +28,9 @@ def state_of(
 
 
 def container(record: ContainerRecord, process: ProcessRecord | None) -> cri.Container:
-    image_id = record.image.id if record.image else images.image_id(record.config.image.image)
+    image_id = (
+        record.image.id if record.image else real_images.program_id(record.config.image.image)
+    )
     return cri.Container(
         id=record.id,
         pod_sandbox_id=record.sandbox_id,
@@ -45,7 +47,7 @@ def container(record: ContainerRecord, process: ProcessRecord | None) -> cri.Con
 
 def container_status(record: ContainerRecord, process: ProcessRecord | None) -> cri.ContainerStatus:
     config = record.config
-    image_id = record.image.id if record.image else images.image_id(config.image.image)
+    image_id = record.image.id if record.image else real_images.program_id(config.image.image)
     status = cri.ContainerStatus(
         id=record.id,
         metadata=config.metadata,

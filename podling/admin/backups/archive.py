@@ -35,6 +35,7 @@ from podling.admin.backups import (
     passphrases,
     schedule,
     snapshot_download,
+    used_images,
 )
 from podling.admin.backups.schedule import Schedule
 from podling.admin.machines.administration import check_administers
@@ -242,6 +243,7 @@ def restore(
         if new_keys:
             former = dataclasses.replace(former, static_tokens="")
         cluster = inheritance.settings(cluster, former, given)
+        cluster = dataclasses.replace(cluster, real_images=_real_images(scratch / SNAPSHOT, former))
         if cluster.etcd_servers:
             _restore_etcd(layout, cluster, spec, scratch / SNAPSHOT, say)
         else:
@@ -271,8 +273,8 @@ def _lacks_only_its_start(layout: Layout, source: str) -> bool:
 def _check_restorable(layout: Layout, given: Set[str]) -> None:
     if layout.cluster_file.exists() or layout.has_data():
         raise BackupError(
-            f"there is a cluster in {layout.root}: restore to another --dir, or remove it first "
-            "with: podling down --purge --keep-volumes"
+            f"there is a cluster in {layout.root}: restore to another --dir, or "
+            f"{cluster_file.MAKE_ROOM}"
         )
     if given & {"encrypt_secrets", "encryption_provider_config"}:
         raise BackupError(
@@ -316,15 +318,23 @@ def _extract(path: Path, folder: Path, passphrase: bytes) -> None:
         raise BackupError(f"{path} is not from `podling backup`: it has no {missing[0]}")
 
 
+def _current_keys(snapshot: Path) -> current_keys.CurrentKeys:
+    try:
+        return current_keys.load(OsDisk(), snapshot)
+    except OfflineError as error:
+        raise BackupError(f"the backup cannot be restored: {error}") from None
+
+
+def _real_images(snapshot: Path, former: Cluster) -> str:
+    return " ".join(used_images.find(_current_keys(snapshot).records, former.real_images.split()))
+
+
 def _restore_etcd(
     layout: Layout, cluster: Cluster, spec: ClusterSpec, snapshot: Path, say: Callable[[str], None]
 ) -> None:
     files = spec.etcd_cafile, spec.etcd_certfile, spec.etcd_keyfile
     config = etcd_access.config(cluster.etcd_servers, files)
-    try:
-        keys = current_keys.load(OsDisk(), snapshot)
-    except OfflineError as error:
-        raise BackupError(f"the backup cannot be restored: {error}") from None
+    keys = _current_keys(snapshot)
 
     async def copy() -> None:
         reserved = await etcd_transfer.reserve(config, keys, cluster.cluster_id)

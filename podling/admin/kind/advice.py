@@ -17,9 +17,7 @@ def reworded(message: str, root: Path) -> str:
     """Replace the flags that `kind` lacks, and aim Podling's commands at the cluster in `root`."""
     for pattern, replacement in _OTHERWISE.items():
         message = re.sub(pattern, replacement, message)
-    delete = f"kind delete cluster --name {shlex.quote(root.name)}"
-    message = message.replace("podling down --purge", delete)
     aimed = f"podling --dir {shlex.quote(str(root))} "
     return re.sub(
-        r"(?<![\w./-])podling (?=(up|down|status|logs|image)\b)", lambda _: aimed, message
+        r"(?<![\w./-])podling (?=(up|down|backup|status|logs|image)\b)", lambda _: aimed, message
     )

@@ -64,16 +64,21 @@ class Administration:
         """
         current = Roster.of(json.loads(self._api("GET", roster.PATH)))
         staying = current.without(current.named(name)).replicas
-        why = f"{name} has the only replica; to end the cluster, run: podling down --purge"
+        if not staying:
+            raise MachineError(f"{name} has the only replica: join another before you remove it")
+        failures = []
         for other in sorted(staying, key=lambda each: each.uid != self._me.uid):
             path = f"/v1/machines/{name}"
             try:
                 self._send(other.name, "DELETE", other.address, AGENT_PORT, path)
                 return current.named(name)
             except ProbeError as error:
-                busy = error.status == HTTPStatus.SERVICE_UNAVAILABLE
-                why = f"try again after waiting for {error.message}" if busy else error.message
-        raise MachineError(why)
+                failures.append(error)
+        # The reason that a replica gave says more than the silence of another.
+        failure = next((each for each in failures if each.status), failures[0])
+        if failure.status == HTTPStatus.SERVICE_UNAVAILABLE:
+            raise MachineError(f"try again after waiting for {failure.message}")
+        raise MachineError(failure.message)
 
     def forget_lost_backups(self) -> None:
         """Record in the roster that this machine has no backup schedule, and forget removed

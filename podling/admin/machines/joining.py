@@ -21,7 +21,7 @@ from podling.aiokit import ids
 from podling.aiokit.clock import WallClock
 from podling.aiokit.tls_contexts import unverified_context
 from podling.cluster.clients.api_client import ApiProbe, ProbeError
-from podling.cluster.identity import certificates, credentials
+from podling.cluster.identity import certificates, credentials, tls
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership, roster
 from podling.cluster.machines.machine_messages import CLOCK_SKEW_MAX, Hello, JoinRequest, Offer
@@ -33,7 +33,7 @@ from podling.cluster.private_files import write_private
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
 from podling.cluster.user_ids import id_mode
-from podling.cluster.waiting import Deadline
+from podling.cluster.waiting import Deadline, WaitTimeout
 
 PROBE_SECONDS = 8.0
 REQUEST_SECONDS = 30.0
@@ -94,8 +94,9 @@ def join(
     addresses.listen(cluster).close()
     with contextlib.closing(ClusterNetwork(layout, ids.system_rng(), say)) as network:
         network.prove(cluster.network)
+    running = [each for each in offer.roster.machines if each.name in offer.running]
     for other in offer.roster.without(machine).machines:
-        if other.name in offer.running:
+        if other in running:
             _check_path(probe, cluster, other)
         else:
             say(
@@ -116,6 +117,27 @@ def join(
     roster.save(offer.roster, layout)
     admitted = offer.roster.named(machine.name)
     cluster_file.save(membership.on_machine(cluster, admitted, joined=True), layout.cluster_file)
+    _wait_until_known(layout, running)
+
+
+def _wait_until_known(layout: Layout, others: list[Machine]) -> None:
+    """Give the other machines time to read the new roster, since they refuse this one until then.
+
+    One that takes longer is cut off from the API, and admits this machine when it is back.
+    """
+    probe = ApiProbe(tls.client_context(layout, cluster_file.AGENT))
+
+    def refuses(other: Machine) -> bool:
+        try:
+            probe.get(other.address, AGENT_PORT, "/v1/report", PROBE_SECONDS)
+        except ProbeError as error:
+            return error.status == HTTPStatus.FORBIDDEN
+        return False
+
+    with contextlib.suppress(WaitTimeout):
+        Deadline(PROBE_SECONDS).wait_for(
+            lambda: not any(map(refuses, others)), lambda: "the new roster", RETRY_SECONDS
+        )
 
 
 def _check_unused(layout: Layout, token: Token) -> None:
@@ -125,8 +147,8 @@ def _check_unused(layout: Layout, token: Token) -> None:
     if authority.exists() and tokens.pin(authority.read_bytes()) == token.pin:
         raise MachineError("this machine has joined that cluster before; start it with: podling up")
     raise MachineError(
-        f"{layout.root} has the data of another cluster: use another --dir, or remove that "
-        "cluster with: podling down --purge"
+        f"{layout.root} has the data of another cluster: use another --dir, or "
+        f"{cluster_file.MAKE_ROOM}"
     )
 
 

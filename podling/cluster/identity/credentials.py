@@ -21,6 +21,7 @@ from podling.cluster.private_files import write_private
 from podling.cluster.state.cluster_file import (
     AGENT,
     HOLLOW_NODES,
+    START_OVER,
     Cluster,
     MachineEntry,
     ReplicaEntry,
@@ -39,7 +40,7 @@ MASTERS = "system:masters"
 REPLICAS = "podling:replicas"
 MACHINES = "podling:machines"
 MACHINE_UID = "podling:machine-uid:"
-"""The prefix of a group in all certificates of one machine, by which they are revoked."""
+"""The prefix of a group in all certificates of one machine, by which they are admitted."""
 REGISTRAR = "registrar.podling.invalid"
 """A DNS name that only the agents of replicas have: join tokens are sent to no other server."""
 ADMINISTRATOR = Subject("kubernetes-admin", [MASTERS])
@@ -110,9 +111,8 @@ def front_proxy(layout: Layout) -> FrontProxy:
 
 def authority(layout: Layout, cluster: Cluster, clock: WallClock) -> Authority:
     """Load the cluster's CA, or create it. Raises CredentialsError."""
-    remedy = "start over with: podling down --purge"
     found = Authority.load_or_create(
-        "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, remedy
+        "podling-ca", layout.certificate("ca"), layout.key("ca"), clock, START_OVER
     )
     if cluster.machine is not None:
         found.lifetime = MACHINE_LIFETIME

@@ -50,7 +50,23 @@ NETWORK = "network"
 NETWORK_PREFIX_MAX = 24
 """A smaller network cannot be divided among Services, pods, nodes and replicas."""
 PORT_MAX = 0xFFFF
-REMEDY = "restore it, or start over with: podling down --purge"
+_OMITTED_IF_EMPTY = (
+    "rootless_network",
+    "real_images",
+    "kubernetes_version",
+    "feature_gates",
+    "publish",
+    "tls_san",
+)
+START_OVER = (
+    "give up the cluster's objects and images, and start over with: "
+    "podling down --purge --keep-volumes"
+)
+REMEDY = f"restore it, or {START_OVER}"
+MAKE_ROOM = (
+    "save that cluster with `podling backup FILE`, and remove it with: "
+    "podling down --purge --keep-volumes"
+)
 """The advice for a missing file. A file with a mistake should be corrected instead."""
 
 
@@ -148,6 +164,10 @@ class Cluster(Settings):
     """
     rootless_network: bool = False
     """Whether the network is an ordinary user's private one, to which the machine has no route."""
+    real_images: str = ""
+    """The complete names, separated by spaces, of the real images that the pods of a restored
+    backup ran. No program stands in for them, also not on a machine that joins later.
+    """
 
     @property
     def api_url(self) -> str:
@@ -424,7 +444,7 @@ def save(cluster: Cluster, path: Path) -> None:
     }
     for row in STORED:  # Inherited fields come first, but the version and addresses should.
         content[row.name] = content.pop(row.name)
-    for key in "rootless_network", "kubernetes_version", "feature_gates", "publish", "tls_san":
+    for key in _OMITTED_IF_EMPTY:
         if not content[key]:  # Running processes of an earlier version would refuse it.
             del content[key]
     for row in INHERITED:

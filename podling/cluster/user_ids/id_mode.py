@@ -26,7 +26,7 @@ def settle(layout: Layout, wanted: str = AUTO_IDS, *, running: bool = False) -> 
         if wanted == SINGLE_ID:
             raise LauncherError(
                 f"--user-ids {SINGLE_ID}: the images and volumes in {layout.root} belong to "
-                "subordinate IDs; choose another --dir, or remove them with: podling down --purge"
+                "subordinate IDs; leave out that flag, or choose another --dir"
             )
         if not running:
             _renew(layout, former)

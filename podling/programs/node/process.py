@@ -155,6 +155,7 @@ def _runtime(
                 # `podling down` gains nothing by waiting for a `sleep`.
                 lambda: cluster.sleep_ignores_sigterm and not is_halting(),
                 never=cluster.stand_ins == STAND_INS_NEVER,
+                real=cluster.real_images.split(),
             ),
         ),
         network,

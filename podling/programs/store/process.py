@@ -25,7 +25,13 @@ from podling.cluster.identity.certificates import Authority, Subject
 from podling.cluster.layout import Layout
 from podling.cluster.machines import roster
 from podling.cluster.state import faults
-from podling.cluster.state.cluster_file import STORE_SUFFIX, Cluster, ReplicaEntry, store_of
+from podling.cluster.state.cluster_file import (
+    START_OVER,
+    STORE_SUFFIX,
+    Cluster,
+    ReplicaEntry,
+    store_of,
+)
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.errors import ReplicaError
 from podling.controlplane.replica.members.membership import Member
@@ -79,7 +85,7 @@ def _check_log(data: Path, cluster: Cluster) -> None:
             "podling down --purge --keep-volumes && podling up --restore FILE"
         )
     else:
-        remedy = f"Either restore {data} from a copy, or start over with: podling down --purge"
+        remedy = f"Either restore {data} from a copy, or {START_OVER}"
     raise LostData(
         f"the log in {data / 'wal'} is gone, and without it this replica could undo writes that it "
         f"has acknowledged. {remedy}"

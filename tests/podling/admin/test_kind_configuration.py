@@ -197,7 +197,7 @@ def test_a_subnet_that_would_hide_the_internet_is_not_used():
 
 
 def test_advice_names_kinds_flags_and_the_right_cluster():
-    given = "use another --dir, or: podling down --purge; see `podling logs a`"
+    given = "use another --dir, or: podling backup FILE; see `podling logs a`"
     assert advice.reworded(given, Path("/k/b")) == (
-        "use another --name, or: kind delete cluster --name b; see `podling --dir /k/b logs a`"
+        "use another --name, or: podling --dir /k/b backup FILE; see `podling --dir /k/b logs a`"
     )

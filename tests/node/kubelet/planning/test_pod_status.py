@@ -1,8 +1,10 @@
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from podling.kube.objects.meta import Object
+from podling.node import real_images
 from podling.node.kubelet.planning import pod_plan, pod_status
 from podling.node.kubelet.planning.pod_view import Health, Hold, PodView, Waiting
 from tests.node.kubelet.builders import (
@@ -60,6 +62,24 @@ def test_a_running_pod_is_ready() -> None:
     assert entry["containerID"] == "podling://app-0"
     assert entry["state"] == {"running": {"startedAt": "1970-01-12T13:45:40Z"}}
     assert entry["ready"]
+
+
+def test_that_a_real_image_ran_is_known_even_after_the_runtime_has_lost_the_container() -> None:
+    image = container_spec()["image"]
+    seen = view(pod(), sandbox(), replace(running(), image=image, image_ref="sha256:1"))
+    for _ in range(3):
+        assert seen.ran_real_image("app", image)
+        assert not seen.ran_real_image("app", "another")
+        seen = view(pod() | {"status": status_of(seen)})
+
+
+@pytest.mark.parametrize("ran", [container_spec()["image"], "before-a-change"])
+def test_a_program_of_the_node_never_passes_for_a_real_image(ran: str) -> None:
+    program = replace(running(), image=ran, image_ref=real_images.program_id(ran))
+    seen = view(pod(), sandbox(), program)
+    for _ in range(3):
+        assert not seen.ran_real_image("app", container_spec()["image"])
+        seen = view(pod() | {"status": status_of(seen)})
 
 
 PHASES: list[tuple[str, tuple[Any, ...], str]] = [

@@ -2,6 +2,7 @@
 
 import pytest
 
+from podling.node import real_images
 from podling.node.runtime.cri import images
 from podling.node.runtime.cri.images import ImageTable, NoCommand
 
@@ -73,6 +74,8 @@ def test_names_have_a_grammar(image: str, valid: bool) -> None:
 
 
 def test_latest_is_implied() -> None:
-    assert images.image_id("busybox") == images.image_id("busybox:latest")
-    assert images.image_id("busybox:1") != images.image_id("busybox")
-    assert images.image_id("localhost:5000/a") == images.image_id("localhost:5000/a:latest")
+    assert real_images.program_id("busybox") == real_images.program_id("busybox:latest")
+    assert real_images.program_id("busybox:1") != real_images.program_id("busybox")
+    assert real_images.program_id("localhost:5000/a") == real_images.program_id(
+        "localhost:5000/a:latest"
+    )

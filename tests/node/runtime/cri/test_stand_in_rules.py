@@ -7,10 +7,9 @@ from pathlib import Path
 import grpc
 import pytest
 
-from podling.node import lasting_volumes
+from podling.node import lasting_volumes, real_images
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.registry_settings import RegistrySettings
-from podling.node.runtime.cri import images
 from podling.node.runtime.cri.container_images import StandInRules
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from tests import abilities
@@ -58,7 +57,7 @@ async def create(node: Node, name: str, volume: Path) -> None:
 
 async def gets_stand_in(node: Node, volume: Path) -> bool:
     pulled = await node.images.PullImage(cri.PullImageRequest(image=using("redis:7", volume)))
-    return pulled.image_ref == images.image_id("redis:7")
+    return pulled.image_ref == real_images.program_id("redis:7")
 
 
 async def test_the_no_of_a_registry_outlasts_it_and_the_runtime(node: Node) -> None:
@@ -115,7 +114,7 @@ async def test_without_stand_ins_only_the_named_image_runs(node: Node) -> None:
     async with serving() as registry:
         stored = registry.push("shop:1", MADE)
         await pull(node, stored)
-    assert await pull(node, stored) != images.image_id(stored)
+    assert await pull(node, stored) != real_images.program_id(stored)
     with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
         await pull(node, f"{registry.address}/other:1")
     for name in "python", "busybox", "pause", "registry.k8s.io/pause:3.10", "shop/web:2":

@@ -1,0 +1,16 @@
+"""Tells from a container's status whether it ran a real image or programs of the node. Pure."""
+
+import hashlib
+
+ANNOTATION = "podling.io/ran-real-image"
+"""The annotation of an ImageSpec with which the kubelet forbids the runtime to fall back."""
+
+
+def program_id(image: str) -> str:
+    """Return the image ID of a container that runs programs of the node under this name."""
+    name = image if "@" in image or ":" in image.rpartition("/")[2] else f"{image}:latest"
+    return "sha256:" + hashlib.sha256(name.encode()).hexdigest()
+
+
+def is_real(image: str, image_id: str) -> bool:
+    return "sha256:" in image_id and image_id != program_id(image)
