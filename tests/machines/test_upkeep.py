@@ -82,6 +82,7 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     old("podling backup all --every 6h --keep 28")
     eventually(lambda: bool(roster.load(old.layout).backup_makers), 60, lambda: "the roster")
     old("podling backup saved")
+    lan[5](join_line(old("podling token create --nodes-only")) + " && podling down")
     old.power_off()
     shutil.copy(old.home / "saved", lan[2].home)
 
@@ -92,6 +93,7 @@ def test_a_backup_is_restored_on_new_machines(lan: Lan) -> None:
     assert "the machine that made scheduled backups is gone" in lan[3]("podling status")
     lan[2]("podling backup --every 0")
     lan[3].wait_until_well()
+    wait_until_locked_out(lan[5], lan[3])
     assert "vm1" not in lan[3]("podling kubectl get nodes")
     (lan[4].home / "config").write_text(lan[3]("podling kubeconfig"))
     for context in ("replica-vm2", "replica-vm3"):

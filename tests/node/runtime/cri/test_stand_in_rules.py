@@ -84,6 +84,17 @@ async def test_nothing_stands_in_on_the_data_of_a_real_image(node: Node, volume:
     assert not await gets_stand_in(node, volume)
 
 
+async def test_nothing_stands_in_for_a_real_image_that_has_run(node: Node) -> None:
+    await node.stop()
+    await node.start(stand_ins=StandInRules(real=["docker.io/library/restored:1"]))
+    removed = cri.ImageSpec(image="removed:1", annotations={real_images.ANNOTATION: "true"})
+    sandbox = await node.sandbox("pod")
+    for wanted in removed, cri.ImageSpec(image="restored:1"):
+        with pytest.raises(grpc.aio.AioRpcError, match="the real image has run before"):
+            await node.create(sandbox, "true", image=wanted)
+    await node.create(sandbox, "true", image=cri.ImageSpec(image="removed:1"))
+
+
 async def test_unrecorded_data_is_left_to_the_real_database(node: Node, volume: Path) -> None:
     await pull(node, "redis:7")
     (volume / "dump.rdb").touch()
