@@ -7,10 +7,9 @@ from pathlib import Path
 import grpc
 import pytest
 
-from podling.node import lasting_volumes
+from podling.node import lasting_volumes, real_images
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images.registry_settings import RegistrySettings
-from podling.node.runtime.cri import images
 from podling.node.runtime.cri.container_images import StandInRules
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
 from tests import abilities
@@ -58,7 +57,7 @@ async def create(node: Node, name: str, volume: Path) -> None:
 
 async def gets_stand_in(node: Node, volume: Path) -> bool:
     pulled = await node.images.PullImage(cri.PullImageRequest(image=using("redis:7", volume)))
-    return pulled.image_ref == images.image_id("redis:7")
+    return pulled.image_ref == real_images.program_id("redis:7")
 
 
 async def test_the_no_of_a_registry_outlasts_it_and_the_runtime(node: Node) -> None:
@@ -83,6 +82,17 @@ async def test_nothing_stands_in_on_the_data_of_a_real_image(node: Node, volume:
             await create(node, name, mounted)
     await create(node, "busybox", volume)
     assert not await gets_stand_in(node, volume)
+
+
+async def test_nothing_stands_in_for_a_real_image_that_has_run(node: Node) -> None:
+    await node.stop()
+    await node.start(stand_ins=StandInRules(real=["docker.io/library/restored:1"]))
+    removed = cri.ImageSpec(image="removed:1", annotations={real_images.ANNOTATION: "true"})
+    sandbox = await node.sandbox("pod")
+    for wanted in removed, cri.ImageSpec(image="restored:1"):
+        with pytest.raises(grpc.aio.AioRpcError, match="the real image has run before"):
+            await node.create(sandbox, "true", image=wanted)
+    await node.create(sandbox, "true", image=cri.ImageSpec(image="removed:1"))
 
 
 async def test_unrecorded_data_is_left_to_the_real_database(node: Node, volume: Path) -> None:
@@ -115,7 +125,7 @@ async def test_without_stand_ins_only_the_named_image_runs(node: Node) -> None:
     async with serving() as registry:
         stored = registry.push("shop:1", MADE)
         await pull(node, stored)
-    assert await pull(node, stored) != images.image_id(stored)
+    assert await pull(node, stored) != real_images.program_id(stored)
     with pytest.raises(grpc.aio.AioRpcError, match="failed to do request"):
         await pull(node, f"{registry.address}/other:1")
     for name in "python", "busybox", "pause", "registry.k8s.io/pause:3.10", "shop/web:2":
