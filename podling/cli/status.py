@@ -18,7 +18,7 @@ from podling.cluster.clients.admin_client import AdminClient, Unreachable
 from podling.cluster.config import optional_parts
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import Layout
-from podling.cluster.machines import roster
+from podling.cluster.machines import membership, roster
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.kube.objects.errors import ApiError
@@ -58,12 +58,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
         well = "nothing is wrong"
     else:
         machines = diagnosis.observe(layout, cluster)
-        makers = roster.load(layout).backup_makers
         if not host.lost_address:  # That explains all that the others seem to have.
-            problems += diagnosis.problems(
-                machines, system_wall_clock(), makers, cluster.machine.name
-            )
-            problems += diagnosis.stray_nodes(layout, cluster, machines)
+            problems += _of_machines(layout, cluster, machines)
         version = diagnosis.cluster_version(machines)
         content |= {"machines": list(map(dataclasses.asdict, machines)), "cluster_version": version}
         lines += [*_machines(machines), ""]
@@ -82,6 +78,19 @@ def status(layout: Layout, output: str, check: bool) -> None:
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:
         raise click.exceptions.Exit(1)
+
+
+def _of_machines(layout: Layout, cluster: Cluster, states: list[MachineState]) -> Iterator[str]:
+    me = membership.entry(cluster)
+    if any(each.time is not None for each in states):  # A machine that runs refuses this one.
+        try:
+            membership.check_not_removed(layout, me)
+        except roster.MachineError as error:
+            yield str(error)
+            return
+    makers = roster.load(layout).backup_makers
+    yield from diagnosis.problems(states, system_wall_clock(), makers, me.name)
+    yield from diagnosis.stray_nodes(layout, cluster, states)
 
 
 def _faults_in_api(layout: Layout, seen: ClusterStatus) -> Iterator[str]:

@@ -63,11 +63,11 @@ START_OVER = (
     "podling down --purge --keep-volumes"
 )
 REMEDY = f"restore it, or {START_OVER}"
+"""The advice for a missing file. A file with a mistake should be corrected instead."""
 MAKE_ROOM = (
     "save that cluster with `podling backup FILE`, and remove it with: "
     "podling down --purge --keep-volumes"
 )
-"""The advice for a missing file. A file with a mistake should be corrected instead."""
 
 
 class ClusterFileError(LauncherError):
