@@ -8,6 +8,8 @@ import struct
 from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_address
 
+from podling.aiokit import kept_listeners
+
 BACKLOG = 1024
 SOCKET_TYPES = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}
 IP_FREEBIND = 15
@@ -54,6 +56,8 @@ def listen(
     With `shared`, other processes of this user may listen on the same port (SO_REUSEPORT). With
     `unbound`, the listener is a copy of that socket. Raises OSError.
     """
+    if kept := kept_listeners.take(address, port, SOCKET_TYPES[protocol]):
+        return kept
     with contextlib.ExitStack() as undo:
         kind = family_of(address), SOCKET_TYPES[protocol]
         listener = undo.enter_context(unbound.dup() if unbound else socket.socket(*kind))
@@ -66,6 +70,7 @@ def listen(
         if protocol == "TCP":
             listener.listen(BACKLOG)
         undo.pop_all()
+    kept_listeners.opened.add(listener)
     return listener
 
 

@@ -76,6 +76,7 @@ machines/test_guide.py::the_guide_works_as_written[Three machines-1234]
 machines/test_faults.py::only_the_larger_side_of_a_cut_accepts_writes
 machines/test_faults.py::all_machines_reboot_at_once
 machines/test_pod_network.py::pods_reach_pods_and_services_on_other_machines[vxlan]
+machines/test_lasting_traffic.py::a_node_serves_in_an_upgrade_and_without_the_api[0]
 machines/test_upkeep.py::a_backup_is_restored_on_new_machines
 machines/test_systemd.py::the_service_has_the_cluster_also_after_down_and_a_reboot[root]
 

@@ -20,6 +20,8 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequenc
 from random import Random
 from typing import Final, NoReturn, TypeVar
 
+import orjson
+
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube.client.client import Client, ObjectList
 from podling.kube.control.causes import recording
@@ -53,6 +55,7 @@ class Informer:
         self._cache = ObjectCache()
         self._subscribers: list[Subscriber] = []
         self._synced = asyncio.Event()
+        self._listed = asyncio.Event()
         self._changing = False
         self._states: dict[str, list[Object]] = {}
         """The cached result of `states` for the change that subscribers are being notified of."""
@@ -74,6 +77,21 @@ class Informer:
 
     async def wait_synced(self) -> None:
         await self._synced.wait()
+
+    def recall(self, encoded: Iterable[bytes]) -> None:
+        """Count as synced with the objects that an earlier process saw, until the first list."""
+        self._synced.set()
+        for each in encoded:
+            self._notify_all(self._cache.put(orjson.loads(each), each))
+
+    @property
+    def is_recalled(self) -> bool:
+        """Whether the objects come from `recall`, and so may be old and incomplete."""
+        return self.synced and not self._listed.is_set()
+
+    async def wait_listed(self) -> None:
+        """Wait for the first list from the API server, for which `recall` is no substitute."""
+        await self._listed.wait()
 
     def subscribe(self, subscriber: Subscriber, *, existing: bool = True) -> Callable[[], None]:
         """Call `subscriber` with every key that changes, and first, if `existing`, with all current
@@ -203,6 +221,7 @@ class Informer:
                 entries[meta.key(obj)] = self._cache.entry(obj)
             await asyncio.sleep(0)
         changed = self._cache.replace(entries)
+        self._listed.set()
         self._synced.set()
         keys = iter(changed)
         try:
@@ -222,6 +241,7 @@ class Informer:
 
     def clear(self) -> None:
         """Empty the cache and mark it as synced, because the kind is no longer served."""
+        self._listed.set()
         self._synced.set()
         for key in self._cache.replace({}):
             self._notify_all(key)
@@ -270,6 +290,11 @@ class InformerFactory:
         self._tasks = TaskSet("informers", on_death)
         self._following: dict[Source, asyncio.Task[NoReturn]] = {}
         self._started = False
+        self.on_follow: Callable[[Informer], None] = lambda _: None
+        """Called with each informer that begins to list."""
+
+    def __contains__(self, informer: Informer) -> bool:
+        return self._informers.get(informer.source) is informer
 
     @property
     def name(self) -> str:
@@ -348,3 +373,4 @@ class InformerFactory:
         run = reflector.run() if is_built_in else _run_untrusted(reflector, informer.source)
         task = self._tasks.spawn(run, name=str(informer.source))
         self._following[informer.source] = task
+        self.on_follow(informer)

@@ -207,7 +207,7 @@ class Kubelet:
             self._take_addresses()
             self._run_static_pods()
         await self._bring_network_up()
-        await self._services.wait_synced()
+        await self._services.wait_listed()
         await self._pods.start()
         self._tasks.spawn(self._evictions.run(self._node.changed), name="evictions")
         await self._check_runtime()
@@ -356,11 +356,12 @@ class Kubelet:
     def _service_variables(self, pod: Object) -> dict[str, str]:
         namespace = meta.namespace(pod)
         links = pod["spec"].get("enableServiceLinks", True)
+        known = not self._services.is_recalled  # A static pod does not wait for the API.
         return service_environment.variables(
-            self._services.by_index(BY_NAMESPACE, namespace) if links else [],
+            self._services.by_index(BY_NAMESPACE, namespace) if links and known else [],
             namespace,
             links=links,
-            api_server=self._services.get("default/kubernetes"),
+            api_server=self._services.get("default/kubernetes") if known else None,
             api_port=self._config.api_port,
         )
 

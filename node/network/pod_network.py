@@ -204,9 +204,10 @@ class BridgeNetwork(LoopbackNetwork):
     def _client_socket(self, kind: int, client: str, endpoint: str) -> socket.socket | None:
         if addresses.is_local(endpoint):
             return super().source_socket(kind, client, endpoint)
-        source, pods = ip_address(client), self._pool.range
+        source = ip_address(client)
+        pods = self._pool.range or self._pool.held.values()  # Only the API knows the range.
         routable = source.version == 4 and not source.is_loopback and client != endpoint
-        if not routable or pods is None or ip_address(endpoint) not in pods:
+        if not routable or ip_address(endpoint) not in pods:
             return None
         return addresses.bind_source(self.router.transparent_socket(kind), client)
 

@@ -170,7 +170,10 @@ def upgrade(layout: Layout, plan: bool, force: bool, certificates: bool) -> None
         raise click.ClickException(f"{'; '.join(step.obstacles)}; see: podling upgrade --plan")
     say(f"restarting {me.name}: {'; '.join(step.effects) or 'the other replicas keep serving'}")
     with announcing_enforcement(layout):
-        launcher.restart(TIMEOUT, pods=step.restarts_pods, new_code=True)
+        if step.restarts_pods:
+            launcher.restart(TIMEOUT, pods=True, new_code=True)
+        else:
+            launcher.upgrade(TIMEOUT)
     click.echo(f"{me.name} runs {__version__}")
 
 

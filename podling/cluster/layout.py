@@ -187,6 +187,10 @@ class Layout:
         """The file that a drill locks, and removes when it has cleaned up."""
         return self.busy("drill")
 
+    def last_view(self, node: str) -> Path:
+        """Return the record from which a node serves traffic until it reaches the API."""
+        return self.root / "run" / f"{node}.view"
+
     def sightings(self, node: str) -> Path:
         """Return the journal that a node keeps during a drill."""
         return self.root / "run" / f"{node}.sightings"

@@ -29,7 +29,15 @@ from podling.cluster.state.cluster_file import HOLLOW_NODES, SHIM_SUFFIX, STORE_
 from podling.cluster.user_ids import id_mode
 from podling.cluster.waiting import Deadline, WaitTimeout, reported, wait_for
 from podling.compat import old_names
-from podling.launcher import hollow_nodes, outdated, purging, strays, strict_isolation, supervision
+from podling.launcher import (
+    hollow_nodes,
+    node_handover,
+    outdated,
+    purging,
+    strays,
+    strict_isolation,
+    supervision,
+)
 from podling.launcher.cluster_processes import ClusterProcesses
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking import (
@@ -253,6 +261,22 @@ class LocalCluster:
             ownership.mark(self.layout.root)
         return bool(found)
 
+    def upgrade(self, timeout: float) -> None:
+        """Restart all but the shims with new code. The node is last, and serves until then."""
+        cluster, deadline = self.load(), Deadline(timeout, self._say)
+        with self.one_at_a_time(deadline):
+            nodes = [node.name for node in cluster.nodes if self.pid(node.name)]
+            self._stop_in_order([n for n in cluster.process_names if not is_node_process(n)])
+            self.stop([fork_client.NAME])
+        # The old node process may be what is wrong. Any other error repeats in the second `up`.
+        with contextlib.suppress(ClusterError):
+            self.up(ClusterSpec(), deadline.remaining / 3)
+        with self.one_at_a_time(deadline):
+            self.check_startable()
+            for name in nodes:
+                node_handover.replace(self.layout, name, self._say)
+        self.up(ClusterSpec(), deadline.remaining)
+
     def restart(self, timeout: float, *, pods: bool, new_code: bool) -> None:
         """Restart the cluster's processes, so that they load the certificates now on disk.
 
@@ -280,7 +304,8 @@ class LocalCluster:
 
     def _stop_in_order(self, running: Sequence[str]) -> None:
         nodes = [name for name in running if is_node_process(name) or name == HOLLOW_NODES]
-        self._say("stopping the nodes")
+        if nodes:
+            self._say("stopping the nodes")
         self.stop(nodes)
         self._say("stopping the replicas")
         stores = [name for name in running if name.endswith(STORE_SUFFIX)]
@@ -451,6 +476,8 @@ class LocalCluster:
         """Clean up the processes and mounts that the pods of a killed shim left behind."""
         for kubelet in self.layout.kubelet_directories():
             node_mounts.abort_hung(kubelet)  # Processes that wait there could not be killed.
+        for view in self.layout.root.glob("run/*.view"):  # It would be old at the next start.
+            view.unlink()
         for state in (self.layout.root / "data").glob("*/shim"):
             try:
                 leftovers.kill_leftovers(state)

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 import dns.exception
 
-from podling.aiokit import addresses
+from podling.aiokit import addresses, kept_listeners
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
@@ -32,6 +32,7 @@ BATCH = 64
 STREAMS_MAX = 256
 """Most open TCP connections. The oldest is closed to make room for a new one."""
 STREAM_IDLE_SECONDS = 10.0
+FIRST_LIST_SECONDS = 2.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,9 +77,16 @@ class DnsServer:
         are known.
         """
         address = (self._config.address, self._config.port)
-        self._udp = addresses.listen(*address, "UDP")
+        self._udp = kept_listeners.take(*address, socket.SOCK_DGRAM)
+        if self._udp is not None:  # Queries have waited through an upgrade, and must not fail now.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(FIRST_LIST_SECONDS):
+                    await self._services.wait_synced()
+                    await self._slices.wait_synced()
+        self._udp = self._udp or addresses.listen(*address, "UDP")
         asyncio.get_running_loop().add_reader(self._udp, self._serve_datagrams, self._udp)
-        self._tcp = await asyncio.start_server(self._serve_stream, *address)
+        listener = addresses.listen(*address, "TCP")
+        self._tcp = await asyncio.start_server(self._serve_stream, sock=listener)
         for informer in (self._services, self._slices):
             informer.subscribe(self._forget)
 

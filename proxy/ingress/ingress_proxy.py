@@ -8,6 +8,7 @@ from podling.aiokit.low_ports import listening_port
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
+from podling.proxy.http_core.routing import by_host
 from podling.proxy.http_core.table import Certificate, Listener, Site
 from podling.proxy.ingress import classes, merging, names, reading
 from podling.proxy.readings import Readings
@@ -18,6 +19,8 @@ from podling.proxy.routes.settling import Settling
 from podling.proxy.services.routing_table import Frontend
 
 IPV6_LOCALHOST = "::1"
+SECRETS_SECONDS = 2.0
+"""How long the first sites wait for their Secrets. Clients of the previous process are waiting."""
 
 
 class IngressProxy:
@@ -35,6 +38,7 @@ class IngressProxy:
         self._services = context.informers.informer(kinds.SERVICE)
         self._certificates: dict[str, Certificate] = {}
         self._needed = asyncio.Event()
+        self._is_starting = True
         self._settling = Settling(self._publish)
         self._secrets = context.referents(self._settling.changed)
         self._tasks = TaskSet(self.name, context.on_death)
@@ -55,21 +59,35 @@ class IngressProxy:
     async def _follow(self) -> None:
         await self._needed.wait()
         self._classes = self._context.informers.informer(kinds.INGRESS_CLASS)
-        ingresses = self._context.informers.informer(kinds.INGRESS)
-        self._ingresses = Readings(ingresses, reading.read)
-        for informer in (self._classes, ingresses):
+        self._objects = self._context.informers.informer(kinds.INGRESS)
+        self._ingresses = Readings(self._objects, reading.read)
+        for informer in (self._classes, self._objects):
             informer.subscribe(self._settling.changed)
             await informer.wait_synced()
+        self._tasks.spawn(self._end_start(), name="start")
         await self._settling.run()
+
+    async def _end_start(self) -> None:
+        await asyncio.sleep(SECRETS_SECONDS)
+        self._is_starting = False
+        self._settling.changed()
 
     async def _publish(self) -> None:
         served = classes.served(self._classes.objects())
         ingresses = [one for one in self._ingresses.current() if one.class_name in served]
         merged = merging.merge(ingresses, lambda key: self._secrets.get(kinds.SECRET, key))
         self._secrets.watch((kinds.SECRET, key) for key in merged.secrets)
+        unread = {key for key in merged.secrets if self._secrets.is_unread(kinds.SECRET, key)}
+        if unread and self._is_starting:
+            return
+        self._is_starting = False
+        if self._objects.is_recalled:
+            _close(
+                merged, {host: key for one in ingresses for host, key in one.tls if key in unread}
+            )
         # A host that gets another Secret keeps its certificate until this node may read that one.
         for host, key in (entry for ingress in ingresses for entry in ingress.tls):
-            if host in self._certificates and self._secrets.is_unread(kinds.SECRET, key):
+            if host in self._certificates and key in unread:
                 merged.certificates.setdefault(host, self._certificates[host])
         self._certificates = merged.certificates
         entrance = self._services.view(names.ENTRANCE)
@@ -97,3 +115,10 @@ class IngressProxy:
             yield Frontend(address, http), Published(plain, entrance, optional)
             if merged.certificates:
                 yield Frontend(address, https), Published(secure, entrance, optional)
+
+
+def _close(merged: merging.Merged, secrets_by_host: dict[str, str]) -> None:
+    """Close hosts whose certificates are unknown. They would be served in plain text otherwise."""
+    for host, rules in merged.hosts.items():
+        if any(by_host(secrets_by_host, host, one_label=True)):
+            merged.hosts[host] = [replace(rule, status=503) for rule in rules]

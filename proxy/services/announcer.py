@@ -106,7 +106,7 @@ class Announcer:
         changed = asyncio.Event()
         for informer in (self._nodes, self._services, self._slices):
             informer.subscribe(lambda _: changed.set())
-            await informer.wait_synced()
+            await informer.wait_listed()  # Another machine may have taken over since a record.
         while True:
             changed.clear()
             self._reconcile()

@@ -5,12 +5,11 @@ from functools import partial
 
 from aiohttp import web
 
-from podling.aiokit.acceptor import Acceptor, listen
+from podling.aiokit import addresses
+from podling.aiokit.acceptor import Acceptor
 from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
 from podling.proxy.services.listeners import OnProblem
 from podling.proxy.services.routing_table import HealthCheck
-
-BACKLOG = 128
 
 
 class HealthChecks:
@@ -32,10 +31,11 @@ class HealthChecks:
             await self._servers.pop(port).close()
         for port in checks.keys() - self._servers.keys():
             try:
-                listener = listen(self._address, port, BACKLOG)
+                listener = addresses.listen(self._address, port, "TCP")
             except OSError as error:
                 if port not in before:
-                    self._on_problem(checks[port].service, "ListenFailed", str(error))
+                    text = f"cannot listen on {self._address}:{port}: {error.strerror}"
+                    self._on_problem(checks[port].service, "ListenFailed", text)
                 continue
             handler = web.Server(partial(self._answer, port), access_log=None)
             self._servers[port] = Acceptor(listener, None, handler, self._anonymous)

@@ -37,6 +37,8 @@ class Type(enum.IntEnum):
     """Carries a UDP datagram: its source, its destination and the data."""
     PACKET = 8
     """Carries an IPv4 packet of a private network, after its `virtio_net_hdr`."""
+    RESTARTING = 9
+    """Asks that new clients wait for the sender's next link. Earlier releases ignore it."""
 
 
 class Decoder:

@@ -71,6 +71,12 @@ class Link(TlsLink):
             self._announced = listeners
             self._send(0, Type.LISTENERS, frames.pack_listeners(listeners))
 
+    def announce_restart(self) -> None:
+        self._send(0, Type.RESTARTING, b"")
+
+    def streams(self) -> list[Stream]:
+        return list(self._streams.values())
+
     def close(self) -> None:
         if not self._closed.is_set():
             super().close()
@@ -101,6 +107,8 @@ class Link(TlsLink):
             self._receive_datagram(*frames.unpack_ends(payload))
         elif kind == Type.LISTENERS:
             self._mirror(frames.unpack_listeners(payload))
+        elif kind == Type.RESTARTING:
+            self._mirrors.keep_for_next_link()
         elif (stream := self._streams.get(number)) is not None:
             stream.receive(kind, payload)
 

@@ -15,6 +15,7 @@ from podling.node.network.kernel.listening_sockets import listening
 from podling.node.network.peers.frames import Listener
 from podling.node.network.peers.link import LISTENERS_MAX, Link, LinkDependencies
 from podling.node.network.peers.peer_network import OnProblem, Peer
+from podling.node.network.peers.streams import Stream
 from podling.node.network.peers.tls_link import NodeCredentials, Switchboard
 
 ANY = "0.0.0.0"
@@ -96,6 +97,13 @@ class Links:
 
     async def connect(self, peer: Peer) -> None:
         await self._switchboard.connect(peer)
+
+    def streams(self) -> list[Stream]:
+        return [stream for link in self._links.values() for stream in link.streams()]
+
+    def announce_restart(self) -> None:
+        for link in self._links.values():
+            link.announce_restart()
 
     def _link(self, peer: Peer) -> Link:
         redirected = self._records.redirected

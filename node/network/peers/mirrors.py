@@ -13,7 +13,7 @@ import socket
 from collections import OrderedDict
 from collections.abc import Callable
 
-from podling.aiokit import addresses
+from podling.aiokit import addresses, kept_listeners
 from podling.aiokit.relay.udp import BATCH, DATAGRAM_MAX, FLOWS_MAX
 from podling.node.network.peers.frames import Address, Listener
 
@@ -78,6 +78,13 @@ class Mirrors:
                 if len(self._clients) > FLOWS_MAX:
                     self._close(self._clients.popitem(last=False)[1])
             sender.sendto(data, destination)
+
+    def keep_for_next_link(self) -> None:
+        """Stop serving, but let new clients wait. A moved mirror would not be found again."""
+        for listener in self._servers.keys() - self._moved_ports.keys():
+            mirror = self._servers.pop(listener)
+            kept_listeners.keep(mirror.dup())
+            self._close(mirror)
 
     def close(self) -> None:
         self.replace(set())

@@ -123,6 +123,7 @@ class PeerNetwork:
         self._nodes = informers.informer(kinds.NODE)
         self._events = events
         self._own: Peer | None = None
+        self._is_own_recalled = False
         self._known: set[Peer] = set()
         self._connecting: dict[Peer, asyncio.Task[None]] = {}
         self._tasks = TaskSet(self.name, on_death)
@@ -157,10 +158,14 @@ class PeerNetwork:
             if node.pods.subnet_of(self._pod_network)
             and (node.foreign or (node.name, str(node.address)) in self._members.nodes)
         }
-        own = self._own or next((node for node in nodes if node.name == self._node), None)
+        latest = next((node for node in nodes if node.name == self._node), None)
+        own = self._own or latest
+        if self._is_own_recalled and own and latest and latest.pods != own.pods:
+            raise RuntimeError(f"restarting, because the recorded pod CIDR {own.pods} is outdated")
         if own is None or nodes == self._known:
             return
         if self._own is None:
+            self._is_own_recalled = self._nodes.is_recalled
             await self._backend.start(own, self._report)
             self._own = own
         peers, problems = plan_peers(own, (n for n in nodes if not is_local(str(n.address))))

@@ -87,9 +87,10 @@ def step(state: MachineState, states: list[MachineState], release: Release) -> S
     effects = []
     if machine.has_replica and sum(each.machine.has_replica for each in states) < 3:
         effects.append("the API pauses, as there are fewer than three replicas")
-    if machine.has_node:
-        pods = "its pods restart" if restarts_pods else "its pods keep running"
-        effects.append(f"{pods}; connections through its proxy are cut")
+    if machine.has_node and restarts_pods:
+        effects.append("its pods restart; connections through its proxy are cut and refused")
+    elif machine.has_node:
+        effects.append("its pods keep running; long-lived connections through its proxy are cut")
     return Step(state, restarts_pods, tuple(effects), tuple(_obstacles(state, states, release)))
 
 

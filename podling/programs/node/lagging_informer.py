@@ -36,7 +36,7 @@ class LaggingInformer(Informer):
         self._hold(partial(super().remove, obj))
 
     async def replace(self, pages: AsyncGenerator[ObjectList, None]) -> str:
-        if not (self._seconds and self.synced):
+        if self.is_recalled or not (self._seconds and self.synced):
             self._held.clear()  # The list is newer.
             return await super().replace(pages)
         listed = [page async for page in pages]

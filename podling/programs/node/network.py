@@ -38,10 +38,13 @@ from podling.node.network.peers.tunnels import Tunnels
 from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
 from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.virtual_addresses import LocalRoutes
+from podling.node.runtime.shim.process_table import boot_id
 from podling.node.runtime.shim.sockets import pod_addresses
 from podling.programs.node.api_contact import ApiContact
+from podling.programs.node.handover import Handover
 from podling.programs.node.journal import Journal
 from podling.programs.node.lagging_informer import LaggingInformer
+from podling.programs.node.last_view import LastView
 from podling.programs.node.policies import NodePolicies, WaitForGuard
 from podling.programs.node.policy_context import PolicyContext
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
@@ -109,6 +112,17 @@ class NodeNetwork:
             None if cluster.machine else node.name,
         )
         self.contact = ApiContact(self._sockets, self.pods, [one.name for one in cluster.replicas])
+        self._peers = self._backend(informers) if cluster.machine else None
+
+    def inheritance(self, end_process: Callable[[], None]) -> Iterator[Component]:
+        """Yield the components that take over from the previous process, and so start early."""
+        layout, name = self._layout, self._node.name
+        # A restore changes the cluster's ID. A power cut may bring back an older file.
+        owner = f"{self._cluster.cluster_id:x} {boot_id()}"
+        yield LastView(self._context.informers, layout.last_view(name), owner)
+        if self._cluster.machine is not None:
+            links = self._peers if isinstance(self._peers, Links) else None
+            yield Handover(layout, name, end_process, self.contact.on_lost, links)
 
     def faults_changed(self, faults: FaultWatch) -> None:
         self.contact.links_changed(faults.links)
@@ -131,7 +145,7 @@ class NodeNetwork:
     ) -> Iterator[Component]:
         """Yield the networking components in the order in which they are started."""
         cluster, node = self._cluster, self._node
-        backend = self._backend(informers) if cluster.machine else None
+        backend = self._peers
         if isinstance(backend, Links):
             self._sockets.ports = backend.moved_ports
         if isinstance(self.pods, BridgeNetwork):

@@ -99,7 +99,7 @@ class NodePolicies:
             self._services.subscribe(self._service_changed, existing=False)
             await self._policies.wait_synced()
             await self._services.wait_synced()
-        self._decided.set()
+        self._tasks.spawn(self._decide(), name="decide")
         self._context.network.range_watchers.append(self._range_changed)
         while True:
             if self.active:
@@ -111,6 +111,12 @@ class NodePolicies:
             self._remove_rules()
             self.ready.set()
             await self._until(active=True)
+
+    async def _decide(self) -> None:
+        """Admit new pods by the policies that the API has, and never by recorded ones."""
+        if self._policies is not None:
+            await self._policies.wait_listed()
+        self._decided.set()
 
     def _range_changed(self) -> None:
         if self.active:

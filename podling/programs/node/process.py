@@ -113,6 +113,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         LoopLag(metrics),
         *clock_wiring.listeners(layout, cluster, node.name, clock),
         machines,
+        *network.inheritance(stop.request),
         runtime,
         informers,
         kubelet,

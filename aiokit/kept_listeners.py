@@ -1,0 +1,42 @@
+"""Keeps listening sockets open between two owners, so that clients wait instead of being refused.
+
+`addresses.listen` returns a kept socket in place of a new one. Like the descriptors themselves,
+these tables belong to the whole process.
+"""
+
+import socket
+import weakref
+
+KEEP_SECONDS = 30.0
+"""Seconds after which a socket that nobody has taken is closed."""
+
+opened: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+"""The results of `addresses.listen`, some of which may be closed."""
+_kept: dict[tuple[str, int, int], socket.socket] = {}
+
+
+def keep(listener: socket.socket) -> None:
+    """Own a socket until somebody listens at its address. This needs a running event loop."""
+    import asyncio  # Commands import this module, and start faster without asyncio.
+
+    address, port = listener.getsockname()[:2]
+    key = address, port, listener.type
+    listener.setblocking(False)
+    _kept[key] = listener
+
+    def expire() -> None:
+        if _kept.get(key) is listener:
+            _kept.pop(key).close()
+
+    asyncio.get_running_loop().call_later(KEEP_SECONDS, expire)
+
+
+def take(address: str, port: int, kind: int) -> socket.socket | None:
+    if (listener := _kept.pop((address, port, kind), None)) is not None:
+        opened.add(listener)
+    return listener
+
+
+def current() -> list[socket.socket]:
+    """Return all listeners, whether they are in use or kept."""
+    return [each for each in (*opened, *_kept.values()) if each.fileno() >= 0]
