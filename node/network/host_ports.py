@@ -1,5 +1,6 @@
 """Implements `hostPort`: a port of the node that is forwarded to a port of one pod."""
 
+import socket
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -41,6 +42,9 @@ class HostPorts:
         """Tells whether NetworkPolicies let a client call a pod's port over a protocol."""
         self.links = INTACT
         """The injected faults that ports which are opened from now on obey."""
+        self.is_held = False
+        """Whether the clients of new ports wait for `resume`, as `allows` cannot answer yet."""
+        self._held: dict[str, list[tuple[socket.socket, OneDestination, Outbound]]] = {}
         self._sources = sources
         self._serving: dict[str, list[Serving]] = {}
         self._relays = Relays("host-ports")
@@ -59,14 +63,24 @@ class HostPorts:
                 text = f"cannot open hostPort {address}:{host_port}/{protocol}: {error.strerror}"
                 raise OSError(error.errno, text) from None
             destination = _GuardedDestination((pod, container_port), protocol, self)
-            serving = await self._relays.serve(listener, destination, outbound)
-            self._serving.setdefault(sandbox_id, []).append(serving)
+            self._held.setdefault(sandbox_id, []).append((listener, destination, outbound))
+        if not self.is_held:
+            await self.resume()
+
+    async def resume(self) -> None:
+        self.is_held = False
+        while self._held:
+            sandbox_id, ports = self._held.popitem()
+            for port in ports:
+                self._serving.setdefault(sandbox_id, []).append(await self._relays.serve(*port))
 
     def release(self, sandbox_id: str) -> None:
+        for listener, _, _ in self._held.pop(sandbox_id, ()):
+            listener.close()
         for serving in self._serving.pop(sandbox_id, ()):
             serving.close()
 
     async def close(self) -> None:
-        for sandbox_id in list(self._serving):
+        for sandbox_id in (*self._held, *self._serving):
             self.release(sandbox_id)
         await self._relays.close()

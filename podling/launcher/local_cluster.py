@@ -268,9 +268,10 @@ class LocalCluster:
             nodes = [node.name for node in cluster.nodes if self.pid(node.name)]
             self._stop_in_order([n for n in cluster.process_names if not is_node_process(n)])
             self.stop([fork_client.NAME])
-        # The old node process may be what is wrong. Any other error repeats in the second `up`.
-        with contextlib.suppress(ClusterError):
+        try:
             self.up(ClusterSpec(), deadline.remaining / 3)
+        except ClusterError as error:  # The old node process may be what is wrong.
+            self._say(f"warning: {error}")
         with self.one_at_a_time(deadline):
             self.check_startable()
             for name in nodes:

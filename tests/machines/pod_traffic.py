@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 
 from tests.e2e.echo_pods import ask
+from tests.e2e.web_pods import get
 from tests.machines.lan import Machine
 from tests.waiting import eventually
 
@@ -81,6 +82,11 @@ def wait_for_answer(client: Machine, host: str, port: int, start: str) -> None:
         90,
         lambda: f"{host}:{port}: {answers()}",
     )
+
+
+def wait_for_page(client, address, port):
+    expected = f"200 1 {'127.0.0.1' if address == '127.0.0.1' else client.address}"
+    eventually(lambda: client.call(get, address, port, "shop") == expected, 90, lambda: address)
 
 
 @contextlib.contextmanager

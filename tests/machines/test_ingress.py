@@ -4,17 +4,13 @@ import pytest
 
 from tests.e2e.web_pods import get, web
 from tests.machines.lan import USER
+from tests.machines.pod_traffic import wait_for_page
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
 ADDRESSES = "podling kubectl get ingress/web -o jsonpath='{.status.loadBalancer.ingress[*].ip}'"
-
-
-def wait_for_page(client, address, port):
-    expected = f"200 1 {'127.0.0.1' if address == '127.0.0.1' else client.address}"
-    eventually(lambda: client.call(get, address, port, "shop") == expected, 90, lambda: address)
 
 
 @pytest.mark.parametrize("lan", [0, USER], indirect=True)

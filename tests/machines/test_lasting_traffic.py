@@ -19,8 +19,7 @@ from podling.cluster.state import cluster_file
 from tests.e2e.echo_pods import ask, pod, service
 from tests.e2e.web_pods import web
 from tests.machines.lan import USER, Lan
-from tests.machines.pod_traffic import deploy, wait_for_answer
-from tests.machines.test_ingress import wait_for_page
+from tests.machines.pod_traffic import deploy, wait_for_answer, wait_for_page
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.policy.objects import named, policy
 from tests.waiting import eventually
@@ -28,6 +27,7 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.slow
 
 REQUEST = b"GET / HTTP/1.0\r\nHost: shop\r\n\r\n"
+HOST_PORT = 8081
 NODE_PORT = "podling kubectl get service %s -o jsonpath='{.spec.ports[0].nodePort}'"
 RESTART = """
 import os, signal, sys
@@ -65,7 +65,10 @@ def call_steadily(address, done):
 def serve_shop(lan, machines):
     """Return the ports of the NodePort and the Ingress. Their only pod is on vm2."""
     one, http = lan[1], 80 + HIGH_PORT_OFFSET * bool(lan.user)
-    one.apply(*web(nodeName="node-vm2"), ingress("web", "shop/ web"))
+    objects = web(nodeName="node-vm2")
+    (container,) = objects[0]["spec"]["template"]["spec"]["containers"]
+    container["ports"] = [{"containerPort": 80, "hostPort": HOST_PORT}]
+    one.apply(*objects, ingress("web", "shop/ web"))
     one("""podling kubectl patch service web -p '{"spec": {"type": "NodePort"}}'""")
     for machine in machines:
         wait_for_page(lan[9], machine.address, http)
@@ -123,8 +126,9 @@ def test_a_node_serves_in_an_upgrade_and_without_the_api(lan: Lan) -> None:
 def check_upgrade(lan, address):
     """A connection that is open when the drain begins is served, and so is every new one."""
     done, log = threading.Event(), lan[2].layout.log("node-vm2")
-    with ThreadPoolExecutor(2) as pool:
-        calls = pool.submit(lan[9].call, call_steadily, address, done)
+    with ThreadPoolExecutor(3) as pool:
+        targets = address, (lan[2].address, HOST_PORT)
+        calls = [pool.submit(lan[9].call, call_steadily, target, done) for target in targets]
         try:
             with lan[9].call(socket.create_connection, address, 60) as early:
                 upgrade = pool.submit(lan[2], "podling upgrade")
@@ -133,7 +137,7 @@ def check_upgrade(lan, address):
             upgrade.result()
         finally:
             done.set()
-    assert calls.result()[0].keys() == {"200"}
+    assert [set(call.result()[0]) for call in calls] == [{"200"}] * 2
 
 
 def wait_for_record(machine, *parts):

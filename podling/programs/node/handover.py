@@ -12,8 +12,8 @@ from podling.aiokit.acceptor import has_left
 from podling.aiokit.tasks import TaskSet
 from podling.cluster.layout import Layout
 from podling.launcher import node_handover
+from podling.node.network.firewall import PEER_NETWORK_PORT
 from podling.node.network.peers.links import Links
-from podling.node.network.peers.tls_link import PEER_NETWORK_PORT
 
 log = logging.getLogger(__name__)
 

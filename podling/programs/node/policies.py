@@ -53,11 +53,13 @@ class NodePolicies:
             self.ready.set()
         self._tasks = TaskSet(self.name, on_death)
         context.network.host_ports.allows = self.allows
+        context.network.host_ports.is_held = not self.ready.is_set()
 
     async def start(self) -> None:
         if self.ready.is_set():
             asyncio.get_running_loop().call_later(FIRST_LIST_SECONDS, self._decided.set)
         self._tasks.spawn(self._follow(), name="follow")
+        self._tasks.spawn(self._open_host_ports(), name="host-ports")
 
     async def stop(self) -> None:
         self.ready.clear()  # The proxies must not take the end of this process for permission.
@@ -111,6 +113,10 @@ class NodePolicies:
             self._remove_rules()
             self.ready.set()
             await self._until(active=True)
+
+    async def _open_host_ports(self) -> None:
+        await self.ready.wait()
+        await self._context.network.host_ports.resume()
 
     async def _decide(self) -> None:
         """Admit new pods by the policies that the API has, and never by recorded ones."""

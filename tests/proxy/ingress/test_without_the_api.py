@@ -1,9 +1,8 @@
 """Ingresses from a node's record, which has no Secrets."""
 
-
 from podling.kube import kinds
 from podling.programs.node import view_record
-from tests.podling.programs.node.test_last_view import Line
+from tests.proxy.api_line import Line
 from tests.proxy.certificates import secret, self_signed, trusting
 from tests.proxy.ingress.objects import ingress
 from tests.proxy.ingress.world import World

@@ -10,12 +10,12 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
-from podling.kube.client.transport import TransportError
 from podling.kube.control.informer import InformerFactory
 from podling.programs.node import view_record
 from podling.programs.node.last_view import LastView
 from podling.proxy.pods import read_pod
 from tests import manifests
+from tests.proxy.api_line import Line
 from tests.proxy.conftest import api
 from tests.proxy.objects import service
 from tests.proxy.policy.objects import named, policy
@@ -37,18 +37,6 @@ POD = manifests.pod(
     metadata={"namespace": "default", "labels": {"a": "b"}, "annotations": {"key": "hunter2"}},
     initContainers=[CONTAINER | {"name": "init"}],
 ) | {"status": {"podIP": "10.0.0.2", "message": "hunter2"}}
-
-
-class Line:
-    """A transport that can be cut."""
-
-    def __init__(self, server):
-        self.server = server
-
-    def __getattr__(self, name):
-        if self.server is None:
-            raise TransportError("the line is cut")
-        return getattr(self.server, name)
 
 
 @contextlib.asynccontextmanager
