@@ -125,8 +125,8 @@ def replacement(rng, victim, observer):
     victim(join_line(observer("podling token create")))
 
 
-def restart_as_in_an_upgrade(rng, victim, observer):
-    victim("podling upgrade --certificates")
+def upgrade(rng, victim, observer):
+    victim("podling upgrade")
 
 
 def restore(machines):
@@ -146,5 +146,5 @@ def restore(machines):
 ALL = [
     reboot, killed_process, paused_process, interface_down, recreated_interface, smaller_mtu,
     flushed_rules, blocked_port, blocked_forwarding, full_disk, replacement,
-    restart_as_in_an_upgrade, clock_step,
+    upgrade, clock_step,
 ]  # fmt: skip
