@@ -1,15 +1,14 @@
 """A watch that resumes from any resourceVersion that it has seen gets exactly the rest, or 410."""
 
-from dataclasses import replace
 from random import Random
 
 import orjson
 import pytest
 
+from podling.controlplane.apiserver.api_core_config import ApiCoreConfig
 from podling.controlplane.apiserver.storage.interface import Put
 from podling.controlplane.apiserver.watch_cache.watch_cache import WatchCacheConfig
 from tests.controlplane.apiserver.api import ADMIN, CONFIG_MAPS, config_map, running_api
-from tests.controlplane.apiserver.watch_cache.test_watch_consistency import CONFIG
 
 EVENTS = "/api/v1/namespaces/default/events"
 
@@ -44,7 +43,11 @@ async def test_resuming_gives_exactly_the_rest_or_410(seed, path):
     rng = Random(seed)
     window = rng.randrange(8, 20)
     write = write_events if path == EVENTS else write_in_one_transaction
-    config = replace(CONFIG, watch_cache=WatchCacheConfig(window_events_max=window))
+    config = ApiCoreConfig(
+        podling_version="t",
+        service_range="127.9.0.0/18",
+        watch_cache=WatchCacheConfig(window_events_max=window),
+    )
     async with running_api(config=config) as api:
         unbroken = await api.watch(f"{path}?watch=1&resourceVersion={await api.reached()}")
         sizes = [*rng.choices([1, 2, 5], k=10), 1, 1]
