@@ -129,8 +129,11 @@ def test_a_front_proxy_ca_that_another_machine_signed_is_kept_while_it_is_valid(
     assert wanted.obj["data"]["requestheader-client-ca-file"] == own
     assert wanted.obj["data"]["requestheader-username-headers"] == '["X-Remote-User"]'
     assert wanted.is_same(signed(b"a"), own)
-    for stored in (signed(b"b"), signed(b"a", NOW * 2), own + signed(b"b"), ""):
+    for stored in (signed(b"b"), own + signed(b"b"), ""):
         assert not wanted.is_same(stored, own)
+    renewed = signed(b"a", NOW * 10)
+    (later,) = published_objects.client_ca("", FrontProxy(client_ca=renewed), lambda: NOW * 10)
+    assert not later.is_same(own, renewed)
 
 
 async def test_token_tracking_has_the_date_of_the_first_start(api):
