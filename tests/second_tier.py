@@ -42,6 +42,7 @@ e2e/test_drill_findings.py::values_in_an_empty_dir
 e2e/test_drill_command.py::a_user_s_command
 e2e/test_drill_command.py::an_ingress_that_answers
 e2e/test_drill_command.py::a_check_in_a_pod
+e2e/test_drill_command.py::values_that_never
 e2e/test_drill_command.py::nodes_with_a_pod
 podling/launcher/chaos/test_drill_faults.py
 ui/test_drills.py

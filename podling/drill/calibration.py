@@ -1,9 +1,10 @@
 """Tries the requests before any fault, to see that they reach pods, and at what rate they can."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from podling.drill import client_script, evidence, url_requests
-from podling.drill.command_loops import READ, WRITE
+from podling.drill.command_loops import CHECK, READ, WRITE
 from podling.drill.drills import Drill
 from podling.drill.load import COMMANDS_PER_SECOND, FailsWithoutFault, Load, RunContext
 from podling.drill.record import Record
@@ -27,6 +28,26 @@ def calibrate(context: RunContext, recovery: float) -> list[str]:
                 if source not in working or rate < STEP:
                     raise
                 context.paces[source] = rate / STEP, 0
+
+
+def unseen_commands(context: RunContext, recovery: float) -> Iterator[str]:
+    """Yield each command that reaches no pod. It runs alone, since others would hide that."""
+    scenario = context.scenario
+    if sum(map(bool, (scenario.url, scenario.check, scenario.write))) < 2:
+        return
+    scenario = replace(scenario, url=(), request="", header=(), data="", expect_status=())
+    alone = {}
+    if scenario.check:
+        alone[CHECK] = replace(scenario, write="", read="")
+    if scenario.write:
+        alone[WRITE] = replace(scenario, check="")
+    for name, each in alone.items():
+        record = Record(Drill("", ""), 0.0, recovery, context.clock())
+        with Load(replace(context, scenario=each), record).applied():
+            # A request from before may still have been on its way when the first run began.
+            record.traffic = [one for one in record.traffic if one.time > record.requests[0].end]
+        if not evidence.involved(record):
+            yield name
 
 
 def _try(context: RunContext, record: Record) -> None:

@@ -255,11 +255,13 @@ class Adviser:
                     "a StatefulSet, or for rollouts the strategy `Recreate`.",
                     [_patch(self._finding.workload, {"strategy": _RECREATE})],
                 )
-        place = "the pod's" if any(each.claims for each in self._pods) else "a persistent"
-        return Remedy(
-            f"Acknowledge a write only when it is on {place} volume, and with failover, on a "
+        text = (
+            "Acknowledge a write only when it is on the pod's volume, and with failover, on a "
             "second replica (synchronous replication)."
         )
+        if self._pods and not any(each.claims for each in self._pods):
+            text = f"Its pods have no persistent volume, so give them one for their data. {text}"
+        return Remedy(text)
 
     def _unblock(self) -> Remedy:
         """Go by what differs between the pod that waits and the pods that once started."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from podling.aiokit import durations
+from podling.drill.command_loops import WRITE
 from podling.drill.findings import Finding
 from podling.drill.record import NEVER, Record
 from podling.judging import junit, report_text, verdict
@@ -62,9 +63,15 @@ class Report:
     """Why there is no timeline, which does not change the verdict."""
     seconds: float = 0.0
     notes: list[str] = field(default_factory=list)
+    unseen: list[str] = field(default_factory=list)
+    """The commands that were not seen to reach a pod, beside other requests."""
 
     def cases(self) -> list[junit.Case]:
-        return [junit.Case(each.id, each.result, each.reason) for each in self.drills]
+        cases = [junit.Case(each.id, each.result, each.reason) for each in self.drills]
+        for name in self.unseen:
+            reason = f"{name} was not seen to reach a pod"
+            cases.append(junit.Case(name, verdict.INCONCLUSIVE, reason))
+        return cases
 
     @property
     def status(self) -> int:
@@ -94,8 +101,8 @@ class Report:
         opening = {0: "No findings. ", 1: f"{counted(len(self.findings), 'finding')}. ", 2: ""}
         results = verdict.counts(self.cases())
         text = f"{opening[self.status]}Drills: {results}, in {self.seconds:.0f} s."
-        if self.values is not None:
-            lost = sum(len(each.lost) for each in self.findings)
+        lost = sum(len(each.lost) for each in self.findings)
+        if self.values is not None and (lost or WRITE not in self.unseen):
             text += f" Lost values: {lost} of {self.values}."
         text = f"{text} {verdict.caveat(self.cases())}".rstrip()
         timeline = self.timeline or self.timeline_error
@@ -129,9 +136,9 @@ class Report:
 
     def to_junit(self) -> bytes:
         cases = [junit.Case("run", "error", self.error)] if self.error else []
-        for drill in self.drills:
-            texts = [_describe(each) for each in self.findings if drill.id in each.drills]
-            cases.append(junit.Case(drill.id, drill.result, "\n\n".join(texts) or drill.reason))
+        for case in self.cases():
+            texts = [_describe(each) for each in self.findings if case.name in each.drills]
+            cases.append(case._replace(reason="\n\n".join(texts) or case.reason))
         return junit.document("podling chaos drill", cases, self.seconds)
 
 

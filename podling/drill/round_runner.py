@@ -84,8 +84,11 @@ class RoundRunner:
                 finding.seen[:0] = self._logged_errors(finding.pod)
         self.findings = [findings.with_changes(each, record) for each in self.findings]
         lost = self._load.lost_values() if self.has_recovered else {}
-        if lost and record.judged_until == NEVER:  # Otherwise the drill's experiment may be why.
+        if lost and record.judged_until == NEVER:
             self.findings.insert(0, findings.of_lost(record, lost))
+        elif lost:
+            self.doubt = "values are missing, perhaps because the drill restarted other pods"
+            self.findings[0].seen.append(self.doubt)
 
     def _logged_errors(self, name: str) -> list[str]:
         """Quote the last line that looks like an error from that pod, or else from a few."""

@@ -204,6 +204,7 @@ class Runner:
     def _run_all(self, context: RunContext, planned: Sequence[Drill]) -> None:
         self.progress = "trying the requests without a fault"
         self.report.notes = self._secrecy.hide(calibration.calibrate(context, self._recovery()))
+        self.report.unseen = list(calibration.unseen_commands(context, self._recovery()))
         for drill, outcome in zip(planned, self.report.drills, strict=True):
             if not self._run_drill(context, drill, outcome):
                 self._tally.give_up(f"the application did not come back from {drill.id}")

@@ -172,3 +172,13 @@ def test_one_node_is_enough_for_the_other_drills(shop):
     report = drill(shop, url=URL, only=["crash", "kill-node"])
     assert report, str(report)
     assert "deployment/web:kill-node  skipped  it needs two schedulable nodes" in str(report)
+
+
+def test_values_that_never_reach_a_pod_are_not_judged_beside_a_url_that_does(shop, tmp_path):
+    file = tmp_path / "values"
+    check = "curl -fsS $WEB_SERVICE_HOST:8080"
+    commands = {"write": f"echo {{n}} >> {file}", "read": f"cat {file}", "check": check}
+    report = drill(shop, url=URL, only="crash", require_all=True, **commands)
+    assert [each["id"] for each in report.to_json()["notJudged"]] == ["--write"], str(report)
+    assert report.status == 2
+    assert "Lost values" not in str(report)

@@ -1,5 +1,6 @@
 """Each flaw of examples/flawed-shop gets its own finding, and the correct shop gets none."""
 
+import json
 import shlex
 import shutil
 import subprocess
@@ -41,6 +42,15 @@ def install(cluster, variant):
     cluster.kubectl("rollout", "status", "deployments,statefulsets", "--timeout=80s")
 
 
+def assert_patch_helps(cluster, finding, **options):
+    assert finding.patch
+    for line in finding.patch.splitlines():
+        subprocess.run([PODLING, *shlex.split(line)[1:]], check=True)
+    cluster.kubectl("rollout", "status", finding.workload, "--timeout=80s")
+    report = cluster.chaos.drill(**options)
+    assert report, str(report)
+
+
 def test_a_correct_application_passes_all_drills(podling_cluster):
     install(podling_cluster, "correct")
     report = podling_cluster.chaos.drill(url=URL)
@@ -63,12 +73,39 @@ def test_a_flaw_gets_its_own_finding(podling_cluster, tmp_path, flaw):
     (finding,) = report.findings
     assert finding.remedy
     assert bool(finding.patch) == (flaw not in IN_THE_PROGRAM)
-    for line in finding.patch.splitlines():
-        subprocess.run([PODLING, *shlex.split(line)[1:]], check=True)
     if finding.patch:
-        podling_cluster.kubectl("rollout", "status", "deployment/web", "--timeout=80s")
-        report = podling_cluster.chaos.drill(url=URL, only=drill, timelines=tmp_path)
-        assert report, str(report)
+        assert_patch_helps(podling_cluster, finding, url=URL, only=drill, timelines=tmp_path)
+
+
+def test_the_patch_for_a_rollout_without_room_helps(podling_cluster, tmp_path):
+    install(podling_cluster, "correct")
+    podling_cluster.kubectl("create", "quota", "tight", "--hard=pods=2")
+    podling_cluster.kubectl("wait", "quota/tight", "--for=jsonpath={.status.used.pods}=2")
+    options = {"check": "curl -fsS $WEB_SERVICE_HOST:8080", "only": "rollout"}
+    (finding,) = podling_cluster.chaos.drill(timeout=5, timelines=tmp_path, **options).findings
+    assert_patch_helps(podling_cluster, finding, **options)
+
+
+def test_the_patch_for_a_short_grace_period_helps(podling_cluster, tmp_path):
+    install(podling_cluster, "correct")
+    slow_exit = "import runpy, time; runpy.run_path('/shop/web.py'); time.sleep(5)"
+    container = {"name": "web", "command": ["python", "-c", slow_exit]}
+    pods = {"terminationGracePeriodSeconds": 7, "containers": [container]}
+    patch = json.dumps({"spec": {"template": {"spec": pods}}})
+    podling_cluster.kubectl("patch", "deployment/web", "-p", patch)
+    options = {"url": URL, "only": "evict", "timelines": tmp_path}
+    (finding,) = podling_cluster.chaos.drill(**options).findings
+    assert_patch_helps(podling_cluster, finding, **options)
+
+
+@pytest.mark.skipif(not shutil.which("redis-server"), reason="the example needs Redis")
+def test_the_patch_for_two_pods_on_one_volume_helps(podling_cluster, tmp_path):
+    podling_cluster.kubectl("apply", "-f", str(SHOP.with_name("lossy-redis.yaml")))
+    redis = "redis-cli -e -h $REDIS_SERVICE_HOST"
+    options = {"write": f"{redis} sadd all {{n}}", "read": f"{redis} smembers all", "recovery": 8}
+    options |= {"only": "rollout", "ignore": "recreate", "timelines": tmp_path}
+    (finding,) = podling_cluster.chaos.drill(**options).findings
+    assert_patch_helps(podling_cluster, finding, **options)
 
 
 @pytest.mark.skipif(not shutil.which("curl"), reason="the example's commands need curl")
