@@ -47,7 +47,7 @@ from weakref import WeakKeyDictionary
 import pytest
 
 if TYPE_CHECKING:
-    from podling.explore.results import Report
+    from podling.explore.reporting.results import Report
     from podling.testing.cluster import ClusterNamespace, TestCluster
     from podling.testing.clusters import Clusters, Prepare
     from podling.testing.handle import ClusterFork
@@ -224,8 +224,8 @@ def podling_explore(
     Its arguments are those of `Scenario`: the operator's command, the steps, and options.
     """
     from podling.aiokit.clock import system_wall_clock
-    from podling.explore import formats
     from podling.explore.explorer import Explorer
+    from podling.explore.reporting import formats
     from podling.explore.scenario import Scenario
 
     def repeat(schedule: str, patience: float) -> str:

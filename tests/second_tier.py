@@ -143,9 +143,9 @@ e2e/test_replica_failure.py::everything_killed_at_once
 podling/explore/test_command.py::without_it_the_other_two_bugs_are_found
 podling/explore/test_command.py::an_interruption_leaves_no_process
 podling/explore/test_command.py::nothing_that_a_finding_leaves_has_the_value_of_a_secret
-podling/explore/test_history.py::a_restart_that_replaces
-podling/explore/test_history.py::an_old_view
-podling/explore/test_sample.py::what_stays
+podling/explore/observing/test_history.py::a_restart_that_replaces
+podling/explore/observing/test_history.py::an_old_view
+podling/explore/planning/test_sample.py::what_stays
 podling/explore/test_surroundings.py::exec_gets
 podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted

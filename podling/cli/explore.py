@@ -12,9 +12,10 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cli import verdicts
 from podling.cli.options import duration, output_format
 from podling.cli.value_types import UserPath
-from podling.explore import formats, scenario
+from podling.explore import scenario
 from podling.explore.errors import ExploreError
 from podling.explore.explorer import Explorer
+from podling.explore.reporting import formats
 from podling.testing.clusters import Clusters
 
 _REPLACED = ("--only", "--patience", "--junit")

@@ -4,15 +4,15 @@ import contextlib
 from collections.abc import Callable
 from functools import partial
 
-from podling.explore.baseline import Baseline
+from podling.explore.comparing.baseline import Baseline
+from podling.explore.comparing.problems import Problem
 from podling.explore.errors import Interrupted, Skipped
-from podling.explore.problems import Problem
-from podling.explore.results import Finding
-from podling.explore.runs import Runs
-from podling.explore.schedules import Schedule
-from podling.explore.transitions import Transitions
-from podling.explore.trials import Trial
-from podling.explore.verdicts import Verdicts, first_of
+from podling.explore.planning.schedules import Schedule
+from podling.explore.reporting.results import Finding
+from podling.explore.reporting.verdicts import Verdicts, first_of
+from podling.explore.running.runs import Runs
+from podling.explore.trying.transitions import Transitions
+from podling.explore.trying.trials import Trial
 
 ROUNDS = 3
 

@@ -8,17 +8,19 @@ from pathlib import Path
 
 from podling.aiokit.clock import WallClock
 from podling.cluster.errors import LauncherError
-from podling.explore import complaints, hiding, preparation, trials
-from podling.explore.baseline import REFERENCES, Baseline, Observation
+from podling.explore.comparing.baseline import REFERENCES, Baseline, Observation
+from podling.explore.comparing.problems import Problem
 from podling.explore.errors import Exited, ExploreError, Interrupted, Looping, Skipped, Stuck
-from podling.explore.patience import PATIENCE_MAX
-from podling.explore.problems import Problem
-from podling.explore.results import Finding, Report
-from podling.explore.runs import Runs
-from podling.explore.sample import Sample
+from podling.explore.planning.patience import PATIENCE_MAX
+from podling.explore.planning.sample import Sample
+from podling.explore.reporting import hiding
+from podling.explore.reporting.results import Finding, Report
+from podling.explore.running import preparation
+from podling.explore.running.runs import Runs
 from podling.explore.scenario import Scenario, dump
 from podling.explore.search import Search
-from podling.explore.transitions import Transitions
+from podling.explore.trying import complaints, trials
+from podling.explore.trying.transitions import Transitions
 from podling.judging import verdict
 from podling.kube.objects.errors import ApiError
 from podling.testing.handle import ClusterFork, ClusterHandle

@@ -8,7 +8,7 @@ import msgspec
 import yaml
 
 from podling.explore.errors import ExploreError
-from podling.explore.ignoring import Ignored
+from podling.explore.observing.ignoring import Ignored
 from podling.judging import scenario_files
 from podling.judging.commands import CommandError, refuse_other_clusters
 from podling.preview.secrecy import Secrecy

@@ -5,18 +5,18 @@ from collections.abc import Callable
 from functools import partial
 from itertools import zip_longest
 
-from podling.explore import schedules
-from podling.explore.baseline import Baseline
+from podling.explore.comparing.baseline import Baseline
+from podling.explore.comparing.problems import Problem
 from podling.explore.confirmation import Confirmation
 from podling.explore.errors import ExploreError, Interrupted, Skipped, Stuck
-from podling.explore.patience import TAKEOVER_MAX
-from podling.explore.problems import Problem
-from podling.explore.results import Report
-from podling.explore.runs import Runs
-from podling.explore.schedules import Fault, Schedule
-from podling.explore.transitions import Transitions
-from podling.explore.trials import Trial
-from podling.explore.verdicts import Verdicts
+from podling.explore.planning import schedules
+from podling.explore.planning.patience import TAKEOVER_MAX
+from podling.explore.planning.schedules import Fault, Schedule
+from podling.explore.reporting.results import Report
+from podling.explore.reporting.verdicts import Verdicts
+from podling.explore.running.runs import Runs
+from podling.explore.trying.transitions import Transitions
+from podling.explore.trying.trials import Trial
 
 _RESTARTS = (Fault.CRASH, Fault.RESTART, Fault.OUTAGE, Fault.OLD_VIEW)
 

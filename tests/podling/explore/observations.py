@@ -1,9 +1,9 @@
 """Made-up runs, and what a baseline learns from them."""
 
-from podling.explore import fields
-from podling.explore.baseline import Baseline, Observation
-from podling.explore.fields import Key
-from podling.explore.states import Snapshot
+from podling.explore.comparing.baseline import Baseline, Observation
+from podling.explore.observing import fields
+from podling.explore.observing.fields import Key
+from podling.explore.observing.states import Snapshot
 from podling.kube.objects.comparison import dotted
 
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from podling.explore import fields
-from podling.explore.baseline import Baseline, Observation
-from podling.explore.expectations import Expectations
-from podling.explore.fields import Key
-from podling.explore.history import History
-from podling.explore.schedules import Fault, Schedule, Write
-from podling.explore.states import CLAIM, IDENTITY, PODS, Masking, Place, Snapshot
+from podling.explore.comparing.baseline import Baseline, Observation
+from podling.explore.comparing.expectations import Expectations
+from podling.explore.observing import fields
+from podling.explore.observing.fields import Key
+from podling.explore.observing.history import History
+from podling.explore.observing.states import CLAIM, IDENTITY, PODS, Masking, Place, Snapshot
+from podling.explore.planning.schedules import Fault, Schedule, Write
 from podling.kube.objects.comparison import dotted
 
 WRITE = Write("patch", "sites", "default", "shop", 1)

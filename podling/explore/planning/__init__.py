@@ -1,0 +1,1 @@
+"""Which schedules there are, and how long each may wait."""

@@ -1,0 +1,1 @@
+"""Which schedules pass, which share a finding, and how that is shown."""

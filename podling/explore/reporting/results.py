@@ -1,0 +1,115 @@
+"""What an exploration has found."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from podling.explore.comparing.problems import Problem
+from podling.explore.observing.states import Difference
+from podling.explore.planning.schedules import Fault, Schedule
+from podling.explore.scenario import Scenario
+from podling.judging.junit import Case
+
+
+@dataclass(slots=True)
+class Finding:
+    """A problem that two runs with the same fault had, and a run without it did not."""
+
+    problem: Problem
+    schedules: dict[Schedule, Problem]
+    """The first was repeated, and the others ended alike. It is empty if no fault is needed."""
+    log: str
+    """The last lines of the operator's log."""
+    log_file: Path
+    timeline: Path
+    repeat: str = ""
+    """The command that runs the first schedule again."""
+    extra_writes: list[str] = field(default_factory=list)
+    """What the operator has written in the problem's step, but does not write without the fault."""
+    omitted_writes: list[str] = field(default_factory=list)
+    scenario: str = ""
+    """The text of a file that repeats it, if the steps were made from a sample."""
+
+    @property
+    def cause(self) -> object:
+        return self.problem.cause(next(iter(self.schedules)))
+
+    def is_like(self, other: "Finding") -> bool:
+        """Return whether two findings with faults probably have one cause."""
+        if not other.schedules:
+            return False
+        if self.cause == other.cause or self._sections() & other._sections():
+            return True
+        # Many bugs can leave the same object wrong, so the headline alone does not tell.
+        shared = set(self._occasions()) & set(other._occasions())
+        return bool(shared) and self.problem.title == other.problem.title
+
+    def _sections(self) -> set[object]:
+        """One piece of code usually carries the fields of a section of the spec to an object."""
+        found: set[object] = set()
+        for each, problem in self.schedules.items():
+            section = each.change.partition("=")[0].rpartition(".")[0]
+            if "." in section and problem.differences and not problem.loses_data:
+                keys = frozenset(difference.place.key for difference in problem.differences)
+                found.add((section, problem.step, keys))
+        return found
+
+    def _occasions(self) -> Iterator[object]:
+        """Yield values that are equal for faults which put the same code to the same test."""
+        for each in self.schedules:
+            if each.misses_step:
+                yield "missed", each.last_step
+            if each.fault is Fault.OLD_VIEW:
+                yield each.fault, each.step
+            elif each.write:
+                yield "interrupted", each.step
+            elif not each.misses_step:
+                yield each.fault
+
+
+@dataclass(slots=True)
+class Report:
+    """Each schedule has passed, is skipped, belongs to a finding, or was not tried."""
+
+    scenario: Scenario = field(repr=False)  # Its commands may have the values of Secrets.
+    schedules: list[Schedule] = field(default_factory=list)
+    passed: list[Schedule] = field(default_factory=list)
+    skipped: dict[Schedule, str] = field(default_factory=dict)
+    unconfirmed: dict[Schedule, Problem] = field(default_factory=dict)
+    """The skipped schedules whose problem did not occur again."""
+    findings: list[Finding] = field(default_factory=list)
+    races: list[tuple[int, Difference]] = field(default_factory=list)
+    """The differences between runs without faults, each with its step."""
+    notes: list[str] = field(default_factory=list)
+    error: str = ""
+    """Why the operator could not be judged."""
+    is_out_of_time: bool = False
+    writes: int = 0
+    seconds: float = 0.0
+
+    def dismiss(self, schedule: Schedule, problem: Problem) -> None:
+        self.skipped[schedule] = "it differed, but no repeat confirmed that"
+        self.unconfirmed[schedule] = problem
+
+    def cases(self) -> list[Case]:
+        results = dict.fromkeys(self.passed, "passed") | dict.fromkeys(self.skipped, "skipped")
+        results |= dict.fromkeys(self.failed, "failed")
+        reasons = dict.fromkeys(
+            self.untried if self.is_out_of_time else (), "the time budget ran out"
+        )
+        reasons |= self.skipped
+        return [Case(e.id, results.get(e, "untried"), reasons.get(e, "")) for e in self.schedules]
+
+    @property
+    def failed(self) -> list[Schedule]:
+        return [schedule for finding in self.findings for schedule in finding.schedules]
+
+    @property
+    def untried(self) -> list[Schedule]:
+        tried = {*self.passed, *self.skipped, *self.failed}
+        return [each for each in self.schedules if each not in tried]
+
+    @property
+    def status(self) -> int:
+        """1 if there are findings, or else 2 if the operator could not be judged, or else 0."""
+        return 1 if self.findings else 2 if self.error else 0

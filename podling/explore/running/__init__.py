@@ -1,0 +1,1 @@
+"""The processes of a run: its cluster, its operator and its steps."""

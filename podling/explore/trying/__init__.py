@@ -1,0 +1,1 @@
+"""What one run does to the operator: a fault, a change of the spec, or an ordinary trial."""
