@@ -146,6 +146,10 @@ podling/explore/test_command.py::nothing_that_a_finding_leaves_has_the_value_of_
 podling/explore/observing/test_history.py::a_restart_that_replaces
 podling/explore/observing/test_history.py::an_old_view
 podling/explore/planning/test_sample.py::what_stays
+podling/explore/trying/test_trials.py::a_correct_operator
+podling/explore/trying/test_trials.py::each_of_many_flaws
+podling/explore/trying/test_trials.py::one_cause_is_one_finding[option-needs-right
+podling/explore/trying/test_trials.py::an_upgrade_keeps_the_data_and_ends_like_a_new_install[-new
 podling/explore/test_surroundings.py::exec_gets
 podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted

@@ -5,6 +5,7 @@ from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.registry.registry import WriteObserver
 from podling.controlplane.apiserver.rest.controls import ControlPaths
 from podling.controlplane.apiserver.rest.request_handler import Interceptor, SecretObserver
+from podling.controlplane.apiserver.rest.responses import ResponseObserver
 from podling.controlplane.apiserver.watch_cache.watch_streams import Disturb
 from podling.controlplane.apiserver.webhook_client import StandIn
 
@@ -23,6 +24,8 @@ class ControlHooks:
         """Learns which permissions clients need, to suggest roles."""
         self.writes: Hook[WriteObserver] = Hook()
         """Learns who made each write, for the timeline."""
+        self.responses: Hook[ResponseObserver] = Hook()
+        """Learns which requests are refused, for the explorer."""
         self.secrets: Hook[SecretObserver] = Hook()
         """Learns what clients send as Secrets, so that reports can hide it."""
         self.webhooks: Hook[StandIn] = Hook()

@@ -109,7 +109,11 @@ class RestAssembly:
         verbs = Handlers(objects, subresources, handlers, paths, controls, forwarders)
         limits = self.access, self.in_flight, self.fairness
         responses = Responses(
-            dependencies.heavy, dependencies.ids, self.metrics.observe, self.auditor
+            dependencies.heavy,
+            dependencies.ids,
+            self.metrics.observe,
+            self.auditor,
+            self.hooks.responses,
         )
         version = self.config.kubernetes
         hooks = self.hooks.requests, self.hooks.secrets

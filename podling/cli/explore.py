@@ -47,7 +47,19 @@ _REPLACED = ("--only", "--patience", "--junit")
 @click.option(
     "--sample",
     metavar="FILE",
-    help="Custom object from which to make the steps. Each field of its spec is also changed.",
+    help="Custom object from which to make the steps. It also goes through the trials, "
+    "and each field of its spec is changed.",
+)
+@click.option(
+    "--trials",
+    is_flag=True,
+    default=None,
+    help="With --step, also try ordinary events, such as a deleted child or a second object.",
+)
+@click.option(
+    "--upgrade-from",
+    metavar="COMMAND",
+    help="Command of an older version of the operator, whose objects this one must take over.",
 )
 @click.option(
     "--beside",
@@ -87,6 +99,12 @@ _REPLACED = ("--only", "--patience", "--junit")
     help="Try only the schedules with this ID or pattern, such as '*:crash:*'. Repeatable.",
 )
 @click.option(
+    "--skip",
+    multiple=True,
+    metavar="SCHEDULE",
+    help="Leave out the schedules with this ID or pattern. Repeatable.",
+)
+@click.option(
     "--parallel",
     type=int,
     metavar="N",
@@ -115,8 +133,8 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--timeout",
     type=duration,
     metavar="DURATION",
-    help="Time limit for the operator's start, and for each step without faults. Time "
-    "in which they compute counts a tenth (default: 1m).",
+    help="Time limit for the operator's start, and for each step without faults. It is extended "
+    "up to tenfold while they are using the CPU (default: 1m).",
 )
 @click.option("--kubernetes-version", metavar="VERSION", help="Version (default: the newest).")
 @verdicts.require_all_option
@@ -137,6 +155,7 @@ def explore(
     OPERATOR is the command that starts it, after `--`. In it, {port} stands for a free port. The
     steps run first without faults, and then once for each fault, always in a new in-memory cluster.
     After each step, the cluster must come to rest in the state that it had without the fault.
+    A sample first goes through trials that need no fault, such as the deletion of its children.
 
     The exit status is 0 for no findings, 1 for findings, and 2 if the operator could not be judged.
     """

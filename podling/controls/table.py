@@ -42,6 +42,7 @@ class ControlTable:
             "quiet": self._quiet,
             "raft": surroundings.raft,
             "rbac": self._rbac,
+            "refusals": None if surroundings.replica else self._refusals,
             "sent-secrets": None if surroundings.replica else self._sent_secrets,
             "snapshots": self._snapshots,
             "writers": self._writers,
@@ -77,6 +78,11 @@ class ControlTable:
         from podling.controls.activity.suggestions import Suggestions
 
         return Suggestions(self._usage, self._core.access.authorizer, self._around).handle
+
+    def _refusals(self) -> Control:
+        from podling.controls.activity.refusals import Refusals
+
+        return Refusals(self._core.hooks.responses).handle
 
     def _sent_secrets(self) -> Control:
         from podling.controls.sent_secrets import SentSecrets

@@ -11,21 +11,24 @@ from podling.explore.planning.schedules import Schedule
 from podling.explore.reporting.results import Finding
 from podling.explore.reporting.verdicts import Verdicts, first_of
 from podling.explore.running.runs import Runs
+from podling.explore.trying.comparison import Comparison
 from podling.explore.trying.transitions import Transitions
-from podling.explore.trying.trials import Trial
+from podling.explore.trying.trials import Trials
 
 ROUNDS = 3
+#: What tries the schedules that have no fault.
+Faultless = Transitions | Trials | None
 
 
 class Confirmation:
     """Each round repeats one suspect of each group, and runs to the same steps without a fault."""
 
     def __init__(
-        self, runs: Runs, baseline: Baseline, transitions: Transitions | None, verdicts: Verdicts
+        self, runs: Runs, baseline: Baseline, faultless: Faultless, verdicts: Verdicts
     ) -> None:
         self._runs = runs
         self._baseline = baseline
-        self._transitions = transitions
+        self._faultless = faultless
         self._verdicts = verdicts
 
     def run(self) -> None:
@@ -45,13 +48,12 @@ class Confirmation:
     def _repeat(self, schedule: Schedule, first: Problem) -> Finding | Problem | None:
         """Return a finding if the problem occurs again, or else what has happened instead."""
         try:
-            if schedule.change and self._transitions:
-                with self._transitions.attempt(schedule, is_repeat=True) as (run, again):
+            if self._faultless and not schedule.is_fault:
+                with self._faultless.attempt(schedule, is_repeat=True) as (run, again):
                     shared = again and again.shared_with(first)
                     return self._runs.finding(run, shared, schedule.id) if shared else again
             with self._runs.new() as run:
-                run.record()
-                trial = Trial(run, self._baseline)
+                trial = Comparison(run, self._baseline)
                 again = trial.attempt(schedule)
                 if not (shared := again and again.shared_with(first)):
                     return again
@@ -63,7 +65,7 @@ class Confirmation:
 
     def _control(self, step: int) -> None:
         with contextlib.suppress(Skipped, Interrupted), self._runs.new() as run:
-            problem = Trial(run, self._baseline).control(step)
+            problem = Comparison(run, self._baseline).control(step)
             self._verdicts.controls[step] = problem
             if problem and (pause := run.pace.longest_pause) > run.scenario.settle:
                 self._verdicts.report.notes.append(

@@ -1,5 +1,7 @@
 """The ways in which an exploration, or one of its runs, ends early."""
 
+from collections.abc import Set
+
 
 class ExploreError(Exception):
     """The operator cannot be judged. The message says why."""
@@ -18,13 +20,23 @@ class Skipped(Exception):
         """Whether another attempt may go differently."""
 
 
+class Inconclusive(Skipped):
+    """A schedule has run, but its result could not be compared with anything."""
+
+
 class Stuck(Exception):
     """A run cannot go on. `summary` is the same in each run that is stuck in the same way."""
 
-    def __init__(self, summary: str, details: str = "") -> None:
+    def __init__(self, summary: str, details: str = "", origins: Set[object] = frozenset()) -> None:
         super().__init__(f"{summary}\n{details}".rstrip())
         self.summary = summary
         self.details = details
+        self.origins = origins or {summary}
+        """As `Problem.origins`."""
+
+
+class Refused(Stuck):
+    """The API keeps refusing a request of the operator."""
 
 
 class Looping(Stuck):

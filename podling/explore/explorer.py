@@ -1,9 +1,10 @@
 """Runs an exploration: the runs without faults, each schedule, and the repeats of what differed."""
 
-import dataclasses
 import threading
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
+from itertools import zip_longest
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock
@@ -11,17 +12,21 @@ from podling.cluster.errors import LauncherError
 from podling.explore.comparing.baseline import REFERENCES, Baseline, Observation
 from podling.explore.comparing.problems import Problem
 from podling.explore.errors import Exited, ExploreError, Interrupted, Looping, Skipped, Stuck
+from podling.explore.planning import schedules
 from podling.explore.planning.patience import PATIENCE_MAX
-from podling.explore.planning.sample import Sample
+from podling.explore.planning.sample import CREATED, Sample, declared_statuses
+from podling.explore.planning.schedules import Fault
 from podling.explore.reporting import hiding
 from podling.explore.reporting.results import Finding, Report
 from podling.explore.running import preparation
 from podling.explore.running.runs import Runs
 from podling.explore.scenario import Scenario, dump
 from podling.explore.search import Search
-from podling.explore.trying import complaints, trials
+from podling.explore.trying import comparison, complaints
 from podling.explore.trying.transitions import Transitions
+from podling.explore.trying.trials import Trials
 from podling.judging import verdict
+from podling.judging.report_text import counted
 from podling.kube.objects.errors import ApiError
 from podling.testing.handle import ClusterFork, ClusterHandle
 from podling.testing.operators import OperatorError
@@ -47,6 +52,7 @@ class Explorer:
         self._activity = "setting up"
         self._runs: Runs | None = None
         self._search: Search | None = None
+        self._sample: Sample | None = None
         self._complaints: set[str] = set()
         self._lock = threading.Lock()
 
@@ -57,6 +63,8 @@ class Explorer:
             text += f": {self._runs.done} of {self._runs.total} runs"
         if self._search and (suspects := self._search.verdicts.suspects):
             text += f", {len(suspects)} differed so far"
+        if self.report.findings:
+            text += f"; {counted(len(self.report.findings), 'finding')} confirmed"
         return text
 
     def explore(self, cluster: ClusterHandle) -> Report:
@@ -89,16 +97,47 @@ class Explorer:
 
     def _explore_in(self, parent: ClusterFork) -> None:
         report = self.report
-        sample = Sample(parent, self._scenario) if self._scenario.sample else None
-        if sample:
-            report.scenario = dataclasses.replace(self._scenario, sample=None, steps=sample.life())
-        self._runs = runs = Runs(parent, report.scenario, self._timelines)
-        runs.is_out_of_time = lambda: self._elapsed >= self._scenario.budget
-        baseline = self._learn(runs)
-        baseline.complaints = self._complaints
-        transitions = Transitions(runs, baseline, sample) if sample else None
-        self._search = Search(runs, baseline, transitions, report, lambda: self._elapsed)
-        self._search.run()
+        if self._scenario.sample:
+            self._sample = Sample.read(parent, self._scenario)
+            report.notes += self._sample.notes
+            steps = self._sample.life()
+            report.scenario = replace(self._scenario, sample=None, steps=steps, trials=True)
+        scenario = report.scenario
+        self._runs = runs = Runs(parent, scenario, self._timelines)
+        of_trials = [each for each in scenario.only if f":{Fault.TRIAL}:" in each]
+        of_faults = [each for each in scenario.only if each not in of_trials]
+        if of_trials and not (scenario.trials or scenario.upgrade_from):
+            raise ExploreError("written steps get trials only with --trials")
+        baseline = None if self._sample else self._learn(runs, scenario)
+        if (scenario.trials or scenario.upgrade_from) and (of_trials or not of_faults):
+            # The trials need only the sample's creation, and so begin sooner.
+            first = baseline or self._learn(runs, replace(scenario, steps=scenario.steps[:CREATED]))
+            trials = Trials(runs, first, self._sample or self._subject(parent, first))
+            self._search = search = Search(runs, first, trials, report, lambda: self._elapsed)
+            search.run(list(trials.plan), of_trials)
+        if of_faults or not of_trials:
+            search = self._try_faults(runs, baseline or self._learn(runs, scenario), of_faults)
+        search.verdicts.check(is_out_of_time=runs.is_out_of_time())
+
+    def _subject(self, parent: ClusterFork, baseline: Baseline) -> Sample:
+        """Return the last custom object of the written step for which the operator makes most."""
+        steps = [step for step, given in enumerate(baseline.given) if step and given]
+        if not steps:
+            raise ExploreError("trials need a step that creates a custom object")
+        step = max(steps, key=lambda each: len(baseline.made[each]))
+        return Sample(parent, self._scenario, baseline.given[step][-1], step)
+
+    def _try_faults(self, runs: Runs, baseline: Baseline, only: list[str]) -> Search:
+        existing = [baseline.existing(step) for step in range(len(baseline.writes))]
+        plan = schedules.plan(baseline.writes, existing)
+        transitions = None
+        if self._sample:  # Changes and faults take turns, so that a short budget has some of each.
+            transitions = Transitions(runs, baseline, self._sample)
+            pairs = zip_longest(self._sample.schedules(), plan)
+            plan = [each for pair in pairs for each in pair if each is not None]
+        self._search = Search(runs, baseline, transitions, self.report, lambda: self._elapsed)
+        self._search.run(plan, only)
+        return self._search
 
     def _add_repeat(self, finding: Finding) -> None:
         only = [each.id for each in finding.schedules][:1]
@@ -106,46 +145,53 @@ class Explorer:
         if only:
             finding.repeat = self._repeat(only[0], patience)
         if self._scenario.sample:
-            text = dump(dataclasses.replace(self._scenario, only=only, patience=patience))
+            text = dump(replace(self._scenario, only=only, patience=patience))
             finding.scenario = self._scenario.secrecy.command(text)
 
-    def _learn(self, runs: Runs) -> Baseline:
+    def _learn(self, runs: Runs, scenario: Scenario) -> Baseline:
         """Run without faults. Raises Looping if that is enough for a finding."""
         self._activity = "running the steps without faults"
+        self._search = None
+        runs.is_out_of_time = lambda: self._elapsed >= scenario.budget
         try:
-            return Baseline(runs.each(partial(self._observe, runs), range(REFERENCES)))
+            baseline = Baseline(
+                runs.each(partial(self._observe, runs, scenario), range(REFERENCES))
+            )
+            baseline.declared = declared_statuses(runs.parent)
+            return baseline
         except ExploreError as error:
             if runs.parallel == 1 or not isinstance(error.__cause__, Exited):
                 raise
         runs.parallel = 1
-        baseline = self._learn(runs)
+        baseline = self._learn(runs, scenario)
         self.report.notes.append(
             "The operator exits beside another copy of itself, so the runs took turns. If it "
             "listens on a port, write {port} in the place of that port's number."
         )
         return baseline
 
-    def _observe(self, runs: Runs, number: int) -> list[Observation]:
-        with runs.new() as run:
+    def _observe(self, runs: Runs, scenario: Scenario, number: int) -> list[Observation]:
+        with runs.new(scenario) as run:
             try:
-                seen = trials.observe(run, number)
-                if not any(each.requests for each in seen):
+                seen = comparison.observe(run, number)
+                if scenario is runs.scenario and not any(each.requests for each in seen):
                     raise Stuck("the operator has changed no object in any step")
             except Looping as stuck:
                 with self._lock:
-                    if not self.report.findings:
+                    if all(each.schedules for each in self.report.findings):
                         problem = Problem(run.step, [], stuck)
+                        if self._sample and run.step == CREATED:
+                            problem.commands = self._sample.commands
                         self.report.findings.append(runs.finding(run, problem, "without faults"))
                 raise
             except (Stuck, Skipped) as stuck:
                 raise ExploreError(preparation.explain(run, stuck)) from stuck
-            errors = {text for each in seen for text in complaints.in_statuses(each.snapshot)}
-            errors |= complaints.obstacles(run, seen)
+            errors = set(complaints.obstacles(run, seen))
             with self._lock:
                 self.report.notes += [
                     f"Warning: without any fault, {text}. If that is not intended, the steps do "
                     "not reach all that the operator does."
                     for text in sorted(errors - self._complaints)[:WARNINGS_MAX]
                 ]
-                self._complaints |= errors | complaints.of_run(run)
+                self._complaints |= errors
             return seen

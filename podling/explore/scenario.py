@@ -55,11 +55,14 @@ class Scenario:
     beside: Sequence[str] = ()
     exec: Sequence[Answer | Mapping[str, object]] = ()
     require_all: bool = field(default=False, kw_only=True)
+    trials: bool = field(default=False, kw_only=True)
+    upgrade_from: str | Sequence[str] = field(default="", kw_only=True)
+    skip: Sequence[str] = field(default=(), kw_only=True)
     secrecy: Secrecy = field(default_factory=Secrecy, kw_only=True, repr=False, compare=False)
     """Learns the values of Secrets from all runs of this scenario."""
 
     def __post_init__(self) -> None:
-        for name in ("steps", "setup", "ignore", "only", "beside", "exec"):
+        for name in ("steps", "setup", "ignore", "only", "skip", "beside", "exec"):
             if isinstance(getattr(self, name), str) or callable(getattr(self, name)):
                 raise ExploreError(f"{name} must be a list")
         for name in _DURATIONS:
@@ -74,7 +77,8 @@ class Scenario:
         except msgspec.ValidationError as error:
             raise ExploreError(f"exec: {error}") from None
         Ignored(self.ignore)
-        for command in (self.operator, *self.setup, *self.steps, *self.beside):
+        old = [self.upgrade_from] if self.upgrade_from else []
+        for command in (self.operator, *old, *self.setup, *self.steps, *self.beside):
             try:
                 if not callable(command):
                     refuse_other_clusters(command)
@@ -111,6 +115,9 @@ class _File(scenario_files.Form):
     timeout: str = ""
     budget: str = ""
     require_all: bool = False
+    trials: bool = False
+    upgrade_from: str | list[str] = ""
+    skip: list[str] = msgspec.field(default_factory=list)
 
 
 def load(path: Path) -> Scenario:

@@ -1,13 +1,13 @@
 """Tries each schedule within the budget, and has those confirmed that differed."""
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from fnmatch import fnmatchcase
 from functools import partial
-from itertools import zip_longest
 
 from podling.explore.comparing.baseline import Baseline
 from podling.explore.comparing.problems import Problem
-from podling.explore.confirmation import Confirmation
+from podling.explore.confirmation import Confirmation, Faultless
 from podling.explore.errors import ExploreError, Interrupted, Skipped, Stuck
 from podling.explore.planning import schedules
 from podling.explore.planning.patience import TAKEOVER_MAX
@@ -15,10 +15,9 @@ from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.reporting.results import Report
 from podling.explore.reporting.verdicts import Verdicts
 from podling.explore.running.runs import Runs
-from podling.explore.trying.transitions import Transitions
-from podling.explore.trying.trials import Trial
+from podling.explore.trying.comparison import Comparison
 
-_RESTARTS = (Fault.CRASH, Fault.RESTART, Fault.OUTAGE, Fault.OLD_VIEW)
+_RESTARTS = (Fault.CRASH, Fault.RESTART, Fault.OUTAGE, Fault.OLD_VIEW, Fault.TRIAL)
 
 
 class Search:
@@ -28,47 +27,48 @@ class Search:
         self,
         runs: Runs,
         baseline: Baseline,
-        transitions: Transitions | None,
+        faultless: Faultless,
         report: Report,
         elapsed: Callable[[], float],
     ) -> None:
-        self.activity = "trying faults"
+        self.activity = "trying schedules"
         self.verdicts = Verdicts(report, baseline, runs.patience)
         self._runs = runs
         self._baseline = baseline
-        self._transitions = transitions
+        self._faultless = faultless
         self._report = report
         self._elapsed = elapsed
         self._budget = report.scenario.budget
         self._learning = elapsed()
         """How long the runs without faults have taken."""
-        existing = [baseline.existing(step) for step in range(len(baseline.writes))]
-        self._plan = schedules.plan(baseline.writes, existing)
-        if transitions:  # They take turns, so that a short budget has some of each.
-            pairs = zip_longest(transitions.sample.schedules(), self._plan)
-            self._plan = [each for pair in pairs for each in pair if each is not None]
+        self._plan: list[Schedule] = []
+        self._chosen: list[Schedule] = []
 
-    def run(self) -> None:
+    def run(self, plan: list[Schedule], only: Sequence[str]) -> None:
         """Raises ExploreError."""
         report = self._report
         report.writes = sum(map(len, self._baseline.writes))
-        report.schedules = schedules.chosen(self._plan, report.scenario.only)
+        self._plan = plan
+        for each in schedules.chosen(plan, only):
+            report.schedules.append(each)
+            if any(each.id == one or fnmatchcase(each.id, one) for one in report.scenario.skip):
+                report.skipped[each] = "--skip leaves it out"
+            else:
+                self._chosen.append(each)
         try:
             self._try_all()
             self.activity = "confirming"
             self._runs.is_out_of_time = lambda: self._elapsed() >= self._budget
-            Confirmation(self._runs, self._baseline, self._transitions, self.verdicts).run()
+            Confirmation(self._runs, self._baseline, self._faultless, self.verdicts).run()
             report.is_out_of_time |= self._runs.is_out_of_time()
         finally:
             self.verdicts.close()
-        self.verdicts.check(is_out_of_time=self._runs.is_out_of_time())
 
     def _try_all(self) -> None:
-        report = self._report
         runs = self._runs
         runs.is_out_of_time = self._has_only_reserve_left
-        work: list[Callable[[], None]] = [partial(self._try, each) for each in report.schedules]
-        if any(each.fault in _RESTARTS for each in report.schedules):
+        work: list[Callable[[], None]] = [partial(self._try, each) for each in self._chosen]
+        if any(each.fault in _RESTARTS for each in self._chosen):
             # Restarted operators wait until this has found out how long they need.
             runs.patience.takeover = TAKEOVER_MAX
             work.insert(0, self._time_takeover)
@@ -88,31 +88,36 @@ class Search:
     def _time_takeover(self) -> None:
         seconds: float | None = 0.0
         with contextlib.suppress(Skipped, Stuck, Interrupted), self._runs.new() as run:
-            seconds = Trial(run, self._baseline).time_takeover(self._elapsed)
+            seconds = Comparison(run, self._baseline).time_takeover(self._elapsed)
         self._runs.patience.takeover = seconds or 0.0
         if seconds is None:
             raise ExploreError(
                 f"after a restart, the operator ignores a step for more than {TAKEOVER_MAX:g} s. "
                 "If it waits for its predecessor's lock, shorten that or turn it off."
             )
-        if seconds:
+        if seconds and not any(each.startswith("After a restart") for each in self._report.notes):
             self._report.notes.append(
                 f"After a restart, the operator waits about {seconds:.0f} s, probably for a lock. "
                 "An exploration is quicker without that."
             )
 
     def _attempt(self, schedule: Schedule) -> Problem | None:
-        if schedule.change and self._transitions:
-            with self._transitions.attempt(schedule, is_repeat=False) as (_, problem):
+        if self._faultless and not schedule.is_fault:
+            with self._faultless.attempt(schedule, is_repeat=False) as (run, problem):
+                for title, item in run.remarks:
+                    self._report.remarks.setdefault(title, set()).add(item)
                 return problem
         with self._runs.new() as run:
-            return Trial(run, self._baseline).attempt(schedule)
+            return Comparison(run, self._baseline).attempt(schedule)
 
     def _try(self, schedule: Schedule, *, is_last: bool = False) -> None:
+        has_time = not self._runs.is_out_of_time()
         try:
             self.verdicts.note_attempt(schedule, self._attempt(schedule))
         except Interrupted:
             self._report.is_out_of_time |= self._runs.is_out_of_time()
+            if has_time and self._report.is_out_of_time:
+                self._report.cut_short.add(schedule)
         except Skipped as skipped:
             if skipped.is_chance and not is_last:
                 self._try(schedule, is_last=True)

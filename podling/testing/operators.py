@@ -175,6 +175,13 @@ class Operator:
         self.release_leases()
         self.start()
 
+    def replace_command(self, command: str | Sequence[str]) -> None:
+        """Run another command from the next start on, as after an upgrade. Raises CommandError."""
+        self._command = command if isinstance(command, str) else list(map(str, command))
+        commands.refuse_other_clusters(self._command)
+        for name in set(_PORT.findall(commands.as_text(command))) - self.ports.keys():
+            self.ports[name] = _free_port()
+
     def release_leases(self) -> None:
         """Delete the Leases that it has written, so that leader election need not wait for them."""
         for namespace, name in self._activity()["leases"]:

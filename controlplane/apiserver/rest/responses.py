@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from podling.controlplane.apiserver.audit.auditor import Auditor
 from podling.controlplane.apiserver.heavy_work import HeavyWork
+from podling.controlplane.apiserver.hook import Hook
 from podling.controlplane.apiserver.request import negotiation
 from podling.controlplane.apiserver.request.messages import ApiRequest, ApiResponse, Sink
 from podling.controlplane.apiserver.request.negotiation import (
@@ -42,14 +43,21 @@ Observer = Callable[[ApiRequest, Route, bool, int, float], None]
 """Called for each request with its route, whether its resource is served, the status code, and the
 seconds until the response began.
 """
+ResponseObserver = Callable[[ApiRequest, Route, ApiResponse], None]
 
 
 class Responses:
     """Encodes and compresses responses, and holds what records them for metrics and auditing."""
 
     def __init__(
-        self, heavy: HeavyWork, ids: Callable[[], str], observe: Observer, auditor: Auditor | None
+        self,
+        heavy: HeavyWork,
+        ids: Callable[[], str],
+        observe: Observer,
+        auditor: Auditor | None,
+        hook: Hook[ResponseObserver],
     ) -> None:
+        self._hook = hook
         self.auditor = auditor
         self.observe = observe
         self._heavy = heavy
@@ -68,6 +76,8 @@ class Responses:
         self, request: ApiRequest, route: Route, response: ApiResponse, audit_id: str
     ) -> ApiResponse:
         """Return the response in its final form, with headers, media type and compression."""
+        if self._hook.attached is not None and route.is_resource:
+            self._hook.attached(request, route, response)
         headers = {
             "Audit-Id": audit_id,
             "Cache-Control": "no-cache, private",

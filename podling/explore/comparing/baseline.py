@@ -2,13 +2,14 @@
 
 import copy
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from typing import NamedTuple
 
-from podling.explore.observing import records, states
+from podling.explore.observing import excuses, states
 from podling.explore.observing.fields import Key
 from podling.explore.observing.history import History
 from podling.explore.observing.journal import Request
+from podling.explore.observing.signals import SUMMARIES, Signal
 from podling.explore.observing.states import (
     IDENTITY,
     PODS,
@@ -20,6 +21,7 @@ from podling.explore.observing.states import (
 )
 from podling.explore.planning import schedules
 from podling.explore.planning.schedules import Write
+from podling.kube.objects.meta import Object
 
 REFERENCES = 3
 """Runs without faults. Two could not tell a random value from a race."""
@@ -34,6 +36,12 @@ class Observation(NamedTuple):
     seconds: float
     """How long the step's own command took."""
     history: History = History()
+    signals: Set[Signal] = frozenset()
+    passing_signals: Set[Signal] = frozenset()
+    """Those at the end of the step, and all that the run has shown on its way there."""
+    refusals: Set[str] = frozenset()
+    given: Sequence[Object] = ()
+    """The custom objects that the step itself has created."""
 
 
 class Baseline:
@@ -52,8 +60,15 @@ class Baseline:
         self.always_replaced: list[set[Place]] = []
         self.ever_replaced: list[set[Place]] = []
         """What each step has replaced in all runs, and in any."""
-        self.complaints: set[str] = set()
-        """The trouble that the operator has even without faults."""
+        self.made: list[set[Key]] = []
+        """The objects that the operator has created in each step."""
+        self.refusals: list[set[str]] = []
+        self.given = [each.given for each in runs[0]]
+        self.declared: dict[str, Set[str]] = {}
+        """The fields of the status that the CRD of each kind declares."""
+        self.excused: set[Place] = set()
+        """The fields that have differed, and were let pass."""
+        self._runs = runs
         self.expected: list[State] = []
         self._random: set[tuple[int, Place]] = set()
         self._varying: set[tuple[int, Place]] = set()
@@ -62,6 +77,9 @@ class Baseline:
             made = Counter(w for each, m in maskings for w in schedules.writes(each.requests, m))
             self.writes.append([write for write, count in made.items() if count * 2 > len(runs)])
             self.touched.append({m.key(key) for each, m in maskings for key in each.touched})
+            requests = ((one, m) for each, m in maskings for one in each.requests)
+            self.made.append({m.key(one.key) for one, m in requests if one.is_creation})
+            self.refusals.append({one for each in seen for one in each.refusals})
             self.seconds.append(max(each.seconds for each in seen))
             self._learn(step, [self.names.state(each.snapshot) for each in seen])
             replaced = [self.replaced(step, each.snapshot, each.history) for each in seen]
@@ -73,6 +91,28 @@ class Baseline:
         other = copy.copy(self)
         other.expected = [self.names.state(each.snapshot) for each in run]
         return other
+
+    def usual(self, step: int) -> set[str]:
+        """Return the refusals and signals up to a step, and those of work in progress."""
+        early = {s for run in self._runs for s in (*run[step].signals, *run[step].passing_signals)}
+        passing = {s for run in self._runs for s in run[-1].passing_signals}
+        passing -= {s for run in self._runs for each in run for s in each.signals}
+        return {each.text for each in early | passing} | self.refusals[step]
+
+    def is_steady(self, step: int, place: Place) -> bool:
+        return (step, place) not in self._random and not self._varies(step, place)
+
+    def excuse_undeclared(self, place: Place) -> bool:
+        """Let a field of a status pass if its CRD does not declare it, and return whether it does.
+
+        Frameworks put the results of handlers there, and which handlers run depends on the way.
+        """
+        key, path = place
+        declared = self.declared.get(key.kind)
+        if declared is None or path[:1] != ("status",) or set(path[1:2]) <= {*declared, *SUMMARIES}:
+            return False
+        self.excused.add(place)
+        return True
 
     def existing(self, step: int) -> set[Key]:
         return {key for key, values in self.expected[step].now.items() if values is not None}
@@ -103,12 +143,14 @@ class Baseline:
         return found
 
     def unexplained(self, step: int, differences: Iterable[Difference]) -> list[Difference]:
-        return [
+        found = [
             each
             for each in differences
             if not self._varies(step, each.place)
             and (each.actual is None or (step, each.place) not in self._random)
         ]
+        self.excused.update(each.place for each in found if each.is_excused)
+        return [each for each in found if not each.is_excused]
 
     def add_races(self, step: int, differences: Iterable[Difference]) -> None:
         """Take note of differences that no fault has caused."""
@@ -134,7 +176,7 @@ class Baseline:
         """Return whether a replacement there is lost on a comparison of states, and matters."""
         key, path = place
         values = self.expected[step].now.get(key)
-        if records.is_revision(key, values or {}):
+        if excuses.is_revision(key, values or {}):
             return False
         if path in (IDENTITY, PODS):
             return values is not None or path == PODS

@@ -67,6 +67,10 @@ class Expectations:
     def _is_remnant(self, difference: Difference, state: State) -> bool:
         """Return whether this only lacks the traces of a step that the operator has missed."""
         schedule = self._schedule
+        # A restart runs further handlers, and a missed step runs other ones.
+        is_other_way = schedule and (difference.expected is None or schedule.misses_step)
+        if is_other_way and self._baseline.excuse_undeclared(difference.place):
+            return True
         if schedule is None or schedule.is_at_rest or schedule.step == schedule.last_step:
             return False
         key, path = difference.place

@@ -34,11 +34,14 @@ _KEPT_STATUS = {
 _KEPT_METADATA = ("labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp")
 _DROPPED = {
     ("metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"),
-    ("metadata", "annotations", "kopf.zalando.org/last-handled-configuration"),
     ("metadata", "annotations", "deployment.kubernetes.io/revision"),
     ("metadata", "annotations", "deprecated.daemonset.template.generation"),
 }
-_ORDERED = ("command", "args")
+"""Each is a tool's copy of the rest of the object, or counts its versions."""
+_ORDERED = ("command", "args", "nameservers", "searches", "ipFamilies")
+READY = (("status", "readyReplicas"), ("status", "numberReady"))
+_MEANS_ALL = re.compile(r"\[\d+\]|selector|(?!node)\w+Selector")
+"""An empty rule or label selector matches everything, and an absent one nothing."""
 
 
 class Key(NamedTuple):
@@ -75,7 +78,7 @@ def is_derived(obj: Object) -> bool:
     """Whether a built-in controller makes the object from others, which are compared instead."""
     key = Key.of(obj)
     metadata = obj["metadata"]
-    if not _is_built_in(key.group):
+    if not is_built_in(key.group):
         return False
     if key.name.startswith("podling:") or meta.key(obj).startswith("kube-system/podling-"):
         return True  # The first Ingress or route brings these about, and some outlive the last.
@@ -91,7 +94,7 @@ def is_derived(obj: Object) -> bool:
     return key.kind in _ALWAYS_DERIVED or (
         key.kind in ("Pod", "ReplicaSet", "ControllerRevision", "Job")
         and any(
-            each["kind"] in _WORKLOADS and _is_built_in(each["apiVersion"].rpartition("/")[0])
+            each["kind"] in _WORKLOADS and is_built_in(each["apiVersion"].rpartition("/")[0])
             for each in owners
         )
     )
@@ -103,7 +106,7 @@ def of(obj: Object) -> Fields:
     metadata = obj["metadata"]
     kept = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind")}
     kept["metadata"] = {name: metadata.get(name) for name in _KEPT_METADATA}
-    if key.kind in _KEPT_STATUS and _is_built_in(key.group):
+    if key.kind in _KEPT_STATUS and is_built_in(key.group):
         status = obj.get("status") or {}
         kept["status"] = {name: status.get(name) for name in _KEPT_STATUS[key.kind]}
     fields = {path: value for path, value in _leaves(kept, ()) if path not in _DROPPED}
@@ -123,12 +126,14 @@ def words(name: str) -> str:
     return " ".join(re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)).lower()
 
 
-def _is_built_in(group: str) -> bool:
+def is_built_in(group: str) -> bool:
     return "." not in group or group.endswith(".k8s.io")
 
 
 def _leaves(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
-    if isinstance(value, dict):
+    if value == {} and _MEANS_ALL.fullmatch(path[-1]):
+        yield path, value
+    elif isinstance(value, dict):
         for name, child in value.items():
             yield from _leaves(child, (*path, name))
     elif isinstance(value, list) and any(isinstance(each, dict | list) for each in value):
@@ -136,6 +141,9 @@ def _leaves(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
         items = comparison.named(value) or comparison.named(value, "type")
         if path == ("status", "conditions") and all(comparison.named([e], "type") for e in value):
             items = {f"[{each['type']}]": each for each in value}  # Some operators only append.
+        # Init containers run in their order, and a variable can refer only to earlier ones.
+        if items and (path[-1] == "initContainers" or (path[-1] == "env" and "$(" in str(value))):
+            yield (*path, "[*]", "name"), [each[1:-1] for each in items]
         yield from _leaves(items or {f"[{n}]": each for n, each in enumerate(value)}, path)
     elif isinstance(value, list) and value:
         yield path, value if path[-1] in _ORDERED else sorted(value, key=str)

@@ -9,10 +9,11 @@ import orjson
 
 from podling.aiokit import ids
 from podling.cluster.clients.admin_client import AdminClient
-from podling.explore.observing import fields
+from podling.explore.observing import fields, signals
 from podling.explore.observing.fields import Fields, Key
 from podling.explore.observing.history import History
 from podling.explore.observing.ignoring import Ignored
+from podling.explore.observing.signals import Signal
 from podling.explore.observing.states import Masking, Snapshot
 from podling.kube import kinds
 from podling.kube.objects import comparison, errors
@@ -34,6 +35,7 @@ class Request(NamedTuple):
     """As a fault rule names it: `PLURAL[.GROUP][/SUBRESOURCE]`."""
     key: Key
     revision: int = 0
+    is_creation: bool = False
 
 
 class Journal:
@@ -47,6 +49,10 @@ class Journal:
         """The `apiVersion` of each object in the snapshot."""
         self.locks: set[Key] = set()
         """The ConfigMaps that serve as Leases."""
+        self.signals: set[Signal] = set()
+        """All that statuses have shown so far, even for a moment."""
+        self.creations: dict[int, Object] = {}
+        """The objects that this step has created, by their revisions."""
         self._api = api
         self._parent = parent
         self._ignored = ignored
@@ -67,10 +73,16 @@ class Journal:
         """The objects that have changed in this step."""
         return set(self._changed)
 
+    @property
+    def recreations(self) -> int:
+        """How often one and the same object has been created in this step, at most."""
+        return max(Counter(map(Key.of, self.creations.values())).values(), default=0)
+
     def begin_step(self, step: int) -> None:
         self._step = step
         self._step_began = self._revision
         self._keys.clear()
+        self.creations.clear()
         self._changed.clear()
 
     def poll(self) -> tuple[int, bool]:
@@ -92,7 +104,8 @@ class Journal:
             if key and record.get("user") == user and "verb" in record:
                 resource = f"{record['resource']}/{record.get('subresource', '')}".rstrip("/")
                 # One request may take several revisions, which all have the time of its arrival.
-                request = Request(record["verb"], resource, key, record["revision"])
+                is_new = record["revision"] in self.creations
+                request = Request(record["verb"], resource, key, record["revision"], is_new)
                 found.setdefault((record["time"], resource), request)
         return list(found.values())
 
@@ -139,6 +152,9 @@ class Journal:
                 snapshot.before[key] = snapshot.now[key] = old and self._fields(old, self._parent)
             before = snapshot.now[key]
             after = snapshot.now[key] = new and self._fields(new, self._api)
+            self.signals.update(signals.of(key, after or {}))
+            if old is None:
+                self.creations[record["revision"]] = new
         self.history.note(old, new, after)
         paths = []
         if before is not None and after is not None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
-from podling.explore.observing import records
+from podling.explore.observing import excuses
 from podling.explore.observing.fields import Fields, Key, Path, changed
 
 #: Objects by their keys. None stands for one that does not exist.
@@ -155,6 +155,8 @@ class Difference(NamedTuple):
     """The kind and name of each owner of an object that is missing or left over."""
     has_existed: bool = False
     """Whether an object that is missing was there earlier in the run."""
+    is_excused: bool = False
+    """Whether the field's name says that it may differ."""
 
     @property
     def loses_data(self) -> bool:
@@ -164,13 +166,12 @@ class Difference(NamedTuple):
 
 
 def compare(expected: State, actual: State) -> Iterator[Difference]:
-    """Yield the differences, except those in mere records of how each state was reached."""
     for key in sorted(expected.now.keys() | actual.now.keys()):
         # A run that has not touched an object has it as the other run found it.
         wanted = expected.now.get(key, actual.before.get(key))
         found = actual.now.get(key, expected.before.get(key))
         versions = (each for each in (wanted, found) if each is not None)
-        if wanted == found or all(records.is_revision(key, each) for each in versions):
+        if wanted == found or all(excuses.is_revision(key, each) for each in versions):
             continue
         if found is None:
             missing = Difference(Place(key, ()), "missing", owners=_owners(wanted or {}))
@@ -180,8 +181,9 @@ def compare(expected: State, actual: State) -> Iterator[Difference]:
             yield Difference(Place(key, ()), "left over", owners=_owners(found))
             continue
         for path in changed(wanted, found):
-            if not records.explain(path, wanted, found):
-                yield Difference(Place(key, path), "different", wanted.get(path), found.get(path))
+            if not excuses.by_structure(path, wanted, found):
+                each = Difference(Place(key, path), "different", wanted.get(path), found.get(path))
+                yield each._replace(is_excused=excuses.by_name(path, wanted, found))
 
 
 def _owners(fields: Fields) -> frozenset[tuple[str, str]]:

@@ -1,9 +1,14 @@
 """Makes steps and schedules from one custom object and its CRD."""
 
 import contextlib
+import functools
+import re
+import shlex
+from collections.abc import Set
 from pathlib import Path
 
 from podling.explore.errors import ExploreError
+from podling.explore.observing.fields import Key
 from podling.explore.observing.states import Place
 from podling.explore.planning import spec_changes
 from podling.explore.planning.schedules import Fault, Schedule
@@ -13,18 +18,43 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
-from podling.testing import manifests
+from podling.testing import manifests, webhooks
 from podling.testing.handle import ClusterFork
 
 CREATED, CHANGED, CHANGED_BACK = 1, 2, 3
 """The steps of a run that changes a field."""
+_CRON = re.compile(r"([\d*][\d*/,-]* +){2,3}(\S+ +){2}\S+|@(hourly|every .+)")
+_RARELY = "0 0 29 2 *"
 
 
 class Sample:
-    """The object of `Scenario.sample`, in a cluster that has its CRD. Raises ExploreError."""
+    """A custom object, in a cluster that has its CRD. Raises ExploreError."""
 
-    def __init__(self, cluster: ClusterFork, scenario: Scenario) -> None:
+    def __init__(
+        self, cluster: ClusterFork, scenario: Scenario, obj: Object, step: int = CREATED
+    ) -> None:
+        """`step` is the one that creates it."""
         self._scenario = scenario
+        self._kind, self._schema = _definition(cluster, obj)
+        self.step = step
+        self.namespace = meta.namespace(obj) or "default"
+        # An object that was exported from a cluster has more, which a creation must not have.
+        kept = ("name", "labels", "annotations", "finalizers")
+        metadata = {name: value for name, value in obj["metadata"].items() if name in kept}
+        if self._kind.namespaced:
+            metadata["namespace"] = self.namespace
+        self.obj = obj | {"metadata": metadata}
+        self.key = Key.of(self.obj)
+        self._path = self._kind.path(self.namespace, meta.name(obj))
+        self.notes: list[str] = []
+        self.commands = [
+            each if isinstance(each, str) else f"# Do as in {scenario.title(number)}."
+            for number, each in enumerate(scenario.steps[:step], 1)
+        ] or [shlex.join(["kubectl", "create", "-f", str(scenario.sample)])]
+        """The commands of the steps up to its creation."""
+
+    @staticmethod
+    def read(cluster: ClusterFork, scenario: Scenario) -> "Sample":
         file = Path(scenario.cwd or "", scenario.sample or "")
         try:
             objects = list(manifests.read(file))
@@ -34,11 +64,17 @@ class Sample:
             raise ExploreError(
                 f"{file} must have one object with a name; apply others in the setup"
             )
-        self.obj = obj = objects[0]
-        self._kind, schema = _definition(cluster, obj)
-        self.namespace = meta.namespace(obj) or "default"
-        self._path = self._kind.path(self.namespace, meta.name(obj))
-        self._changes = spec_changes.of_object(schema, obj)
+        sample = Sample(cluster, scenario, objects[0])
+        with cluster.fork() as fork:
+            if error_text := sample._why_invalid(fork):
+                raise ExploreError(f"{file} is not valid: {error_text}")
+        sample._postpone(sample.obj.get("spec"), "spec")
+        return sample
+
+    @functools.cached_property
+    def changes(self) -> list[Change]:
+        found = spec_changes.of_object(self._schema, self.obj)
+        return [each for each in found if each.value != spec_changes.other({}, _RARELY)]
 
     def has(self, place: Place) -> bool:
         """Return whether a field is in the spec that we write, and that an operator may respell."""
@@ -50,7 +86,7 @@ class Sample:
         """Return the steps at which faults are tried."""
 
         def change(cluster: ClusterFork) -> None:
-            for each in self._changes:
+            for each in self.changes:
                 if not self._write(cluster, self.obj, each.applied(self.obj)):
                     return
 
@@ -76,16 +112,40 @@ class Sample:
 
     def schedules(self) -> list[Schedule]:
         """A change that `only` spells out is tried even if it is not among the generated ones."""
-        changes = list(self._changes)
+        changes = list(self.changes)
         for name in self._scenario.only:
             with contextlib.suppress(ValueError):
                 changes.append(Change.parse(name.removeprefix(f"{CHANGED}:{Fault.CHANGE}:")))
         texts = dict.fromkeys(map(str, changes))
         return [Schedule(CHANGED, Fault.CHANGE, change=text) for text in texts]
 
+    def _why_invalid(self, fork: ClusterFork) -> str:
+        """Ask the API without the webhooks, since no operator serves them yet."""
+        removed = [fork.api.request("DELETE", each.path()) for each in webhooks.ADMISSION]
+        path = f"{self._kind.path(self.namespace)}?dryRun=All&fieldValidation=Strict"
+        try:
+            fork.api.request("POST", path, self.obj)
+        except errors.ApiError as error:
+            is_incomplete = {each.get("reason") for each in error.causes} == {"FieldValueRequired"}
+            may_get_defaults = is_incomplete and removed[0].get("items")
+            return error.message if error.code in (400, 422) and not may_get_defaults else ""
+        return ""
+
+    def _postpone(self, value: object, path: str) -> None:
+        """An operator follows a cron schedule in real time, which differs from run to run."""
+        if isinstance(value, dict):
+            for name, each in value.items():
+                self._postpone(each, f"{path}.{name}")
+                if isinstance(each, str) and _CRON.fullmatch(each):
+                    value[name] = f"0 {_RARELY}" if len(each.split()) == 6 else _RARELY
+                    self.notes.append(
+                        f"The sample's {path}.{name} was set to `{value[name]}`, so that no run "
+                        "depends on the time of day. What it would start is not explored."
+                    )
+
     def _write(self, cluster: ClusterFork, old: Object, new: Object) -> str:
         """Keep others' defaults, as `kubectl apply` does. Return the API's refusal, if any."""
-        patch = _merge_patch(old, new)
+        patch = merge_patch(old, new)
         try:
             try:
                 media_type = "application/merge-patch+json"
@@ -99,12 +159,12 @@ class Sample:
         return ""
 
 
-def _merge_patch(old: Object, new: Object) -> Object:
+def merge_patch(old: Object, new: Object) -> Object:
     patch: Object = dict.fromkeys(old.keys() - new.keys())
     for name, value in new.items():
         if value != old.get(name):
             is_nested = isinstance(value, dict) and isinstance(old.get(name), dict)
-            patch[name] = _merge_patch(old[name], value) if is_nested else value
+            patch[name] = merge_patch(old[name], value) if is_nested else value
     return patch
 
 
@@ -122,3 +182,14 @@ def _definition(cluster: ClusterFork, obj: Object) -> tuple[Kind, Object]:
                 kind = Kind(group, version, obj["kind"], spec["names"]["plural"], is_namespaced)
                 return kind, served["schema"]["openAPIV3Schema"]
     raise ExploreError(f"the setup has installed no CRD for {obj['kind']} in {obj['apiVersion']}")
+
+
+def declared_statuses(cluster: ClusterFork) -> dict[str, Set[str]]:
+    """Return the fields that each custom kind declares in its status, in any version."""
+    found: dict[str, Set[str]] = {}
+    for each in cluster.api.request("GET", kinds.CUSTOM_RESOURCE_DEFINITION.path())["items"]:
+        schemas = (version["schema"]["openAPIV3Schema"] for version in each["spec"]["versions"])
+        statuses = (schema.get("properties", {}).get("status", {}) for schema in schemas)
+        names = {name for status in statuses for name in status.get("properties", ())}
+        found[each["spec"]["names"]["kind"]] = names
+    return found

@@ -27,6 +27,7 @@ class Fault(enum.StrEnum):
     STALE_WATCH = "stale-watch"
     BROKEN_WATCH = "broken-watch"
     CHANGE = "change"
+    TRIAL = "trial"
 
 
 class Write(NamedTuple):
@@ -85,6 +86,13 @@ class Schedule:
     """Over how many further steps an outage lasts, or after how many an old view is shown."""
     change: str = ""
     """The field of the sample that gets another value, and that value."""
+    trial: str = ""
+    description: str = ""
+    """The name of a trial, and what happens in it."""
+
+    @property
+    def is_fault(self) -> bool:
+        return not (self.change or self.trial)
 
     @property
     def last_step(self) -> int:
@@ -103,7 +111,7 @@ class Schedule:
     def id(self) -> str:
         write = self.write
         steps = "two-steps" if self.misses_two_steps else "step"
-        whole = (self.resource or self.change or steps,)
+        whole = (self.resource or self.change or self.trial or steps,)
         at = (write.verb, write.resource, write.target, write.nth) if write else whole
         return ":".join(map(str, (self.step, self.fault, *at)))
 
@@ -113,6 +121,8 @@ class Schedule:
         return self.fault is Fault.OUTAGE or (self.fault is Fault.BROKEN_WATCH and not self.write)
 
     def __str__(self) -> str:
+        if self.trial:
+            return self.description
         if self.change:
             return f"the sample is created, changed to `{self.change}`, and changed back"
         if self.fault is Fault.OLD_VIEW:

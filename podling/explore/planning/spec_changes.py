@@ -39,7 +39,7 @@ _KNOWN: dict[str, tuple[Any, ...]] = {
     "pullsecrets": ([{"name": WORD}],),
     "reclaimpolicy": ("Retain", "Delete"),
     "resources": ({"requests": {"cpu": "15m", "memory": "48Mi"}},),
-    "schedule": ("7 3 1 1 *",),
+    "schedule": ("7 3 29 2 *",),
     "securitycontext": ({"runAsUser": 1234},),
     "serviceaccountname": ("default",),
     "servicetype": ("NodePort", "ClusterIP"),
@@ -154,8 +154,8 @@ def _at(schema: Object, value: Any, path: Path) -> Iterator[Change]:
         if value:
             yield from _at(schema.get("items", {}), value[0], (*path, 0))
         yield Change(path, [*(value or ()), _example(schema.get("items", {}), path)])
-    elif (other := _other(schema, value)) != value:
-        yield Change(path, other)
+    elif (changed := other(schema, value)) != value:
+        yield Change(path, changed)
 
 
 def _kind(schema: Object, value: Any) -> str:
@@ -186,8 +186,11 @@ def _extended(items: list[Any] | None, more: list[Any]) -> list[Any]:
     return more if isinstance(more[0], str) else [*(items or ()), *more]
 
 
-def _other(schema: Object, value: Any) -> Any:
+def other(schema: Object, value: Any) -> Any:
+    """Return a value that differs from this one, and that probably is as valid."""
     kind = _kind(schema, value)
+    if isinstance(value, list):
+        return [*value, WORD]
     if choices := schema.get("enum"):
         return next((each for each in reversed(choices) if each != value), value)
     if kind == "boolean":
@@ -217,7 +220,7 @@ def _example(schema: Object, path: Path) -> Any:
     if schema.get("type") == "array":
         return [_example(schema.get("items", {}), path)]
     if schema.get("type") != "object":
-        return _other(schema, None)
+        return other(schema, None)
     if values := schema.get("additionalProperties"):
         return {WORD: _example(values if isinstance(values, dict) else {}, path)}
     properties = schema.get("properties") or {}

@@ -8,7 +8,9 @@ from typing import Any
 from podling.explore.comparing.problems import Problem
 from podling.explore.observing.journal import DIGEST
 from podling.explore.observing.states import IDENTITY, PODS, Difference, Place
-from podling.explore.planning.sample import CHANGED, CHANGED_BACK
+from podling.explore.planning import kubectl
+from podling.explore.planning.sample import CHANGED, CHANGED_BACK, CREATED
+from podling.explore.planning.schedules import Schedule
 from podling.explore.reporting.results import Finding, Report
 from podling.explore.scenario import Scenario
 from podling.judging import junit, report_text, verdict
@@ -19,6 +21,7 @@ from podling.kube.objects.meta import Object
 VALUE_MAX = 160
 LINE_MAX = 300
 _MOMENTS = {
+    CREATED: "creating it with that value",
     CHANGED: "the change, compared with creating it that way",
     CHANGED_BACK: "changing it back, compared with its creation",
 }
@@ -29,6 +32,8 @@ def as_text(report: Report) -> str:
         f"Finding {number}: {_describe(each, report.scenario)}"
         for number, each in enumerate(report.findings, 1)
     ]
+    for title, items in report.remarks.items():
+        parts.append(f"Remark: {title}:\n{listed(sorted(items))}")
     if report.races:
         first: dict[Place, str] = {}
         for step, each in sorted(report.races, key=lambda race: race[0]):
@@ -66,11 +71,14 @@ def as_json(report: Report) -> Object:
                 "omittedWrites": each.omitted_writes,
                 "repeat": each.repeat or None,
                 "scenario": each.scenario or None,
-                "timeline": str(each.timeline),
+                "timeline": each.timeline and str(each.timeline),
+                "commands": _commands(each.problem),
+                "summary": _headline(each.problem),
             }
             for each in report.findings
         ],
         "races": [{"step": step, **_difference_as_json(each)} for step, each in report.races],
+        "remarks": [{"title": t, "items": sorted(e)} for t, e in report.remarks.items()],
         "notes": report.notes,
         "notJudged": verdict.as_json(report.cases()),
         "schedules": [
@@ -95,10 +103,14 @@ def as_junit(report: Report) -> bytes:
 
 def _skipped(report: Report) -> str:
     """What follows a colon or a parenthesis quotes one run, and the first stands for the others."""
-    alike: dict[str, list[str]] = {}
-    for reason in report.skipped.values():
-        alike.setdefault(re.split(r": | \(", reason)[0], []).append(reason)
-    return "\n".join(f"Skipped {len(each)}, because {each[0]}." for each in alike.values())
+    alike: dict[str, list[Schedule]] = {}
+    for schedule, reason in report.skipped.items():
+        alike.setdefault(re.split(r": | \(", reason)[0], []).append(schedule)
+    lines = []
+    for first, *others in alike.values():
+        more = f" and {len(others)} more" if others else ""
+        lines.append(f"Not judged: {first.id}{more}, because {report.skipped[first]}.")
+    return "\n".join(lines)
 
 
 def _summary(report: Report) -> str:
@@ -123,9 +135,9 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
         f", and {problem.seconds_idle:.0f} s without a change" if problem.seconds_idle >= 1 else ""
     )
     moment = scenario.title(problem.step)
-    if schedules and schedules[0].change:
+    if schedules and not schedules[0].is_fault:
         fault = f"None, but {schedules[0]}."
-        moment = _MOMENTS[problem.step]
+        moment = _MOMENTS[problem.step] if schedules[0].change else "that"
     details = problem.stuck.details.splitlines() if problem.stuck else []
     outcome = [*details, *_explained(problem)]
     writes = [f"extra: {each}" for each in finding.extra_writes]
@@ -137,15 +149,21 @@ def _describe(finding: Finding, scenario: Scenario) -> str:
     sections = {
         "Fault": fault or "None is needed.",
         "Result": f"After {moment}{rest}:\n{listed(outcome or [headline])}",
+        "By hand": "\n".join(_commands(problem)),
         "Writes": listed(writes, indent=""),
         "Also by": listed(others[1:], indent=""),
         "Log": "\n".join(line[:LINE_MAX] for line in finding.log.splitlines()),
         report_text.REPEAT: finding.repeat,
-        "Scenario": finding.scenario,
         "Full log": str(finding.log_file) if finding.log else "",
-        "Timeline": str(finding.timeline),
+        "Timeline": str(finding.timeline or "It could not be written."),
     }
     return report_text.finding(headline, sections)
+
+
+def _commands(problem: Problem) -> list[str]:
+    """Return the commands that bring a problem about, and one that shows it."""
+    shown = problem.ranked()[:1] if problem.commands else []
+    return [*problem.commands, *(kubectl.about("get", e.place.key, "-o", "yaml") for e, _ in shown)]
 
 
 def _headline(problem: Problem) -> str:

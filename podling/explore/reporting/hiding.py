@@ -17,6 +17,8 @@ def hide_secrets(report: Report) -> None:
     secrecy = report.scenario.secrecy
     report.error = secrecy.hide(report.error)
     report.notes = secrecy.hide(report.notes)
+    report.skipped = {each: secrecy.hide(reason) for each, reason in report.skipped.items()}
+    report.remarks = {title: set(map(secrecy.hide, e)) for title, e in report.remarks.items()}
     report.races = [(step, _shown(each, secrecy)) for step, each in report.races]
     problems = list(report.unconfirmed.values())
     for finding in report.findings:
@@ -28,6 +30,7 @@ def hide_secrets(report: Report) -> None:
         if shown != words and INCOMPLETE not in report.notes:
             report.notes.append(INCOMPLETE)
     for problem in problems:
+        problem.commands = list(map(secrecy.command, problem.commands))
         problem.differences = [_shown(each, secrecy) for each in problem.differences]
 
 

@@ -9,6 +9,7 @@ from podling.explore.observing.states import Difference
 from podling.explore.planning.schedules import Fault, Schedule
 from podling.explore.scenario import Scenario
 from podling.judging.junit import Case
+from podling.judging.verdict import INCONCLUSIVE
 
 
 @dataclass(slots=True)
@@ -21,7 +22,8 @@ class Finding:
     log: str
     """The last lines of the operator's log."""
     log_file: Path
-    timeline: Path
+    timeline: Path | None
+    """None if it could not be written."""
     repeat: str = ""
     """The command that runs the first schedule again."""
     extra_writes: list[str] = field(default_factory=list)
@@ -35,14 +37,19 @@ class Finding:
         return self.problem.cause(next(iter(self.schedules)))
 
     def is_like(self, other: "Finding") -> bool:
-        """Return whether two findings with faults probably have one cause."""
+        """Return whether two findings probably have one cause."""
         if not other.schedules:
             return False
         if self.cause == other.cause or self._sections() & other._sections():
             return True
+        if self._origins() & other._origins():
+            return True
         # Many bugs can leave the same object wrong, so the headline alone does not tell.
         shared = set(self._occasions()) & set(other._occasions())
         return bool(shared) and self.problem.title == other.problem.title
+
+    def _origins(self) -> set[object]:
+        return {origin for each in self.schedules.values() for origin in each.origins}
 
     def _sections(self) -> set[object]:
         """One piece of code usually carries the fields of a section of the spec to an object."""
@@ -56,13 +63,13 @@ class Finding:
 
     def _occasions(self) -> Iterator[object]:
         """Yield values that are equal for faults which put the same code to the same test."""
-        for each in self.schedules:
+        for each, problem in self.schedules.items():
             if each.misses_step:
                 yield "missed", each.last_step
             if each.fault is Fault.OLD_VIEW:
                 yield each.fault, each.step
             elif each.write:
-                yield "interrupted", each.step
+                yield "interrupted", each.step, problem.reaction
             elif not each.misses_step:
                 yield each.fault
 
@@ -77,6 +84,11 @@ class Report:
     skipped: dict[Schedule, str] = field(default_factory=dict)
     unconfirmed: dict[Schedule, Problem] = field(default_factory=dict)
     """The skipped schedules whose problem did not occur again."""
+    inconclusive: set[Schedule] = field(default_factory=set, kw_only=True)
+    """The skipped schedules that have run, but could not be compared."""
+    cut_short: set[Schedule] = field(default_factory=set, kw_only=True)
+    remarks: dict[str, set[str]] = field(default_factory=dict, kw_only=True)
+    """What may be by design: a title, with the objects or fields to which it applies."""
     findings: list[Finding] = field(default_factory=list)
     races: list[tuple[int, Difference]] = field(default_factory=list)
     """The differences between runs without faults, each with its step."""
@@ -93,11 +105,13 @@ class Report:
 
     def cases(self) -> list[Case]:
         results = dict.fromkeys(self.passed, "passed") | dict.fromkeys(self.skipped, "skipped")
+        cut_short = self.cut_short.intersection(self.untried)
+        results |= dict.fromkeys(self.inconclusive | cut_short, INCONCLUSIVE)
         results |= dict.fromkeys(self.failed, "failed")
         reasons = dict.fromkeys(
             self.untried if self.is_out_of_time else (), "the time budget ran out"
         )
-        reasons |= self.skipped
+        reasons |= dict.fromkeys(cut_short, "the time budget cut its run short") | self.skipped
         return [Case(e.id, results.get(e, "untried"), reasons.get(e, "")) for e in self.schedules]
 
     @property

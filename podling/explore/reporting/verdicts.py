@@ -2,12 +2,14 @@
 
 from podling.explore.comparing.baseline import Baseline
 from podling.explore.comparing.problems import Problem
-from podling.explore.errors import ExploreError, Skipped
+from podling.explore.errors import ExploreError, Inconclusive, Skipped
 from podling.explore.planning.patience import PATIENCE_MAX, Patience
 from podling.explore.planning.schedules import Schedule
 from podling.explore.reporting.results import Finding, Report
+from podling.kube.objects.comparison import dotted
 
 FINDINGS_MAX = 20
+EXCUSED = "These fields differed, but were let pass as mere records of the operator's work"
 
 #: Suspects that probably have one cause. Only the first is repeated.
 Group = dict[Schedule, Problem]
@@ -44,6 +46,8 @@ class Verdicts:
     def note_skip(self, schedule: Schedule, skipped: Skipped) -> None:
         if schedule not in self.suspects:
             self.report.skipped[schedule] = str(skipped)
+            if isinstance(skipped, Inconclusive):
+                self.report.inconclusive.add(schedule)
             if skipped.is_chance:
                 self._unsteady.append(schedule)
 
@@ -75,9 +79,9 @@ class Verdicts:
         return groups[: FINDINGS_MAX - len(self.report.findings)]
 
     def steps_to_control(self, groups: list[Group]) -> set[int]:
-        """A change of the spec needs no control, since it is compared with a run of its own."""
+        """Only a fault needs a control. A change or a trial has no run without it."""
         firsts = map(first_of, groups)
-        steps = {problem.step for schedule, problem in firsts if not schedule.change}
+        steps = {problem.step for schedule, problem in firsts if schedule.is_fault}
         return steps - self.controls.keys()
 
     def note_repeat(self, group: Group, result: Finding | Problem | None) -> None:
@@ -87,13 +91,14 @@ class Verdicts:
             self.suspects[schedule] = result
         elif result is None:
             del self.suspects[schedule]
-            if schedule.change or problem.needs_longer(self._patience.seconds):
+            # The repeat of a change knows more random values, and that of a trial waits longer.
+            if not schedule.is_fault or problem.needs_longer(self._patience.seconds):
                 self.report.passed.append(schedule)
             else:
                 self.report.dismiss(schedule, problem)
-        elif schedule.change or problem.step in self.controls:
+        elif not schedule.is_fault or problem.step in self.controls:
             result.schedules = group
-            if schedule.change or self._needs_fault(result):
+            if not schedule.is_fault or self._needs_fault(result):
                 self._add(result)
             for each in group:
                 del self.suspects[each]
@@ -109,6 +114,8 @@ class Verdicts:
             self.report.dismiss(schedule, problem)
         self.suspects.clear()
         self.report.races = [(step, each) for (step, _), each in self._baseline.races.items()]
+        for key, path in self._baseline.excused:
+            self.report.remarks.setdefault(EXCUSED, set()).add(f"{key.kind}:{dotted(path)}")
 
     def check(self, *, is_out_of_time: bool) -> None:
         """Raise ExploreError if there are no findings, but too little shows that there are none."""
@@ -135,11 +142,13 @@ class Verdicts:
     def _add(self, finding: Finding) -> None:
         findings = self.report.findings
         # A repeat leaves out what differed by chance, which may show that two groups are one.
-        if known := next(filter(finding.is_like, findings), None):
-            known.schedules |= finding.schedules
-        else:
-            findings.append(finding)
-            findings.sort(key=lambda each: not each.problem.loses_data)
+        alike = [*filter(finding.is_like, findings), finding]
+        findings.append(finding)
+        first, *others = sorted(alike, key=lambda each: not each.problem.loses_data)
+        for each in others:
+            first.schedules |= each.schedules
+            findings.remove(each)
+        findings.sort(key=lambda each: not each.problem.loses_data)
 
 
 def first_of(group: Group) -> tuple[Schedule, Problem]:

@@ -10,6 +10,7 @@ from typing import Protocol
 
 from podling.explore.scenario import Step
 from podling.judging.commands import Command, ending
+from podling.kube.objects.errors import ApiError
 from podling.testing.handle import ClusterFork
 
 
@@ -56,6 +57,8 @@ class _Function:
         try:
             if inspect.iscoroutine(result := step(cluster)):
                 asyncio.run(result)
+        except ApiError as error:
+            self._output = f"the API answers with {error.code}: {error.message}"
         except BaseException:  # noqa: BLE001 - `pytest.fail` raises no ordinary exception
             self._output = traceback.format_exc(limit=-3)
         self.status = int(bool(self._output))

@@ -69,7 +69,7 @@ def _set_up(parent: ClusterFork, step: Step, scenario: Scenario) -> None:
 def _warm_up(parent: ClusterFork, definitions: list[Object]) -> None:
     """Have the server load and compute once what each fork would otherwise do again."""
     api = parent.api
-    for path in ("faults", "writers", "writes?last=1", "rbac/activity?user=nobody"):
+    for path in ("faults", "refusals", "writers", "writes?last=1", "rbac/activity?user=nobody"):
         api.control("GET", path)
     for path in ("/api", "/apis"):
         api.request("GET", path, accept=AGGREGATED)

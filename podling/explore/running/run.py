@@ -26,6 +26,8 @@ from podling.testing.operators import Operator
 from podling.ui.export_of_test import Recording
 
 CHANGES_MAX = 20_000
+RECREATIONS_MAX = 20
+"""A recreated object gets new pods or addresses, which look like progress, so this is counted."""
 SHOWN_LINES = 20
 
 
@@ -65,6 +67,8 @@ class Run:
         """How long the command of each step takes without faults, if that is known."""
         self.failure: Stuck | None = None
         """How the step has failed after a fault. It may only have been too impatient."""
+        self.remarks: list[tuple[str, str]] = []
+        """What may be by design, each with a title and the object or field."""
         self._changes_at_failure = 0
         self._stop = stop
         self._action: Action | None = None
@@ -99,7 +103,7 @@ class Run:
 
     def log(self, lines: int = SHOWN_LINES) -> str:
         """Return the last lines of the operator's log, without the values of Secrets."""
-        return self._shown(commands.ending(self.operator.log_file), lines)
+        return self.shown(commands.ending(self.operator.log_file), lines)
 
     @property
     def is_step_done(self) -> bool:
@@ -172,13 +176,15 @@ class Run:
     def hanging(self) -> Stuck:
         """Return the error for a step that has had enough time."""
         if self._action:
-            return Stuck("the step does not end", self._shown(self._action.output()))
-        wanted = "lists or watches anything (does it read $KUBECONFIG?)"
+            return Stuck("the step does not end", self.shown(self._action.output()))
+        wanted = "lists or watches anything"
+        wanted += " after the fault" if self.has_fault else " (does it read $KUBECONFIG?)"
         if self.scenario.webhook_port:
             wanted += ", or never opens its webhook port"
         return Stuck(f"the operator never {wanted}")
 
-    def _shown(self, output: str, lines: int = SHOWN_LINES) -> str:
+    def shown(self, output: str, lines: int = SHOWN_LINES) -> str:
+        """Return the last lines of a text, without the values of Secrets."""
         self._learn_secrets()
         return "\n".join(self.scenario.secrecy.output(output).splitlines()[-lines:])
 
@@ -205,7 +211,7 @@ class Run:
             raise Interrupted
         for each in self._companions.programs:
             if each.status is not None:
-                log = self._shown(commands.ending(each.log_file), 3)
+                log = self.shown(commands.ending(each.log_file), 3)
                 raise Skipped(f"a program beside the operator exits with {each.status}: {log}")
         programs: list[Operator | Action | None] = [
             self.operator,
@@ -232,7 +238,7 @@ class Run:
             return False
         earlier = self.failure
         self.failure = (
-            Stuck("the step fails", self._shown(self._action.output())) if status else None
+            Stuck("the step fails", self.shown(self._action.output())) if status else None
         )
         self.step_seconds = self.pace.elapsed
         self.step_state = StepState.ENDED
@@ -255,13 +261,16 @@ class Run:
         is_late = pace.elapsed > self.seconds_max
         if is_late and not self.is_step_done:
             raise self.hanging()
-        is_hot = pace.is_hot(self.scenario.timeout / 4)
+        is_hot = (
+            pace.is_hot(self.scenario.timeout / 4) or self.journal.recreations > RECREATIONS_MAX
+        )
         if is_hot or pace.changes > CHANGES_MAX or (is_late and not pace.idle):
             self._learn_secrets()
             busiest = self.scenario.secrecy.hide(self.journal.busiest())
             if self._goes_on_alone():
                 raise Skipped(f"the cluster keeps changing even without the operator: {busiest[0]}")
-            raise Looping("the cluster never comes to rest", "\n".join(busiest))
+            origins = {("loops", each.split()[0]) for each in busiest[:1]}
+            raise Looping("the cluster never comes to rest", "\n".join(busiest), origins)
 
     def _goes_on_alone(self) -> bool:
         """Stop the operator, and return whether the changes outlast what it had set in motion."""

@@ -10,6 +10,7 @@ from concurrent import futures
 from pathlib import Path
 from typing import TypeVar
 
+from podling.aiokit import ids
 from podling.cluster.errors import LauncherError
 from podling.explore.comparing.problems import Problem
 from podling.explore.errors import Interrupted
@@ -107,11 +108,11 @@ class Runs:
         with self._lock:
             log = run.log(LOG_LINES)
             self._timelines = self._timelines or Path(tempfile.mkdtemp(prefix="podling-explore-"))
-            try:
+            timeline = None
+            # On a busy machine, the fork may answer too late. That must not cost the finding.
+            with contextlib.suppress(LauncherError):
                 timeline = run.record().export(self._timelines, name, secrecy.object)
-            except LauncherError:  # On a busy machine, the fork may answer too late.
-                timeline = run.record().export(self._timelines, name, secrecy.object)
-            log_file = timeline.with_suffix(".log")
+            log_file = (timeline or self._timelines / ids.random_word(8)).with_suffix(".log")
             whole = secrecy.output(commands.ending(run.operator.log_file, LOG_BYTES))
             log_file.write_bytes(whole.encode())
         return Finding(problem, {}, log, log_file, timeline)

@@ -1,106 +1,103 @@
-"""The signs that an operator could not do its work: in a status, in Events, and in refusals."""
+"""The signs that an operator could not do its work: refusals, and what it tells its user."""
 
-import re
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from typing import NamedTuple
+from urllib.parse import urlencode
 
 from podling.explore.comparing.baseline import Observation
-from podling.explore.observing.records import FAILURE
-from podling.explore.observing.states import CLAIM, Snapshot
+from podling.explore.errors import Refused
+from podling.explore.observing import fields, signals
+from podling.explore.observing.signals import Signal
+from podling.explore.observing.states import CLAIM, Masking
 from podling.explore.running.run import Run
 from podling.kube import kinds
 from podling.kube.objects import meta
-from podling.kube.objects.comparison import dotted
-from podling.testing.handle import ClusterHandle
 
-_REQUESTS = re.compile(r"^apiserver_request_total\{(.*)\} (\S+)$", re.MULTILINE)
-_VERBS = {"POST": "create", "PUT": "update", "APPLY": "patch"}
-"""The verbs of RBAC, where the metric has another."""
-_REFUSALS = ("400", "403", "422")
+QUOTE_MAX = 400
+_CONFLICT = "the object has been modified"
+"""The API's own words for a conflict, which any write may meet by chance."""
 
 
-class _Outcome(NamedTuple):
+class Refusal(NamedTuple):
+    """A request that the operator has not got past since."""
+
     verb: str
     resource: str
-    code: str
+    code: int
+    message: str
+    times: int
 
     @property
-    def is_unanswered_exec(self) -> bool:
-        return self.resource == "pods/exec" and self.code.startswith("5")
-
-    @property
-    def is_refusal(self) -> bool:
-        return self.is_unanswered_exec or (bool(self.resource) and self.code in _REFUSALS)
+    def lacks_right(self) -> bool:
+        """These are RBAC's own words. Admission answers with 403 too."""
+        words = (f" cannot {self.verb} resource ", "attempting to grant RBAC permissions")
+        return self.code == 403 and any(each in self.message for each in words)
 
     def __str__(self) -> str:
-        if self.is_unanswered_exec:
+        if self.code >= 500:
             return "an `exec` in a pod got no answer (see --exec)"
         return f"`{self.verb} {self.resource}` was refused with status {self.code}"
 
 
-def in_statuses(snapshot: Snapshot) -> set[str]:
-    found = set()
-    for key, values in snapshot.now.items():
-        for path, value in (values or {}).items():
-            if path[0] == "status" and path[-1] != "type" and isinstance(value, str) and value:
-                # A condition such as Failed, or a field such as `error`, says so by its name.
-                name = path[-2] if value == "True" else path[-1]
-                if FAILURE.search(f"{name} {value}"):
-                    found.add(f"{key} has {dotted(path)}: {value}")
+def refusals(run: Run, usual: Set[str] = frozenset()) -> list[Refusal]:
+    query = urlencode({"user": run.operator.username})
+    items = run.cluster.api.control("GET", f"refusals?{query}")["items"]
+    found = (Refusal(**each) for each in items)
+    return [each for each in found if str(each) not in usual]
+
+
+def shown(run: Run) -> set[Signal]:
+    """Return what `kubectl describe` shows of the state of custom objects."""
+    snapshot = run.journal.snapshot
+    found = {each for key, values in snapshot.now.items() for each in signals.of(key, values or {})}
+    events = run.cluster.api.request("GET", f"{kinds.EVENT.path()}?fieldSelector=type!=Normal")
+    for each in events["items"]:
+        about = each["involvedObject"]
+        message = each.get("message", "")
+        group = about.get("apiVersion", "").rpartition("/")[0]
+        if not fields.is_built_in(group) and _CONFLICT not in message:
+            text = Masking(snapshot.aliases).text(_quoted(run, message))
+            found.add(Signal(f"{about.get('kind')} has the Warning: {text}", True))
     return found
 
 
-def to_user(run: Run) -> set[str]:
-    """Return what `kubectl describe` shows of the trouble of custom objects."""
-    events = run.cluster.api.request("GET", f"{kinds.EVENT.path()}?fieldSelector=type!=Normal")
-    return in_statuses(run.journal.snapshot) | {
-        f"the Event {each.get('reason')}"
-        for each in events["items"]
-        if "." in each["involvedObject"].get("apiVersion", "")
-        and "has been modified" not in each.get("message", "")
-    }
+def told(run: Run, usual: Set[str]) -> Signal | None:
+    """Return the clearest new sign by which the user learns that something is amiss."""
+    new = (each for each in shown(run) if each.text not in usual)
+    return max(new, key=lambda each: (each.is_alarm, each.text), default=None)
 
 
-def refused(run: Run) -> set[str]:
-    """Describe the requests that the API has refused during a run."""
-    return {str(each) for each in _outcomes(run.cluster) - _outcomes(run.parent) if each.is_refusal}
+def require_rights(run: Run, refused: Sequence[Refusal]) -> None:
+    """Raise Refused if a right is missing, which no user of the operator can make up for."""
+    if lacking := [each for each in refused if each.lacks_right]:
+        summary = f"the operator lacks a right to {lacking[0].verb} {lacking[0].resource}"
+        details = dict.fromkeys(_quoted(run, each.message) for each in lacking)
+        raise Refused(summary, "\n".join(details), {each.resource for each in lacking})
 
 
-def of_run(run: Run) -> set[str]:
-    return to_user(run) | refused(run)
-
-
-def obstacles(run: Run, seen: Sequence[Observation]) -> set[str]:
-    """Describe what may have kept the operator from a part of its work in a run without faults."""
-    return {*_lasting_refusals(run, seen), *_claims_without_class(run, seen)}
-
-
-def _lasting_refusals(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
-    """The metric names neither users nor objects, so it is set against what the operator did."""
-    roles = run.cluster.rbac.suggest(run.operator.username, include_denied=True).objects
-    rules = [rule for role in roles for rule in role.get("rules", ())]
-    # A creation that succeeds is usually that of another object.
-    successes = Counter(
-        (request.verb, request.resource.replace(f".{request.key.group}", ""))
-        for each in seen
-        for request in each.requests
-        if request.verb != "create"
+def judge(run: Run, usual: Set[str]) -> str:
+    """Raise Refused for a missing right or a silent refusal. Describe any other new refusal."""
+    refused = refusals(run, usual)
+    require_rights(run, refused)
+    if not refused:
+        return ""
+    first = min(refused, key=lambda each: each.code)
+    message = _quoted(run, first.message)
+    values = (
+        value for each in run.journal.snapshot.now.values() for value in (each or {}).values()
     )
-    outcomes = _outcomes(run.cluster) - _outcomes(run.parent)
-    # An exec also fails while its pod is still starting.
-    successes["connect", "pods/exec"] = outcomes[_Outcome("connect", "pods/exec", "101")]
-    for outcome, count in outcomes.items():
-        verb, resource, _ = outcome
-        verbs = {
-            v for rule in rules if resource in rule.get("resources", ()) for v in rule["verbs"]
-        }
-        is_own = verb in verbs or (verb == "connect" and bool(verbs))
-        if outcome.is_refusal and is_own and count > successes[verb, resource]:
-            yield str(outcome)
+    is_quoted = any(first.message in str(each) for each in values)
+    if first.code >= 500 or is_quoted or told(run, usual):
+        return f"{first} ({message})"
+    # A creation fails for a bad value, which only needs reporting. Each update needs its own fix.
+    origin = "a bad value" if first.verb == "create" else str(first)
+    raise Refused(f"{first}, and no status or Event says so", message, {origin})
 
 
-def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
+def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
+    """Describe what may have kept the operator from a part of its work in a run without faults."""
+    yield from (signal.text for each in seen for signal in each.signals if signal.is_alarm)
+    yield from map(str, refusals(run))
     classes = run.cluster.api.request("GET", kinds.STORAGE_CLASS.path())["items"]
     names = set(map(meta.name, classes))
     pending = {
@@ -117,13 +114,8 @@ def _claims_without_class(run: Run, seen: Sequence[Observation]) -> Iterator[str
         )
 
 
-def _outcomes(cluster: ClusterHandle) -> Counter[_Outcome]:
-    counts: Counter[_Outcome] = Counter()
-    # Formatting all metrics would cost as much as the rest of a short run.
-    metrics = cluster.api.request("GET", "/metrics?name[]=apiserver_request_total")
-    for labels, count in _REQUESTS.findall(metrics):
-        label = dict(re.findall(r'(\w+)="([^"]*)"', labels))
-        verb = _VERBS.get(label["verb"], label["verb"].lower())
-        resource = f"{label['resource']}/{label.get('subresource', '')}".rstrip("/")
-        counts[_Outcome(verb, resource, label["code"])] += int(float(count))
-    return counts
+def _quoted(run: Run, message: str) -> str:
+    """The middle of a long message is usually a whole object, or a traceback."""
+    text = " ".join(run.shown(message, 100).split())
+    half = QUOTE_MAX // 2
+    return text if len(text) <= QUOTE_MAX else f"{text[:half]} ... {text[-half:]}"

@@ -3,22 +3,26 @@
 import contextlib
 import dataclasses
 from collections.abc import Iterator
+from functools import partial
 from itertools import pairwise
 
 from podling.explore.comparing.baseline import REFERENCES, Baseline
-from podling.explore.comparing.problems import Problem
-from podling.explore.errors import Skipped, Stuck
+from podling.explore.comparing.problems import Problem, never_updates
+from podling.explore.errors import Inconclusive, Skipped, Stuck
+from podling.explore.observing.fields import READY
 from podling.explore.observing.states import CLAIM, STORES, Difference, State
-from podling.explore.planning.sample import CHANGED, CHANGED_BACK, CREATED, Sample
+from podling.explore.planning import kubectl
+from podling.explore.planning.sample import CHANGED, CHANGED_BACK, CREATED, Sample, merge_patch
 from podling.explore.planning.schedules import Schedule
 from podling.explore.planning.spec_changes import WORD, Change
 from podling.explore.running.run import Run
 from podling.explore.running.runs import Runs
-from podling.explore.trying import complaints, trials
+from podling.explore.trying import comparison, complaints
+from podling.explore.trying.user import User
+from podling.kube.objects.comparison import dotted
 from podling.kube.objects.meta import Object
 
 _KEPT_ON_PURPOSE = (*STORES, "Job")
-_READY = (("status", "readyReplicas"), ("status", "numberReady"))
 
 
 class Transitions:
@@ -37,83 +41,118 @@ class Transitions:
 
         Only a repeat takes the time to learn which of B's values are random.
         """
-        first = self.sample.obj
         change = Change.parse(schedule.change)
-        second = change.applied(first)
-        created = self._create(second, REFERENCES if is_repeat else 1)
-        is_partial = created and created.existing(CREATED) < self._baseline.existing(CREATED)
-        if is_partial and WORD in str(change.value):
-            created = None  # The operator probably waits for an object of the name that we made up.
-        with self._run(first, second, first) as (run, refusals):
+        changed = change.applied(self.sample.obj)
+        seen = []
+        trouble = ""
+        for number in range(REFERENCES if is_repeat else 1):
+            with self._run(changed) as (user, refusals):
+                try:
+                    seen.append(comparison.observe(user.run, number))
+                    trouble = self._trouble(user, refusals, is_different=False)
+                except Stuck as stuck:
+                    if user.run.step != CREATED or stuck is user.run.failure:
+                        raise Inconclusive(f"its creation does not work ({stuck})") from None
+                    problem = Problem(CREATED, stuck=stuck, origins=stuck.origins)
+                    problem.commands = [kubectl.create(changed)]
+                    yield user.run, problem
+                    return
+        created = Baseline(seen) if is_repeat else self._baseline.expecting(seen[0])
+        if created.existing(CREATED) < self._baseline.existing(CREATED) and WORD in str(
+            change.value
+        ):
+            trouble = "the operator seems to wait for an object whose name the explorer has made up"
+        with self._run(self.sample.obj, changed, self.sample.obj) as (user, refusals):
+            run = user.run
             run.record()
-            trials.Trial(run, self._baseline).pass_steps(range(CHANGED))
+            comparison.Comparison(run, self._baseline).pass_steps(range(CHANGED))
             if is_repeat:  # An operator may rely on seeing a rollout, which takes time in reality.
                 seconds = run.scenario.settle / 2
                 run.cluster.faults.delay(seconds, user="podling:hollow-nodes", verb="delete")
-            try:
-                problem = self._go(run, change, CHANGED, self._baseline, created, refusals)
-                if refusals:
-                    raise Skipped("the API refuses the change")
-                if not (problem or change.is_one_way):
-                    problem = self._go(run, change, CHANGED_BACK, created, self._baseline, refusals)
-            except Stuck as stuck:
-                problem = Problem(run.step, stuck=stuck)
-            yield run, problem
+            found = self._there_and_back(user, change, None if trouble else created, refusals)
+            if trouble and not found:
+                raise Inconclusive(trouble)
+            yield run, found
 
     @contextlib.contextmanager
-    def _run(self, *objects: Object) -> Iterator[tuple[Run, list[str]]]:
+    def _run(self, *objects: Object) -> Iterator[tuple[User, list[str]]]:
         refusals: list[str] = []
         pairs = pairwise((self.sample.obj, *objects))
         steps = [self.sample.writing(old, new, refusals) for old, new in pairs]
         with self._runs.new(dataclasses.replace(self._runs.scenario, steps=steps)) as run:
-            yield run, refusals
+            yield User(run, self._baseline.usual(CREATED)), refusals
 
-    def _create(self, obj: Object, times: int) -> Baseline | None:
-        """Return how the object's creation ends, or None if the operator cannot use the value."""
-        seen = []
-        for number in range(times):
-            with self._run(obj) as (run, refusals):
-                try:
-                    seen.append(trials.observe(run, number))
-                except Stuck:
-                    return None
-                if refusals:
-                    raise Skipped("the API refuses the change")
-                if complaints.of_run(run) - self._baseline.complaints:
-                    return None
-        return Baseline(seen) if times > 1 else self._baseline.expecting(seen[0])
+    def _trouble(self, user: User, refusals: list[str], *, is_different: bool) -> str:
+        """Return why the operator cannot use a value, if it says so. Raises Skipped and Stuck."""
+        if refusals:
+            raise Skipped(f"the API refuses the change ({user.run.shown(refusals[0])})")
+        user.wait()
+        refusal = complaints.judge(user.run, user.usual)
+        signal = complaints.told(user.run, user.usual)
+        if not refusal and signal and (signal.is_alarm or is_different):
+            return f"the operator refuses the change ({signal.text})"
+        return refusal
 
-    def _go(
-        self,
-        run: Run,
-        change: Change,
-        step: int,
-        source: Baseline | None,
-        target: Baseline | None,
-        refusals: list[str],
+    def _there_and_back(
+        self, user: User, change: Change, created: Baseline | None, refusals: list[str]
     ) -> Problem | None:
-        def differences() -> list[Difference]:
-            if target is None or refusals:
-                return []
-            found = target.differences(CREATED, target.names.state(run.journal.snapshot))
-            left = source.expected[CREATED] if source else None
-            if any(self.sample.has(e.place) and is_old_default(e, left, change) for e in found):
-                return []  # The spec has kept a default, and so is not that of the creation.
-            found = comparable(found)
-            return [e for e in found if matters(e, left) and not self.sample.has(e.place)]
+        """`created` is how the creation with the other value ends, unless it is of no use."""
+        run = user.run
+        first = self.sample.obj
+        user.commands += self.sample.commands
+        ways = [(first, self._baseline), (change.applied(first), created), (first, self._baseline)]
+        for (old, source), (new, target) in pairwise(ways[:2] if change.is_one_way else ways):
+            differences = partial(self._differences, run, change, source, target)
+            user.commands.append(kubectl.patch(self.sample.key, merge_patch(old, new)))
+            try:
+                run.begin(run.step + 1)
+                user.wait()
+                if run.step == CHANGED_BACK and refusals:
+                    return None  # The API allows only one direction, which was compared.
+                user.wait(bool if refusals else differences)
+                trouble = self._trouble(user, refusals, is_different=bool(differences()))
+            except Stuck as stuck:
+                return Problem(run.step, [], stuck, origins=stuck.origins, commands=user.commands)
+            if trouble and target:
+                raise Inconclusive(trouble)
+            if differences():
+                return self._problem(user, differences())
+            # What it has said of a bad value does not excuse it once that is undone.
+            user.usual |= {each.text for each in complaints.shown(run)}
+            user.usual |= set(map(str, complaints.refusals(run)))
+        effects = self._baseline.differences(CREATED, created.expected[CREATED]) if created else []
+        if created and all(self.sample.has(each.place) for each in effects):
+            run.remarks.append(("These fields have no effect on any object", dotted(change.path)))
+        return None
 
-        def is_over() -> bool:
-            if run.is_step_done and run.pace.stalled >= 2 * run.patience.seconds:
-                return True
-            is_right = run.is_resting(run.scenario.settle) and not differences()
-            return is_right or run.is_resting(run.patience.seconds)
+    def _differences(
+        self, run: Run, change: Change, source: Baseline | None, target: Baseline | None
+    ) -> list[Difference]:
+        if target is None:
+            return []
+        found = target.differences(CREATED, target.names.state(run.journal.snapshot))
+        left = source.expected[CREATED] if source else None
+        if any(self.sample.has(e.place) and is_old_default(e, left, change) for e in found):
+            if any(e.place.path[: len(change.path)] == change.path for e in found):
+                return []  # The API has refused the change, or the operator has respelled it.
+            raise Inconclusive("the spec has kept a default, and so is not that of a creation")
+        found = [e for e in comparable(found) if matters(e, left) and not self.sample.has(e.place)]
+        return [each for each in found if not self._baseline.excuse_undeclared(each.place)]
 
-        before = complaints.to_user(run)
-        run.begin(step)
-        run.wait(is_over)
-        if not differences() or complaints.to_user(run) - before:
-            return None
-        return Problem(step, differences(), None, run.pace.idle, patience=run.patience.seconds)
+    def _problem(self, user: User, differences: list[Difference]) -> Problem:
+        """The runs part where the operator does not write an object, or leaves a field in it."""
+        run = user.run
+        masking = self._baseline.names.masking(run.journal.snapshot)
+        written = {masking.key(each.key) for each in run.requests()}
+        origins: set[object] = set()
+        for each in [e for e in differences if e.place.key != self.sample.key] or differences:
+            key = each.place.key
+            if run.step == CHANGED_BACK and each.expected is None:
+                origins.add(("never removes", key))
+            elif key not in written:
+                origins.add(never_updates(key))
+        problem = Problem(run.step, differences, None, run.pace.idle, patience=user.patience)
+        return dataclasses.replace(problem, origins=origins, commands=user.commands)
 
 
 def is_old_default(difference: Difference, source: State | None, change: Change) -> bool:
@@ -132,7 +171,7 @@ def comparable(differences: list[Difference]) -> list[Difference]:
     """
     if any(each.place.key.kind == CLAIM and each.expected == "Pending" for each in differences):
         return [each for each in differences if "volumeClaimTemplates" in each.place.path]
-    if any(each.place.path in _READY and not each.expected for each in differences):
+    if any(each.place.path in READY and not each.expected for each in differences):
         return [each for each in differences if each.place.path[:1] not in ((), ("status",))]
     return differences
 

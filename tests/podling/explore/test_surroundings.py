@@ -44,10 +44,9 @@ def test_exec_gets_the_newest_matching_answer_also_in_a_fork(podling_api, web_so
         assert ask(fork, "true") == (1, "")
 
 
-def test_an_exec_without_an_answer_and_the_error_that_follows_are_named(explore):
+def test_an_exec_without_an_answer_is_named(explore):
     options = {"setup": [start_pod], "only": ["1:stale-watch:*"], "settle": 2}
-    status, request = explore(ASKING, [create], **options).notes
-    assert "Site default/shop has status.secretName: failed" in status
+    (request,) = explore(ASKING, [create], **options).notes
     assert "an `exec` in a pod got no answer" in request
     answers = [{"command": "role *", "output": "primary"}]
     assert not explore(ASKING, [create], exec=answers, **options).notes

@@ -143,6 +143,9 @@ def test_of_a_built_in_status_only_the_result_is_compared(kind, kept):
         ("verbs", ["a", "b"], False),
         ("rules", [{"host": "a"}, {"host": "b"}], True),
         ("containers", [{"name": "a"}, {"name": "b"}], False),
+        ("initContainers", [{"name": "a"}, {"name": "b"}], True),
+        ("env", [{"name": "a"}, {"name": "b"}], False),
+        ("env", [{"name": "a"}, {"name": "b", "value": "$(a)"}], True),
         ("policies", [{"type": "a"}, {"type": "b"}], False),
     ],
 )

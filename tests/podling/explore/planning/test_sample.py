@@ -6,7 +6,9 @@ import subprocess
 import sys
 
 import pytest
+import yaml
 
+from podling.explore.errors import ExploreError
 from podling.explore.observing.fields import Key
 from podling.explore.observing.states import Difference, Place, State
 from podling.explore.planning import spec_changes
@@ -16,7 +18,7 @@ from podling.explore.scenario import Scenario
 from podling.explore.trying.transitions import is_old_default
 from podling.kube import kinds
 from tests.e2e.shell import PODLING
-from tests.podling.explore.variants import EXAMPLE, failure_of
+from tests.podling.explore.variants import EXAMPLE, declare, failure_of
 
 TEXT = {"type": "string"}
 MAP = {"type": "object", "additionalProperties": TEXT}
@@ -88,7 +90,7 @@ def test_a_change_keeps_the_defaults_of_others_and_removes_what_it_no_longer_has
     patch = [{"op": "add", "path": f"{field}/x-kubernetes-preserve-unknown-fields", "value": True}]
     path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", "sites.example.podling.dev")
     podling_api.api.request("PATCH", path, patch, content_type="application/json-patch+json")
-    sample = Sample(podling_api, Scenario(["operator"], [], sample=EXAMPLE / "site.yaml"))
+    sample = Sample.read(podling_api, Scenario(["operator"], [], sample=EXAMPLE / "site.yaml"))
     larger = Change.parse("spec.size=2").applied(sample.obj)
     sample.writing(sample.obj, larger, [])(podling_api)
     podling_api.patch("site/shop", {"spec": {"port": 80}})
@@ -120,7 +122,7 @@ def test_an_operator_that_follows_changes_passes_them_and_faults_in_the_made_ste
     only = ['2:change:spec.host="b"', "2:change:spec.host=7", "3:outage:step", "4:restart:step"]
     report = explore(UPDATING.replace("DATA", "site.spec"), [], **SAMPLE | {"only": only})
     assert len(report.passed) == 3
-    assert list(report.skipped.values()) == ["the API refuses the change"]
+    assert [each[:26] for each in report.skipped.values()] == ["the API refuses the change"]
 
 
 @pytest.mark.slow
@@ -132,16 +134,18 @@ def test_what_stays_after_changing_back_is_found(explore):
 
 
 @pytest.mark.slow
-def test_a_change_that_the_operator_refuses_in_its_status_is_no_finding(explore):
+def test_a_change_that_the_operator_refuses_in_its_status_is_not_judged(explore):
     program = """
         def refusing(site):
             reconcile(site)
             is_same = sites.request("GET", f"{sites.ROUTES}/default.shop")["data"] == site.spec
-            site.set_status(lastReconciled=None if is_same else "the host is immutable")
+            site.set_status(lastError=None if is_same else "the host is immutable")
 
         sites.run(refusing)
         """
-    assert len(explore(program, [], **SAMPLE).passed) == 1
+    setup = [lambda cluster: declare(cluster, "status", "lastError")]
+    text = failure_of(explore, program, [], setup=setup, **SAMPLE)
+    assert text.endswith("Not judged: 1 because the operator refuses the change.")
 
 
 @pytest.mark.slow
@@ -153,7 +157,9 @@ def test_an_operator_may_keep_what_it_has_while_it_waits_for_a_name_that_we_made
 
         sites.run(waiting)
         """
-    assert len(explore(program, [], **SAMPLE).passed) == 1
+    assert "Not judged: 1 because the operator seems to wait" in failure_of(
+        explore, program, [], **SAMPLE
+    )
 
 
 @pytest.mark.slow
@@ -173,10 +179,7 @@ def test_a_spec_that_the_operator_has_respelled_at_its_creation_is_no_finding(ex
 @pytest.mark.slow
 def test_an_operator_may_follow_a_default_that_it_has_derived_from_the_old_spec(explore):
     def allow_alias(cluster):
-        field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/alias"
-        patch = [{"op": "add", "path": field, "value": TEXT}]
-        path = kinds.CUSTOM_RESOURCE_DEFINITION.path("", "sites.example.podling.dev")
-        cluster.api.request("PATCH", path, patch, content_type="application/json-patch+json")
+        declare(cluster, "spec", "alias")
 
     program = """
         def defaulting(site):
@@ -189,7 +192,7 @@ def test_an_operator_may_follow_a_default_that_it_has_derived_from_the_old_spec(
         sites.run(defaulting)
         """
     options = SAMPLE | {"only": ["*:change:spec.host=*"], "setup": [allow_alias]}
-    assert len(explore(program, [], **options).passed) == 1
+    assert "1 because the spec has kept a default" in failure_of(explore, program, [], **options)
 
 
 def test_a_default_that_a_creation_lacks_excuses_only_a_change_in_its_own_section():
@@ -198,3 +201,31 @@ def test_a_default_that_a_creation_lacks_excuses_only_a_change_in_its_own_sectio
     kept = Difference(place, "different", None, 10)
     assert is_old_default(kept, source, Change.parse("spec.probe.period=2"))
     assert not is_old_default(kept, source, Change.parse("spec.disk.size=2"))
+
+
+def read(cluster, tmp_path, **content):
+    obj = yaml.safe_load((EXAMPLE / "site.yaml").read_text()) | content
+    (file := tmp_path / "site.json").write_text(json.dumps(obj))
+    return Sample.read(cluster, Scenario(["operator"], sample=file))
+
+
+@pytest.mark.parametrize(
+    ("spec", "words"),
+    [
+        ({"host": "a", "hozt": "b"}, "spec.hozt"),
+        ({"host": 7}, "spec.host"),
+        ([1], "spec"),
+        ({}, "host"),
+    ],
+)
+def test_an_invalid_sample_is_refused_before_anything_runs(podling_api, tmp_path, spec, words):
+    with pytest.raises(ExploreError, match=f"is not valid: .*{words}"):
+        read(podling_api, tmp_path, spec=spec)
+
+
+def test_an_exported_sample_is_taken_and_its_cron_schedule_is_postponed(podling_api, tmp_path):
+    metadata = {"name": "a", "resourceVersion": "7", "uid": "b"}
+    sample = read(podling_api, tmp_path, metadata=metadata, spec={"host": "*/1 * * * *"})
+    assert sample.obj["metadata"] == {"name": "a", "namespace": "default"}
+    assert sample.obj["spec"] == {"host": "0 0 29 2 *"}
+    assert sample.notes

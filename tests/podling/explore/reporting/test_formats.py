@@ -66,7 +66,7 @@ def test_the_printed_repeat_command_can_be_pasted():
 def test_schedules_that_were_skipped_for_one_reason_are_counted_together_despite_their_logs():
     skipped = {OUTAGE: "it exits (its log ends with: 1)", BROKEN: "it exits (its log ends with: 2)"}
     text = formats.as_text(Report(Scenario("manager", ["make"]), skipped=skipped))
-    assert text == "Skipped 2, because it exits (its log ends with: 1)."
+    assert text == "Not judged: 1:outage:step and 1 more, because it exits (its log ends with: 1)."
 
 
 def test_a_claim_that_only_its_pod_still_holds_is_said_to_be_in_deletion():

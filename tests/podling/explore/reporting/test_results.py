@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from podling.explore.comparing.problems import Problem
+from podling.explore.comparing.problems import Problem, parting
 from podling.explore.observing.fields import Key
 from podling.explore.observing.states import CLAIM, IDENTITY, Difference, Place
 from podling.explore.planning.schedules import Fault, Schedule, Write
@@ -86,3 +86,31 @@ def test_faults_of_whole_steps_share_a_finding_only_with_their_own_kind():
     restart = finding(Schedule(1, Fault.RESTART), LEFT_OVER)
     assert restart.is_like(finding(Schedule(2, Fault.RESTART), LEFT_OVER, other))
     assert not restart.is_like(finding(Schedule(2, Fault.STALE_WATCH), LEFT_OVER, other))
+
+
+STEP = [Write("create", each, "default", "a", 1) for each in ("secrets", "services", "pods")]
+
+
+def parted(fault, at, actual, kind):
+    schedule = Schedule(1, fault, STEP[at])
+    found = finding(schedule, Difference(Place(DATA._replace(kind=kind), ()), "missing"))
+    found.problem.reaction, found.problem.origins = parting(schedule, STEP, actual)
+    return found
+
+
+def test_an_operator_that_gives_up_gets_one_finding_whatever_is_then_missing():
+    early = parted(Fault.CRASH, 0, STEP[:1], "Service")
+    assert early.is_like(parted(Fault.ERROR, 2, STEP[:2], "Pod"))
+    assert early.is_like(parted(Fault.OUTAGE, 0, [], "Job"))
+
+
+def test_runs_that_end_alike_have_two_findings_if_they_part_in_different_ways():
+    gives_up = parted(Fault.CRASH, 0, STEP[:1], "Service")
+    assert not gives_up.is_like(parted(Fault.ERROR, 1, STEP[::2], "Service"))
+    assert not gives_up.is_like(parted(Fault.CRASH, 1, [*STEP[:2], DELETION], "Service"))
+
+
+def test_a_run_that_the_budget_has_cut_short_is_not_called_untried():
+    begun, waiting = (Schedule(step, Fault.RESTART) for step in range(2))
+    report = Report(Scenario(), [begun, waiting], cut_short={begun}, is_out_of_time=True)
+    assert [each.result for each in report.cases()] == ["inconclusive", "untried"]

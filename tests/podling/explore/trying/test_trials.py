@@ -1,112 +1,143 @@
-"""Single runs of examples/buggy-operator's variants, judged by the correct one's baseline."""
+"""Bugs that need no fault: each flaw of `flawed_operator.py` gets its finding or its remark."""
 
+import re
+import shlex
+import subprocess
 import sys
-import threading
-from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
+import yaml
 
-from podling.explore.comparing.baseline import REFERENCES, Baseline
-from podling.explore.errors import Skipped
-from podling.explore.planning.patience import Patience
-from podling.explore.planning.schedules import Fault, Schedule
-from podling.explore.running.run import Run
-from podling.explore.scenario import Scenario
-from podling.explore.trying import trials
-from podling.explore.trying.trials import Trial
-from tests.podling.explore.variants import EXAMPLE, create, delete, install
+from podling.explore.reporting import formats
+from podling.kube import kinds
+from tests.podling.explore.variants import EXAMPLE, declare, failure_of
 
-WITHOUT_ROUTE = "sites.Site.create_route = lambda site: None"
-CARELESS = """
-def delete_route(site, delete=sites.Site.delete_route):
-    with sites.tolerating(500):
-        delete(site)
-sites.Site.delete_route = delete_route
-"""
-AFTER_A_RESTART = """
-if sites.request("GET", "/apis/example.podling.dev/v1/sites")["items"]:
-    sites.Site.delete_route = lambda site: None
-"""
+pytestmark = pytest.mark.slow
 
-
-@pytest.fixture(scope="module")
-def new_run(podling_clusters):
-    """A function that runs the correct operator after some lines that may spoil it."""
-    parent = podling_clusters.in_memory(install)
-
-    def begin(change="", patience=10):
-        program = f"import sites, fixed\n{change}\nsites.run(fixed.reconcile)"
-        scenario = Scenario(
-            [sys.executable, "-c", program],
-            [create, delete],
-            env={"PYTHONPATH": str(EXAMPLE)},
-            service_account="default/site-operator",
-            settle=1,
-            patience=patience,
-        )
-        return Run(parent, scenario, Patience(scenario), threading.Event())
-
-    return begin
-
-
-@pytest.fixture(scope="module")
-def observed(new_run):
-    def observe(number):
-        with new_run() as run:
-            return trials.observe(run, number)
-
-    with ThreadPoolExecutor() as threads:
-        return list(threads.map(observe, range(REFERENCES)))
+OPERATOR = [sys.executable, str(Path(__file__).with_name("flawed_operator.py"))]
+ENVIRONMENT = {"PYTHONPATH": str(EXAMPLE)}
+ACCOUNT = "default/site-operator"
+HOST = "2:change:spec.host=*"
+ROUTE = "ConfigMap gateway/default.failover"
 
 
 @pytest.fixture
-def baseline(observed):
-    return Baseline(observed)
+def sample(podling_api, tmp_path):
+    """Its name has an English word for trouble, which must not excuse anything."""
+    declare(podling_api, "spec", "image")
+    site = yaml.safe_load((EXAMPLE / "site.yaml").read_text())
+    site["metadata"]["name"] = "failover"
+    site["spec"]["image"] = "web:1"
+    (file := tmp_path / "site.yaml").write_text(yaml.safe_dump(site))
+    resources = ["sites", "sites/status", "configmaps", "pods", "secrets"]
+    rules = [{"apiGroups": ["*"], "resources": resources, "verbs": ["*"]}]
+    role = {"metadata": {"name": "sites"}, "rules": rules}
+    podling_api.api.request("POST", kinds.CLUSTER_ROLE.path(), role)
+    binding = podling_api.get("clusterrolebinding/site-operator")
+    podling_api.delete("clusterrolebinding/site-operator")
+    binding["roleRef"]["name"] = "sites"
+    podling_api.apply(binding | {"metadata": {"name": "sites"}})
+    return file
 
 
-def at_route(baseline, step, fault):
-    (write,) = (each for each in baseline.writes[step] if each.resource == "configmaps")
-    return Schedule(step, fault, write)
+@pytest.fixture
+def judge(podling_explore, sample, tmp_path, request, monkeypatch):
+    monkeypatch.setattr(request.config.option, "podling_timeline", str(tmp_path))
+
+    def run(flaws, *only, **options):
+        only = [each if each[0].isdigit() else f"1:trial:{each}" for each in only]
+        usual = {"sample": sample, "settle": 1, "patience": 3, "timeout": 20, "only": only}
+        usual |= {"env": ENVIRONMENT, "service_account": ACCOUNT}
+        return podling_explore([*OPERATOR, *flaws.split()], **usual | options)
+
+    return run
 
 
-def symptoms(differences):
-    return [f"{each.place.key} {each.change}" for each in differences]
+def headlines(text):
+    return re.findall(r"(?m)^Finding \d+: (.*)", text)
 
 
-def test_a_back_off_is_waited_for_and_learned(new_run, baseline):
-    with new_run("sites.RETRY_SECONDS = 2", patience=None) as run:
-        assert Trial(run, baseline).attempt(at_route(baseline, 2, Fault.ERROR)) is None
-        assert run.patience.back_offs == [run.pace.longest_pause]
-        assert not run.patience.awaited
+def test_a_correct_operator_passes_every_trial(judge):
+    report = judge("", "*", upgrade_from=shlex.join(OPERATOR), require_all=True, patience=10)
+    assert len({each.trial.partition(":")[0] for each in report.passed}) == 12
 
 
-def test_a_write_that_is_never_repeated_uses_up_all_patience_and_is_named(new_run, baseline):
-    with new_run(CARELESS, patience=3) as run:
-        trial = Trial(run, baseline)
-        problem = trial.attempt(at_route(baseline, 2, Fault.ERROR))
-        assert trial.compare_writes() == ([], ["delete configmaps gateway/default.shop"])
-    assert symptoms(problem.differences) == ["ConfigMap gateway/default.shop left over"]
-    assert problem.is_unrepeated
-    assert 3 <= problem.seconds_idle == problem.patience < 6
-    assert (run.patience.back_offs, run.patience.awaited) == ([], {})
+def test_each_of_many_flaws_gets_one_finding(judge):
+    flaws = "leak last-words overwrite one-name long-label no-sidecars waits"
+    trials = "delete delete-namespace labels second long-name sidecar bad-change"
+    text = failure_of(judge, flaws, *trials.split())
+    assert set(headlines(text)) == {
+        f"{ROUTE} is left over",
+        "the deletion of Namespace explore-other never ends",
+        "the operator removes another writer's label or annotation each time it is added",
+        "a second object fails in silence",
+        "`create pods` was refused with status 422, and no status or Event says so",
+        "the cluster never comes to rest",
+        "it stays stuck after a bad change is undone",
+    }, text
 
 
-def test_the_steps_after_the_fault_are_judged_too(new_run, baseline):
-    with new_run(AFTER_A_RESTART, patience=3) as run:
-        problem = Trial(run, baseline).attempt(Schedule(1, Fault.RESTART))
-    assert (problem.step, problem.stuck, problem.is_unrepeated) == (2, None, False)
+@pytest.mark.parametrize(
+    ("flaws", "only", "headline"),
+    [
+        ("once", ["*-child:*", HOST], f"{ROUTE} is not created again after its deletion"),
+        ("no-update", ["edit-child:Config*"], f"data.host of {ROUTE} is not restored"),
+        ("no-update", [HOST], f'{ROUTE}: data.host is "shop.example.com"'),
+        ("no-namespace", ["namesake"], "a second object fails in silence"),
+        ("option-needs-right", [HOST], "the operator lacks a right to create namespaces"),
+        ("option-loops", [HOST], "the cluster never comes to rest"),
+        ("immutable", [HOST], "`patch configmaps` was refused with status 422, and no status"),
+    ],
+)
+def test_one_cause_is_one_finding(judge, flaws, only, headline):
+    text = failure_of(judge, flaws, *only)
+    assert [each[: len(headline)] for each in headlines(text)] == [headline], text
 
 
-def test_a_difference_before_the_fault_is_a_race_and_skips_the_schedule(new_run, baseline):
-    with new_run(WITHOUT_ROUTE, patience=3) as run, pytest.raises(Skipped) as skipped:
-        Trial(run, baseline).attempt(Schedule(2, Fault.OUTAGE))
-    assert str(skipped.value) == "the run differs before the fault"
-    assert skipped.value.is_chance
-    assert symptoms(baseline.races.values()) == ["ConfigMap gateway/default.shop missing"]
+@pytest.mark.parametrize(
+    ("old", "new", "headline"),
+    [
+        ("", "new-password", "the upgrade loses Secret default/failover"),
+        ("no-namespace", "", "the upgrade does not end like a new install"),
+    ],
+)
+def test_an_upgrade_keeps_the_data_and_ends_like_a_new_install(judge, old, new, headline):
+    text = failure_of(judge, new, "upgrade", upgrade_from=[*OPERATOR, old])
+    assert headlines(text) == [headline], text
 
 
-def test_what_a_control_shows_is_a_race(new_run, baseline):
-    with new_run(WITHOUT_ROUTE, patience=3) as run:
-        problem = Trial(run, baseline).control(1)
-    assert symptoms(problem.differences) == ["ConfigMap gateway/default.shop missing"]
-    assert list(baseline.races.values()) == problem.differences
+def test_what_may_be_by_design_is_a_remark(judge):
+    report = judge("blind no-effect", "delete-child:Pod*", HOST)
+    assert formats.as_json(report)["remarks"] == [
+        {
+            "title": "These are restored only at the next reconcile",
+            "items": ["Pod default/failover"],
+        },
+        {"title": "These fields have no effect on any object", "items": ["spec.host"]},
+    ]
+
+
+def test_written_steps_get_trials_on_request_and_commands_that_show_them(
+    judge, sample, podling_api
+):
+    options = {"sample": None, "steps": [f"kubectl create -f {sample}"]}
+    assert "only with --trials" in failure_of(judge, "leak", "delete", **options)
+    text = failure_of(judge, "leak", "delete", trials=True, **options)
+    create, delete, get = text.partition("By hand:")[2].splitlines()[:3]
+
+    def run(command):
+        return subprocess.check_output(command, shell=True, env=podling_api.environment())
+
+    with podling_api.operator([*OPERATOR, "leak"], env=ENVIRONMENT, service_account=ACCOUNT):
+        run(create)
+        podling_api.wait_for("site/failover", lambda site: site["status"])
+        run(delete)
+        podling_api.wait_for_deletion("site/failover")
+        assert b"shop.example.com" in run(get)
+
+
+def test_a_trial_that_is_skipped_is_not_judged(judge):
+    text = failure_of(judge, "leak", "create", "delete", skip=["*:delete"], require_all=True)
+    assert "--require-all was given, and 1 of 2 were not judged" in text
+    assert text.endswith("Not judged: 1 because --skip leaves it out.")

@@ -2,6 +2,8 @@
 
 import pytest
 
+from podling.explore.observing.fields import Key
+from podling.explore.observing.states import Place
 from tests.podling.explore.observations import created, found, learned, site
 
 TIME = "2026-01-01T00:00:00Z"
@@ -32,7 +34,6 @@ def annotated(name, value):
         (status(READY), status(READY, {"type": "Degraded", "status": "False"})),
         (status(READY), status(READY | {"status": "False"}, READY)),
         (status(copies=[{"in": "a"}, {"in": "b"}]), status(copies=[{"in": "b"}, {"in": "a"}])),
-        (status(create_fn=1, update_fn=2), status(create_fn=2, on_resume=2)),
         (annotated("example.com/generation", "1"), annotated("example.com/generation", "3")),
         ({}, annotated("javaoperatorsdk.io/previous", "a,7")),
         ({}, annotated("example.com/last-handled-configuration", "{}")),
@@ -52,7 +53,11 @@ def test_a_record_of_the_way_is_no_difference(expected, actual):
         (status(updatedReplicas=1), status(updatedReplicas=2)),
         (status(revision="main"), status(revision="next")),
         (status(completionTime=TIME), status()),
-        (status(message="Created"), status(message="Failed to create")),
+        (status(updated=True), status(updated=False)),
+        (status(revision=1), status(revision=2)),
+        (status(initialSyncDone=True), status()),
+        ({"spec": {"ingress": [{}]}}, {"spec": {}}),
+        ({"spec": {"namespaceSelector": {}}}, {"spec": {}}),
         (status(message="Created"), status()),
         (status(READY), status(READY | {"status": "False"})),
         (status(), status(READY | {"status": "False"})),
@@ -68,6 +73,15 @@ def test_a_record_of_the_way_is_no_difference(expected, actual):
 )
 def test_a_result_or_unfinished_work_is_a_difference(expected, actual):
     assert differences(expected, actual)
+
+
+def test_what_its_name_or_its_crd_lets_pass_is_kept_for_the_report():
+    baseline = learned(*[created(site(**status(attempts=1)))] * 3)
+    baseline.declared = {"Site": {"url"}}
+    found(baseline, created(site(**status(attempts=2))))
+    for name in ("url", "phase", "on_resume"):
+        baseline.excuse_undeclared(Place(Key.of(site()), ("status", name)))
+    assert {each.path[1] for each in baseline.excused} == {"attempts", "on_resume"}
 
 
 def test_revisions_may_differ_unless_they_run_pods():

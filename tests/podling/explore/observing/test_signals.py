@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.explore.trying import complaints
+from podling.explore.observing import signals
 from tests.podling.explore.observations import created, site
 
 
@@ -18,9 +18,11 @@ def condition(name, status):
         ({"status": condition("Failed", "True")}, "status.conditions[Failed].status: True"),
         ({"status": condition("Failed", "False")}, None),
         ({"status": {"error": "", "failures": 3, "phase": "Running"}}, None),
+        ({"status": {"url": "http://redis-failover", "note": "cannot fail"}}, None),
         ({"spec": {"policy": "OnFailure"}}, None),
     ],
 )
-def test_a_status_complains_by_a_value_or_by_a_name(content, complaint):
-    expected = {f"Site default/shop has {complaint}"} if complaint else set()
-    assert complaints.in_statuses(created(site(**content))) == expected
+def test_a_status_raises_an_alarm_by_its_structure(content, complaint):
+    expected = {f"Site has {complaint}"} if complaint else set()
+    ((key, values),) = created(site(**content)).now.items()
+    assert {each.text for each in signals.of(key, values) if each.is_alarm} == expected

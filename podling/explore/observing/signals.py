@@ -1,0 +1,38 @@
+"""The fields of a custom object's status by which an operator tells its user of trouble. Pure."""
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from podling.explore.observing.fields import Fields, Key, is_built_in, words
+from podling.kube.objects.comparison import dotted
+
+_ERROR_FIELD = re.compile(r"\b(error|failure)s?\b")
+SUMMARIES = ("phase", "state", "status", "conditions")
+_ALARMS = {("[Ready]", "False"), ("[Available]", "False")}
+_ALARMS |= {("[Failed]", "True"), ("[Degraded]", "True"), ("[Stalled]", "True")}
+"""The conditions whose meaning is the same for all operators."""
+
+
+class Signal(NamedTuple):
+    """It tells of trouble if it is an alarm, or if no run without faults has ever shown it."""
+
+    text: str
+    """It lacks the object's name, so that it is the same for a second object."""
+    is_alarm: bool
+
+
+def of(key: Key, values: Fields) -> Iterator[Signal]:
+    for path, value in () if is_built_in(key.group) else values.items():
+        if path[0] != "status" or not value or not isinstance(value, str | list):
+            continue
+        text = f"{key.kind} has {dotted(path)}: {value}"
+        if path[-3:-2] == ("conditions",) and path[-1] == "status":
+            # False stands for "not yet" as well as for "never", which only the reason tells apart.
+            if value == "False" and (reason := values.get((*path[:-1], "reason"))):
+                text += f" ({reason})"
+            yield Signal(text, (path[-2], value) in _ALARMS)
+        elif _ERROR_FIELD.search(words(path[-1])):
+            yield Signal(text, True)
+        elif len(path) == 2 and path[-1] in SUMMARIES:
+            yield Signal(text, str(value).lower() in ("failed", "error"))

@@ -1,0 +1,55 @@
+"""The object of a trial, in one run."""
+
+from collections.abc import Callable
+
+from podling.explore.comparing.baseline import Baseline
+from podling.explore.errors import Inconclusive
+from podling.explore.observing.fields import Fields, Key
+from podling.explore.planning.sample import Sample
+from podling.explore.running.run import Run
+from podling.explore.trying import complaints
+from podling.explore.trying.comparison import Comparison
+from podling.explore.trying.user import User
+
+
+class Subject:
+    """A trial begins with either `create` or `prepare`."""
+
+    def __init__(self, run: Run, baseline: Baseline, sample: Sample) -> None:
+        self.run = run
+        self.baseline = baseline
+        self.sample = sample
+        self.user = User(run, baseline.usual(sample.step))
+        self.objects = run.journal.snapshot.now
+        run.record()
+
+    def prepare(self) -> None:
+        """Run the steps before the one that creates the object."""
+        Comparison(self.run, self.baseline).pass_steps(range(self.sample.step))
+        self.user.commands += self.sample.commands[:-1]
+        self.run.journal.begin_step(self.sample.step)
+
+    def create(self) -> dict[Key, Fields]:
+        """Run the steps until the object is at rest, and return its children."""
+        Comparison(self.run, self.baseline).pass_steps(range(self.sample.step + 1))
+        self.user.commands += self.sample.commands
+        made = self.children()
+        self.run.journal.begin_step(self.sample.step)
+        return made
+
+    def children(self) -> dict[Key, Fields]:
+        """Return the existing objects that the operator has created since the trial began."""
+        keys = (each.key for each in self.run.requests() if each.is_creation)
+        return {key: values for key in keys if (values := self.objects.get(key)) is not None}
+
+    def masked(self, key: Key) -> Key:
+        return self.baseline.names.masking(self.run.journal.snapshot).key(key)
+
+    def settle(self, is_wrong: Callable[[], object] = bool) -> None:
+        """Wait, and judge the operator's refused requests. Raises Stuck and Inconclusive."""
+        self.user.wait(is_wrong)
+        if refusal := complaints.judge(self.run, self.user.usual):
+            raise Inconclusive(refusal)
+
+    def remark(self, title: str, item: object) -> None:
+        self.run.remarks.append((title, str(item)))
