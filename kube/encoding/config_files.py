@@ -16,6 +16,7 @@ from podling.kube.encoding import strict_json, strict_yaml
 #: What an unquoted YAML scalar means.
 Resolve = Callable[[str], Any]
 
+_ATOM = re.compile(r'("(?:[^"\\]|\\.)*")|[-+.\w]+')  # A scalar of JSON; the group is a string.
 _INTEGER = re.compile(r"[-+]?(0x[0-9a-fA-F_]+|0b[01_]+|[0-9][0-9_]*)")
 
 
@@ -58,7 +59,18 @@ def parse(
         if unique and duplicates:
             raise FileError(duplicates[0])
         return value
-    raise failures[_parse_json if re.match(r'\s*\{\s*"', text) else _parse_yaml]
+    failure = failures[_parse_json if re.match(r'\s*\{\s*"', text) else _parse_yaml]
+    raise FileError(f"{failure}{invisible_cause(text.encode())}")
+
+
+def invisible_cause(content: bytes) -> str:
+    """Return an addition to an error message, if the file has something that looks like a space."""
+    for number, line in enumerate(decode(content).split("\n"), 1):
+        if "\N{NO-BREAK SPACE}" in line:
+            return f"; line {number} has a no-break space"
+        if re.match(r" *\t", line) and not re.match(rb"\s*\{", content):
+            return f"; line {number} is indented with a tab"
+    return ""
 
 
 def as_typed(text: str) -> str:
@@ -96,7 +108,10 @@ def _parse_yaml(content: bytes, resolve: Resolve) -> tuple[Any, list[str]]:
 
 def _parse_json(content: bytes, resolve: Resolve) -> tuple[Any, list[str]]:
     try:
-        return strict_json.loads(content)
+        value, duplicates = strict_json.loads(content)
     except strict_json.JsonError as error:
         cause = str(error).removeprefix("error decoding JSON: ")
         raise FileError(f"not valid JSON: {cause}") from None
+    if resolve is not strict_yaml.resolve:
+        value = json.loads(_ATOM.sub(lambda m: m[1] or json.dumps(resolve(m[0])), content.decode()))
+    return value, duplicates

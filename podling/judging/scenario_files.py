@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 
 from podling.aiokit import durations
-from podling.kube.encoding import config_files
+from podling.kube.encoding import config_files, strict_yaml
 
 VERSION = "1"
 FILE_MAX = 1 << 20
@@ -31,9 +31,21 @@ def read(path: Path, form: type[Form], in_seconds: tuple[str, ...]) -> dict[str,
         content = config_files.parse(text, config_files.as_typed, unique=True)
     except (OSError, RecursionError) as error:
         raise ValueError(str(error)) from None
-    if isinstance(content, dict) and content.get("version", VERSION) != VERSION:
-        raise ValueError(f"the version must be {VERSION}; a later one needs a newer Podling")
-    file = msgspec.structs.asdict(msgspec.convert(content, form, strict=False))
+    if isinstance(content, dict):
+        if content.get("version", VERSION) != VERSION:
+            raise ValueError(f"the version must be {VERSION}; a later one needs a newer Podling")
+        # Only a second reading tells `null` from `"null"`, and leaves all other words as typed.
+        blanked = config_files.parse(text, lambda word: config_files.as_text(word) or "")
+        for field in msgspec.structs.fields(form):
+            key = field.encode_name
+            if blanked.get(key) == "" and key != "data":  # A request's body may well be `null`.
+                del content[key]
+            elif field.type is bool and isinstance(content.get(key), str):
+                content[key] = strict_yaml.resolve(content[key])
+    try:
+        file = msgspec.structs.asdict(msgspec.convert(content, form, strict=False))
+    except msgspec.ValidationError as error:
+        raise ValueError(f"{error}{config_files.invisible_cause(text)}") from None
     del file["version"]
     given = {name: value for name, value in file.items() if value or value == 0}
     given |= {name: durations.parse_option(given[name]) for name in in_seconds if name in given}

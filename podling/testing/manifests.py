@@ -24,6 +24,7 @@ Source = str | Path | Mapping[str, Any] | Model
 SUFFIXES = (".yaml", ".yml", ".json")
 FIRST = ("CustomResourceDefinition", "Namespace")
 """The kinds that other objects of the same manifests may need."""
+_FILE_MAX = 128 << 20
 _SEPARATOR = re.compile(r"^---(?=\s|$)", re.MULTILINE)
 
 
@@ -52,6 +53,8 @@ def _objects(source: Source) -> Iterator[Object]:
         yield from _documents(source, "the text")
     else:
         for file in _files(user_paths.beside(Path(), os.fspath(source))):
+            if file.stat().st_size > _FILE_MAX:
+                raise ManifestError(f"{file} is larger than {_FILE_MAX >> 20} MiB")
             yield from _documents(config_files.decode(file.read_bytes()), str(file))
 
 
