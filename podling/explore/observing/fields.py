@@ -110,7 +110,9 @@ def of(obj: Object) -> Fields:
         status = obj.get("status") or {}
         kept["status"] = {name: status.get(name) for name in _KEPT_STATUS[key.kind]}
     fields = {path: value for path, value in _leaves(kept, ()) if path not in _DROPPED}
-    for path, value in fields.items():
+    for path, value in list(fields.items()):
+        if path[:2] == ("metadata", "annotations") and str(value).startswith('{"spec":'):
+            del fields[path]  # It is a framework's copy of what it has handled.
         # A fault may add a generation. What matters is whether the last one was observed.
         if path[-1] == "observedGeneration":
             fields[path] = "<current>" if value == metadata.get("generation") else "<outdated>"

@@ -22,7 +22,7 @@ STORES = (CLAIM, "Secret")
 _MASKS = {
     "uid": r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
     "time": r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[-+]\d\d:\d\d)?"
-    r"|(?<!\w)1[7-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?\b",
+    r"|\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT|(?<!\w)1[7-9]\d{8}(?:\d{3}){0,3}(?:\.\d+)?\b",
     "random": r"(?<=kube-api-access-)\w{5}",
 }
 _MASKED = re.compile("|".join(f"(?P<{name}>{pattern})" for name, pattern in _MASKS.items()))

@@ -56,7 +56,7 @@ def shown(run: Run) -> set[Signal]:
         message = each.get("message", "")
         group = about.get("apiVersion", "").rpartition("/")[0]
         if not fields.is_built_in(group) and _CONFLICT not in message:
-            text = Masking(snapshot.aliases).text(_quoted(run, message))
+            text = _quoted(run, message)
             found.add(Signal(f"{about.get('kind')} has the Warning: {text}", True))
     return found
 
@@ -96,7 +96,7 @@ def judge(run: Run, usual: Set[str]) -> str:
 
 def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
     """Describe what may have kept the operator from a part of its work in a run without faults."""
-    yield from (signal.text for each in seen for signal in each.signals if signal.is_alarm)
+    yield from (_quoted(run, one.text) for each in seen for one in each.signals if one.is_alarm)
     yield from map(str, refusals(run))
     classes = run.cluster.api.request("GET", kinds.STORAGE_CLASS.path())["items"]
     names = set(map(meta.name, classes))
@@ -116,6 +116,7 @@ def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:
 
 def _quoted(run: Run, message: str) -> str:
     """The middle of a long message is usually a whole object, or a traceback."""
-    text = " ".join(run.shown(message, 100).split())
+    text = " ".join(run.shown(message, 100).split()).rstrip(".")
+    text = Masking(run.journal.snapshot.aliases).text(text)
     half = QUOTE_MAX // 2
     return text if len(text) <= QUOTE_MAX else f"{text[:half]} ... {text[-half:]}"
