@@ -24,6 +24,10 @@ class Inconclusive(Skipped):
     """A schedule has run, but its result could not be compared with anything."""
 
 
+class Declined(Inconclusive):
+    """The API or the operator has told the user that it cannot do what was asked."""
+
+
 class Stuck(Exception):
     """A run cannot go on. `summary` is the same in each run that is stuck in the same way."""
 

@@ -74,7 +74,7 @@ class Explorer:
             with preparation.prepared(cluster, self._scenario) as parent:
                 self._explore_in(parent)
         except Interrupted:
-            report.error = "the budget ended during the runs without faults"
+            report.error = "the budget ended during the runs without faults, so no fault was tried"
         except Looping:
             report.notes.append(
                 "No fault was tried, since there is no state to compare with. If these changes are "

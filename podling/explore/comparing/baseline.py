@@ -149,7 +149,8 @@ class Baseline:
             if not self._varies(step, each.place)
             and (each.actual is None or (step, each.place) not in self._random)
         ]
-        self.excused.update(each.place for each in found if each.is_excused)
+        if all(each.is_excused for each in found):  # Otherwise nothing has passed.
+            self.excused.update(each.place for each in found)
         return [each for each in found if not each.is_excused]
 
     def add_races(self, step: int, differences: Iterable[Difference]) -> None:

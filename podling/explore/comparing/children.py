@@ -15,7 +15,7 @@ DATA = (*STORES, "PersistentVolume", "VolumeSnapshot", "Namespace")
 _EDITED = (
     r"spec\.replicas",
     r"spec\.(.*\.)?containers\[[^]]*\]\.image",
-    r"data\..*|spec\.ports\[[^]]*\]\.port|spec\.rules\[0\]\.host|subjects\[[^]]*\]\.name"
+    r"data\..*|spec\.selector\.(?!match).*|spec\.rules\[0\]\.host|subjects\[[^]]*\]\.name"
     r"|rules\[0\]\.verbs|spec\.(minAvailable|maxUnavailable|maxReplicas)",
 )
 """The first field that matches each is changed. Except for `replicas`, none has a default."""
@@ -30,7 +30,7 @@ def is_restorable(key: Key, values: Fields) -> bool:
 
 def edited(key: Key, values: Fields, owner: Fields) -> Iterator[Path]:
     """Yield a few fields that the operator has set, and that the API lets others change."""
-    counts = [value for value in owner.values() if type(value) is int]
+    counts = [value for path, value in owner.items() if path[0] == "spec" and type(value) is int]
     for pattern in _EDITED if is_built_in(key.group) else (r"spec\.[^.\[]*",):
         path = next((each for each in values if re.fullmatch(pattern, dotted(each))), None)
         # Replicas that the object does not ask for may be left to an autoscaler.

@@ -9,8 +9,9 @@ from podling.kube.objects.comparison import dotted
 
 _ERROR_FIELD = re.compile(r"\b(error|failure)s?\b")
 SUMMARIES = ("phase", "state", "status", "conditions")
-_ALARMS = {("[Ready]", "False"), ("[Available]", "False")}
-_ALARMS |= {("[Failed]", "True"), ("[Degraded]", "True"), ("[Stalled]", "True")}
+_ALARM = re.compile(
+    r"\[((Ready|Available|Synced|\w*Success)\]False|(Failed|Degraded|Stalled)\]True)"
+)
 """The conditions whose meaning is the same for all operators."""
 
 
@@ -31,7 +32,7 @@ def of(key: Key, values: Fields) -> Iterator[Signal]:
             # False stands for "not yet" as well as for "never", which only the reason tells apart.
             if value == "False" and (reason := values.get((*path[:-1], "reason"))):
                 text += f" ({reason})"
-            yield Signal(text, (path[-2], value) in _ALARMS)
+            yield Signal(text, bool(_ALARM.fullmatch(f"{path[-2]}{value}")))
         elif _ERROR_FIELD.search(words(path[-1])):
             yield Signal(text, True)
         elif len(path) == 2 and path[-1] in SUMMARIES:

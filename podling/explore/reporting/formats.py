@@ -117,7 +117,7 @@ def _summary(report: Report) -> str:
     results = verdict.counts(report.cases())
     findings = counted(len(report.findings), "finding") if report.findings else "No findings"
     sentences = [] if report.status == 2 else [f"{findings}."]
-    sentences.append(f"The operator makes {report.writes} writes.")
+    sentences.append(f"The operator makes {counted(report.writes, 'write')}.")
     sentences.append(f"Schedules: {results}, in {report.seconds:.0f} s.")
     if report.unconfirmed:
         sentences.append("Some differences were not confirmed: see above.")

@@ -40,9 +40,7 @@ class Finding:
         """Return whether two findings probably have one cause."""
         if not other.schedules:
             return False
-        if self.cause == other.cause or self._sections() & other._sections():
-            return True
-        if self._origins() & other._origins():
+        if self.cause == other.cause or self._origins() & other._origins():
             return True
         # Many bugs can leave the same object wrong, so the headline alone does not tell.
         shared = set(self._occasions()) & set(other._occasions())
@@ -50,16 +48,6 @@ class Finding:
 
     def _origins(self) -> set[object]:
         return {origin for each in self.schedules.values() for origin in each.origins}
-
-    def _sections(self) -> set[object]:
-        """One piece of code usually carries the fields of a section of the spec to an object."""
-        found: set[object] = set()
-        for each, problem in self.schedules.items():
-            section = each.change.partition("=")[0].rpartition(".")[0]
-            if "." in section and problem.differences and not problem.loses_data:
-                keys = frozenset(difference.place.key for difference in problem.differences)
-                found.add((section, problem.step, keys))
-        return found
 
     def _occasions(self) -> Iterator[object]:
         """Yield values that are equal for faults which put the same code to the same test."""
@@ -111,7 +99,7 @@ class Report:
         reasons = dict.fromkeys(
             self.untried if self.is_out_of_time else (), "the time budget ran out"
         )
-        reasons |= dict.fromkeys(cut_short, "the time budget cut its run short") | self.skipped
+        reasons |= dict.fromkeys(cut_short, "the time budget ran out in mid-run") | self.skipped
         return [Case(e.id, results.get(e, "untried"), reasons.get(e, "")) for e in self.schedules]
 
     @property

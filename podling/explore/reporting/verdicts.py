@@ -122,6 +122,9 @@ class Verdicts:
         report = self.report
         if report.findings:
             return
+        for each in report.inconclusive:
+            if each.trial in ("create", "upgrade"):  # The user's own input does not work.
+                raise ExploreError(f"in {each.id}, {report.skipped[each]}")
         if report.unconfirmed and is_out_of_time:
             raise ExploreError("the budget ended before the differences could be confirmed")
         if len(report.passed) <= len(self._unsteady) + len(report.unconfirmed):

@@ -88,7 +88,7 @@ def judge(run: Run, usual: Set[str]) -> str:
     )
     is_quoted = any(first.message in str(each) for each in values)
     if first.code >= 500 or is_quoted or told(run, usual):
-        return f"{first} ({message})"
+        return f"{first} (the operator got: {message})"
     # A creation fails for a bad value, which only needs reporting. Each update needs its own fix.
     origin = "a bad value" if first.verb == "create" else str(first)
     raise Refused(f"{first}, and no status or Event says so", message, {origin})

@@ -41,9 +41,6 @@ def create(subject: Subject) -> None:
             subject.remark("At its start, the operator asks in vain, and goes on", each)
             user.usual.add(str(each))
     subject.settle()
-    if alarms or not subject.baseline.writes[run.step]:
-        reason = min(alarms, default="the operator writes nothing")
-        raise Inconclusive(f"the object does not seem to work ({reason})")
 
 
 def delete(subject: Subject) -> Problem | None:
@@ -88,7 +85,7 @@ def bad_change(subject: Subject) -> None:
     made = subject.create()
     run.cluster.pods.unready(selector=BAD)
     user.mutate_new_pods(_LABEL_AS_BAD)
-    user.commands = [*sample.commands, "# Use a value with which the new pods do not get Ready."]
+    user.commands = [*sample.commands, "# Next, use a value that keeps the pods from starting."]
     changed = sample.obj
     for change in changes_of_pods(sample):
         changed = change.applied(changed)
@@ -102,9 +99,10 @@ def bad_change(subject: Subject) -> None:
     user.commands.pop()
     user.patch(sample.key, merge_patch(changed, sample.obj))
     user.wait(lambda: bad_pods() or unready())
+    user.commands.append(f"kubectl get pods -n {sample.namespace}")
     if lines := bad_pods() + unready():
         hint = [_ORDERED] if any(each.kind == "StatefulSet" for each in made) else []
-        raise Stuck("it stays stuck after a bad change is undone", "\n".join(lines + hint))
+        raise Stuck("the object stays stuck after a bad change is undone", "\n".join(lines + hint))
 
 
 def upgrade(new: str | Sequence[str], subject: Subject) -> Problem | None:
@@ -133,7 +131,7 @@ def upgrade(new: str | Sequence[str], subject: Subject) -> Problem | None:
         return [e for e in found if transitions.matters(e, old) and not subject.sample.has(e.place)]
 
     subject.user.wait(differences)
-    complaints.judge(run, subject.user.usual)
+    refusal = complaints.judge(run, subject.user.usual)
     now = baseline.names.state(journal.snapshot).now
     gone = [key for key, values in old.now.items() if values and not now.get(key)]
     lost = [Difference(Place(key, ()), "missing", has_existed=True) for key in gone]
@@ -145,7 +143,9 @@ def upgrade(new: str | Sequence[str], subject: Subject) -> Problem | None:
         return Problem(run.step, lost, Stuck(f"the upgrade loses {lost[0].place.key}"))
     if not differences():
         return None
-    return Problem(run.step, differences(), Stuck("the upgrade does not end like a new install"))
+    return Problem(
+        run.step, differences(), Stuck("the upgrade does not end like a new install", refusal)
+    )
 
 
 def _delete(subject: Subject, doomed: Key, made: dict[Key, Fields]) -> Problem | None:

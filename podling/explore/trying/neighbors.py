@@ -1,10 +1,11 @@
 """The trials with a copy of the object, which has another name or namespace."""
 
+import contextlib
 from collections import Counter
 
 from podling.explore.comparing import children
 from podling.explore.comparing.problems import Problem
-from podling.explore.errors import Inconclusive, Stuck
+from podling.explore.errors import Declined, Inconclusive, Stuck
 from podling.explore.observing.fields import Fields, Key
 from podling.explore.observing.states import Difference
 from podling.explore.planning.spec_changes import NOT_SPEC
@@ -26,10 +27,11 @@ def namesake(subject: Subject) -> Problem | None:
 
 
 def long_name(subject: Subject) -> None:
-    key = subject.sample.key
+    key = subject.sample.key._replace(name=subject.sample.key.name.ljust(NAME_MAX, "x"))
     subject.prepare()
-    if lacking := create_copy(subject, key._replace(name=key.name.ljust(NAME_MAX, "x")), {}):
-        raise Stuck(f"an object with a name of {NAME_MAX} characters fails in silence", lacking)
+    with contextlib.suppress(Declined):  # It is right to refuse such a name, and to say so.
+        if lacking := create_copy(subject, key, {}):
+            raise Stuck(f"an object with a name of {NAME_MAX} characters fails in silence", lacking)
 
 
 def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
@@ -59,7 +61,7 @@ def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
     if is_moved and not subject.run.requests():
         raise Inconclusive("the operator does not act in another namespace")
     if lacking() and (signal := complaints.told(subject.run, user.usual)):
-        raise Inconclusive(f"the operator reports trouble with the object ({signal.text})")
+        raise Declined(f"the operator reports trouble with the object ({signal.text})")
     return "\n".join(f"it lacks {count} {what}" for what, count in lacking().items())
 
 

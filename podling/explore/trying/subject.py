@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from podling.explore.comparing.baseline import Baseline
-from podling.explore.errors import Inconclusive
+from podling.explore.errors import Declined
 from podling.explore.observing.fields import Fields, Key
 from podling.explore.planning.sample import Sample
 from podling.explore.running.run import Run
@@ -46,10 +46,10 @@ class Subject:
         return self.baseline.names.masking(self.run.journal.snapshot).key(key)
 
     def settle(self, is_wrong: Callable[[], object] = bool) -> None:
-        """Wait, and judge the operator's refused requests. Raises Stuck and Inconclusive."""
+        """Wait, and judge the operator's refused requests. Raises Stuck and Declined."""
         self.user.wait(is_wrong)
         if refusal := complaints.judge(self.run, self.user.usual):
-            raise Inconclusive(refusal)
+            raise Declined(refusal)
 
     def remark(self, title: str, item: object) -> None:
         self.run.remarks.append((title, str(item)))

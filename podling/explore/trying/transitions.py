@@ -116,7 +116,7 @@ class Transitions:
             if trouble and target:
                 raise Inconclusive(trouble)
             if differences():
-                return self._problem(user, differences())
+                return self._problem(user, change, differences())
             # What it has said of a bad value does not excuse it once that is undone.
             user.usual |= {each.text for each in complaints.shown(run)}
             user.usual |= set(map(str, complaints.refusals(run)))
@@ -139,7 +139,7 @@ class Transitions:
         found = [e for e in comparable(found) if matters(e, left) and not self.sample.has(e.place)]
         return [each for each in found if not self._baseline.excuse_undeclared(each.place)]
 
-    def _problem(self, user: User, differences: list[Difference]) -> Problem:
+    def _problem(self, user: User, change: Change, differences: list[Difference]) -> Problem:
         """The runs part where the operator does not write an object, or leaves a field in it."""
         run = user.run
         masking = self._baseline.names.masking(run.journal.snapshot)
@@ -151,6 +151,8 @@ class Transitions:
                 origins.add(("never removes", key))
             elif key not in written:
                 origins.add(never_updates(key))
+            if len(change.path) > 2:  # One piece of code usually handles a section of the spec.
+                origins.add((change.path[:-1], key))
         problem = Problem(run.step, differences, None, run.pace.idle, patience=user.patience)
         return dataclasses.replace(problem, origins=origins, commands=user.commands)
 
@@ -184,7 +186,7 @@ def matters(difference: Difference, source: State | None) -> bool:
     key, path = difference.place
     if difference.change == "left over":
         return key.kind not in _KEPT_ON_PURPOSE and bool(source and source.now.get(key))
-    if difference.change == "missing":
+    if difference.change == "missing" or path == ("metadata", "finalizers"):
         return True
     before = (source.now.get(key) if source else None) or {}
     if key.kind == "Job" or (key.kind, before.get(("status", "phase"))) == ("Pod", "Succeeded"):

@@ -32,7 +32,7 @@ class Trials:
         self.plan: dict[Schedule, Callable[[Subject], Problem | None]] = {}
         if runs.scenario.upgrade_from:
             upgrade = partial(life_cycle.upgrade, runs.scenario.operator)
-            self._add(UPGRADE, "the old operator creates it, and the new one takes over", upgrade)
+            self._add(UPGRADE, "the old operator is replaced by the new one", upgrade)
         if runs.scenario.trials:
             self._plan_for_object()
             self._plan_for_children()
@@ -43,8 +43,6 @@ class Trials:
     ) -> Iterator[tuple[Run, Problem | None]]:
         """Yield the finished run with its problem. Raises Skipped."""
         scenario = self._runs.scenario
-        if not self._baseline.writes[self._sample.step] and schedule.trial != "create":
-            raise Inconclusive("the operator writes nothing when the object is created")
         if schedule.trial == UPGRADE:
             scenario = dataclasses.replace(scenario, operator=scenario.upgrade_from)
         with self._runs.new(scenario) as run:
@@ -57,6 +55,8 @@ class Trials:
                 problem = Problem(run.step, stuck=stuck, origins=stuck.origins)
             if problem:
                 problem.commands = subject.user.commands
+            elif not self._baseline.writes[self._sample.step]:
+                raise Inconclusive("the operator writes nothing when the object is created")
             yield run, problem
 
     def _add(self, name: str, text: str, trial: Callable[[Subject], Problem | None]) -> None:
@@ -68,7 +68,7 @@ class Trials:
         add("delete", "the object is deleted", life_cycle.delete)
         add("second", "a second object is created and deleted", neighbors.second)
         if self._sample.key.namespace:
-            add("delete-namespace", "its namespace is deleted", life_cycle.delete_namespace)
+            add("delete-namespace", "the namespace is deleted", life_cycle.delete_namespace)
             add("namesake", "another namespace gets one of the same name", neighbors.namesake)
         add("long-name", "the object has a name of 63 characters", neighbors.long_name)
         add("labels", "another writer adds a label and an annotation", drift.labels)

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from podling.explore.errors import Skipped
+from podling.explore.errors import Declined
 from podling.explore.observing.fields import Key
 from podling.explore.planning import kubectl
 from podling.explore.running.run import Run
@@ -17,7 +17,7 @@ POLICY = Key(kinds.MUTATING_ADMISSION_POLICY.kind, "admissionregistration.k8s.io
 
 
 class User:
-    """A request that the API refuses raises Skipped."""
+    """A request that the API refuses raises Declined."""
 
     def __init__(self, run: Run, usual: set[str]) -> None:
         self.run = run
@@ -98,4 +98,4 @@ class User:
             return api.request(method, path, body, **options)
         except errors.ApiError as error:
             message = self.run.shown(error.message)
-            raise Skipped(f"the API refuses the trial's {key.kind} ({message})") from None
+            raise Declined(f"the API refuses the trial's {key.kind} ({message})") from None

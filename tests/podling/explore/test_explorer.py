@@ -293,7 +293,7 @@ def test_a_schedule_is_found_among_thousands_of_writes(explore):
 
 def test_the_budget_ends_even_an_operator_that_spins(explore):
     text = failure_of(explore, "while True: pass", budget=3)
-    assert text == "Could not judge: the budget ended during the runs without faults"
+    assert text.startswith("Could not judge: the budget ended during the runs without faults")
 
 
 def test_a_write_that_is_refused_without_any_fault_gets_a_warning(explore):

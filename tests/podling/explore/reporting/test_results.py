@@ -42,16 +42,6 @@ def test_an_outage_has_one_cause_whether_it_begins_before_a_step_or_at_one_of_it
     assert whole.is_like(partial)
 
 
-def test_the_fields_of_one_section_that_do_not_reach_one_object_share_a_finding():
-    def ignored(field, kind="Service"):
-        difference = Difference(Place(DATA._replace(kind=kind), (field,)), "different", 1, 2)
-        return finding(Schedule(2, Fault.CHANGE, change=f"spec.{field}=1.5"), difference)
-
-    assert ignored("service.port").is_like(ignored("service.type"))
-    assert not ignored("service.port").is_like(ignored("service.type", "ConfigMap"))
-    assert not ignored("port").is_like(ignored("type"))
-
-
 def test_findings_outweigh_an_error_in_the_status():
     found = [finding(Schedule(1, Fault.RESTART), LOST)]
     assert Report(Scenario()).status == 0

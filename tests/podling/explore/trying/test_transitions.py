@@ -39,6 +39,7 @@ def test_what_the_old_spec_has_made_must_go_unless_it_holds_data_or_results(kind
         (CLAIM, ("spec", "resources", "requests"), {}, True),
         ("Site", PHASE, {PHASE: "old"}, True),
         ("Site", PHASE, {PHASE: "other"}, False),
+        ("Site", ("metadata", "finalizers"), {}, True),
         ("Site", ("metadata", "labels", "a"), {}, False),
     ],
 )

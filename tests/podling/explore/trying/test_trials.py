@@ -74,7 +74,7 @@ def test_each_of_many_flaws_gets_one_finding(judge):
         "a second object fails in silence",
         "`create pods` was refused with status 422, and no status or Event says so",
         "the cluster never comes to rest",
-        "it stays stuck after a bad change is undone",
+        "the object stays stuck after a bad change is undone",
     }, text
 
 
@@ -105,6 +105,11 @@ def test_one_cause_is_one_finding(judge, flaws, only, headline):
 def test_an_upgrade_keeps_the_data_and_ends_like_a_new_install(judge, old, new, headline):
     text = failure_of(judge, new, "upgrade", upgrade_from=[*OPERATOR, old])
     assert headlines(text) == [headline], text
+
+
+def test_an_old_operator_that_does_not_start_fails_the_exploration(judge):
+    text = failure_of(judge, "", "create", "upgrade", upgrade_from="false")
+    assert "Could not judge: in 1:trial:upgrade, the old operator does not work" in text
 
 
 def test_what_may_be_by_design_is_a_remark(judge):
