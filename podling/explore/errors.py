@@ -39,10 +39,6 @@ class Stuck(Exception):
         """As `Problem.origins`."""
 
 
-class Refused(Stuck):
-    """The API keeps refusing a request of the operator."""
-
-
 class Looping(Stuck):
     """Objects keep changing."""
 

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from podling.explore.comparing.baseline import Baseline, Observation
 from podling.explore.comparing.expectations import Expectations
 from podling.explore.comparing.problems import Problem, parting
-from podling.explore.errors import Exited, Refused, Skipped, Stuck
+from podling.explore.errors import Exited, Skipped, Stuck
 from podling.explore.observing.fields import Key, is_built_in
 from podling.explore.observing.ignoring import Ignored
 from podling.explore.observing.states import Difference
@@ -86,7 +86,7 @@ class Comparison:
             try:
                 usual = set[str]().union(*self._baseline.refusals)
                 complaints.require_rights(run, complaints.refusals(run, usual))
-            except Refused as refused:
+            except Stuck as refused:
                 return Problem(run.step, stuck=refused, origins=refused.origins)
         if problem:
             writes = self._baseline.writes[schedule.step]

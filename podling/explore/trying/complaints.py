@@ -5,7 +5,7 @@ from typing import NamedTuple
 from urllib.parse import urlencode
 
 from podling.explore.comparing.baseline import Observation
-from podling.explore.errors import Refused
+from podling.explore.errors import Stuck
 from podling.explore.observing import fields, signals
 from podling.explore.observing.signals import Signal
 from podling.explore.observing.states import CLAIM, Masking
@@ -68,15 +68,15 @@ def told(run: Run, usual: Set[str]) -> Signal | None:
 
 
 def require_rights(run: Run, refused: Sequence[Refusal]) -> None:
-    """Raise Refused if a right is missing, which no user of the operator can make up for."""
+    """Raise Stuck if a right is missing, which no user of the operator can make up for."""
     if lacking := [each for each in refused if each.lacks_right]:
         summary = f"the operator lacks a right to {lacking[0].verb} {lacking[0].resource}"
         details = dict.fromkeys(_quoted(run, each.message) for each in lacking)
-        raise Refused(summary, "\n".join(details), {each.resource for each in lacking})
+        raise Stuck(summary, "\n".join(details), {each.resource for each in lacking})
 
 
 def judge(run: Run, usual: Set[str]) -> str:
-    """Raise Refused for a missing right or a silent refusal. Describe any other new refusal."""
+    """Raise Stuck for a missing right or a silent refusal. Describe any other new refusal."""
     refused = refusals(run, usual)
     require_rights(run, refused)
     if not refused:
@@ -91,7 +91,7 @@ def judge(run: Run, usual: Set[str]) -> str:
         return f"{first} (the operator got: {message})"
     # A creation fails for a bad value, which only needs reporting. Each update needs its own fix.
     origin = "a bad value" if first.verb == "create" else str(first)
-    raise Refused(f"{first}, and no status or Event says so", message, {origin})
+    raise Stuck(f"{first}, and no status or Event says so", message, {origin})
 
 
 def obstacles(run: Run, seen: Sequence[Observation]) -> Iterator[str]:

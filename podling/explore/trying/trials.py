@@ -19,8 +19,6 @@ from podling.explore.trying import drift, life_cycle, neighbors
 from podling.explore.trying.subject import Subject
 from podling.kube.objects.comparison import dotted
 
-UPGRADE = "upgrade"
-
 
 class Trials:
     """A trial is a function of a `Subject`. It returns a problem, or raises Stuck or Skipped."""
@@ -32,7 +30,7 @@ class Trials:
         self.plan: dict[Schedule, Callable[[Subject], Problem | None]] = {}
         if runs.scenario.upgrade_from:
             upgrade = partial(life_cycle.upgrade, runs.scenario.operator)
-            self._add(UPGRADE, "the old operator is replaced by the new one", upgrade)
+            self._add("upgrade", "the old operator is replaced by the new one", upgrade)
         if runs.scenario.trials:
             self._plan_for_object()
             self._plan_for_children()
@@ -43,7 +41,7 @@ class Trials:
     ) -> Iterator[tuple[Run, Problem | None]]:
         """Yield the finished run with its problem. Raises Skipped."""
         scenario = self._runs.scenario
-        if schedule.trial == UPGRADE:
+        if schedule.trial == "upgrade":
             scenario = dataclasses.replace(scenario, operator=scenario.upgrade_from)
         with self._runs.new(scenario) as run:
             subject = Subject(run, self._baseline, self._sample)
