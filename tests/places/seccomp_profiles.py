@@ -42,7 +42,9 @@ def like_docker(capabilities):
         # A filter cannot read the flags of clone3. With this error, libc falls back to clone.
         {"names": ["clone3"], "action": REFUSE, "errnoRet": errno.ENOSYS},
     ]
-    return {"defaultAction": REFUSE, "syscalls": rules}
+    # Without them, an unknown call's number would be taken for another architecture's, and kill.
+    others = {"amd64": ["SCMP_ARCH_X86", "SCMP_ARCH_X32"], "arm64": ["SCMP_ARCH_ARM"]}
+    return {"defaultAction": REFUSE, "architectures": others[architecture], "syscalls": rules}
 
 
 def like_ubuntu():
