@@ -15,6 +15,7 @@ from pathlib import Path
 import click
 
 from podling.cli.main import main as podling
+from podling.cli.sections import SectionedCommand
 
 PAGE = Path(__file__).resolve().parents[1] / "docs/reference/cli.md"
 HEADER = """\
@@ -22,8 +23,8 @@ HEADER = """\
 
 <!-- Written by scripts/generate_cli_reference.py. Edit the help texts, then run it again. -->
 
-This page has the same text as `podling COMMAND --help`. The option `--dir` is listed only once;
-commands that work on a cluster also accept it after their name."""
+This page has the text of `podling COMMAND --help`, and of `podling up --help-all`. The option
+`--dir` is listed only once; commands that work on a cluster also accept it after their name."""
 ESCAPED = {"*": r"\*", "\\": r"\\", "<": "&lt;"}
 """GitHub also accepts a backslash before `<`, but the site would show it."""
 
@@ -37,15 +38,18 @@ def _blocks(context: click.Context) -> Iterator[str]:
     command = context.command
     children = list(_children(context))
     yield f"{'##' if context.command_path.count(' ') < 2 else '###'} {context.command_path}"
-    usage = " ".join([context.command_path, *command.collect_usage_pieces(context)])
-    yield f"```text\n{usage}\n```"
+    if any(isinstance(each, click.Argument) for each in command.params):
+        yield f"`{' '.join([context.command_path, *command.collect_usage_pieces(context)])}`"
     yield from _paragraphs(command.help)
     if children and context.parent is None:
-        yield _list([(_link(child), _summary(child.command)) for child in children])
+        yield f"The commands are {', '.join(map(_link, children))}."
     for section, rows in _options(context).items():
-        if section:
-            yield f"**{section}**"
-        yield _list(rows)
+        if section and not isinstance(command, SectionedCommand):
+            # Such a command has headings only on the settings that it shares with `up`.
+            flags = ", ".join(term for term, _ in rows)
+            yield f"**{section}**, as in [`up`](#podling-up): {flags}"
+        else:
+            yield f"**{section}**\n\n{_list(rows)}" if section else _list(rows)
     yield from _paragraphs(command.epilog)
     for child in children:
         yield from _blocks(child)
@@ -87,10 +91,6 @@ def _prose(text: str) -> str:
     """Return the text on one line, with Markdown's special characters escaped outside code."""
     pattern = r"`[^`]*`|[*<\\]"
     return re.sub(pattern, lambda found: ESCAPED.get(found[0], found[0]), " ".join(text.split()))
-
-
-def _summary(command: click.Command) -> str:
-    return next(_paragraphs(command.help), "")
 
 
 def _link(context: click.Context) -> str:

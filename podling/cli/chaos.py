@@ -43,13 +43,14 @@ _lasting = click.option(
 _one_way = click.option(
     "--one-way",
     is_flag=True,
-    help="Affect only what the first of NAMES sends, or with machines, what this one sends.",
+    help="Affect only the traffic that the first of NAMES sends. If NAMES are machines, affect "
+    "only what this machine sends.",
 )
 
 
 @click.group()
 def chaos() -> None:
-    """Inject faults into the cluster.
+    """Inject faults into the cluster, or run drills on your application.
 
     A TARGET is a replica such as replica-2, its store (replica-2-store), a node such as node-1
     (including its pods), pod/NAME, or a role: `leader` or `follower` in Raft, or the replica that
@@ -80,7 +81,8 @@ def _by(what: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
 @click.option(
     "--silent",
     is_flag=True,
-    help="Let a node die as a machine does: it closes and refuses no connection until it is back.",
+    help="Imitate a power failure: until the node is back, its connections hang instead of being "
+    "closed or refused.",
 )
 @_target
 @click.pass_obj
@@ -136,11 +138,14 @@ def restart(layout: Layout, target: str, namespace: str) -> None:
 def cut(
     layout: Layout, names: tuple[str, ...], namespace: str, one_way: bool, seconds: float | None
 ) -> None:
-    """Silence the links between the first of NAMES and the others, or else everybody.
+    """Cut network links, so that their traffic is dropped.
+
+    With one name, this cuts it off from everything. With several, it cuts the links between the
+    first and each of the others.
 
     NAMES are replicas, nodes, roles, pod/NAME or pod/NAMESPACE/NAME. The fault of a pod ends with
-    that pod. In a cluster of several machines, NAMES that include no pod are other machines, whose
-    links to this one are cut; that needs root.
+    that pod. In a cluster of several machines, name a pod, or name other machines to cut them off
+    from this one, which needs root.
     """
     done = _chaos(layout).cut(*names, one_way=one_way, seconds=seconds, namespace=namespace)
     _say(f"cut the link to {', '.join(names)}" if _are_machines(layout, names) else done, seconds)
@@ -208,14 +213,17 @@ def _are_machines(layout: Layout, names: tuple[str, ...]) -> bool:
 
 @chaos.command()
 @directory
-@click.option("--by", type=duration, default="2s", show_default=True, help="How late, at most 60s.")
+@click.option(
+    "--by", type=duration, default="2s", show_default=True, help="Length of the delay, at most 60s."
+)
 @_lasting
 @click.pass_obj
 def lag(layout: Layout, by: float, seconds: float | None) -> None:
-    """Make changes of endpoints reach the nodes late, as in a large cluster.
+    """Delay updates of endpoints, as in a large cluster.
 
     This affects Services, Ingresses, Gateways, the mesh and DNS on the real nodes of this machine,
-    but not programs that watch the API themselves. To end only this fault, heal `endpoints`.
+    but not programs that watch the API themselves. To end only this fault, run `podling chaos heal
+    endpoints`.
     """
     _say(_chaos(layout).lag(by, seconds), seconds)
 
@@ -253,11 +261,12 @@ def full_disk(layout: Layout, target: str, seconds: float | None) -> None:
 @click.argument("names", nargs=-1, shell_complete=_complete)
 @click.pass_obj
 def heal(layout: Layout, names: tuple[str, ...], namespace: str) -> None:
-    """End the faults of links, disks and the API, those of one target, or those between NAMES.
+    """End injected faults.
 
-    Only a target that is named continues if it is paused, or is started if it was killed. An API
-    fault is named by its ID. Without NAMES, this also ends a lag, and all that an interrupted drill
-    has left.
+    Without NAMES, this ends all faults of links, disks and the API, ends a lag, and cleans up after
+    an interrupted drill. With one name, it ends the faults of that target, and with several, those
+    between them. To resume a paused target or start a killed one, you must name it. Name an API
+    fault by its ID.
     """
     if not (names or layout.cluster_file.exists()):
         click.echo(f"nothing to heal: there is no cluster in {layout.root}")
@@ -312,11 +321,11 @@ def list_faults(layout: Layout, output: str) -> None:
 @output_format
 @click.pass_obj
 def run(layout: Layout, seconds: int, seed: int | None, inject: str | None, output: str) -> None:
-    """Inject random faults under a workload, and judge what its clients saw.
+    """Inject random faults, and check the cluster's consistency.
 
     The exit status is 1 if an acknowledged write was lost, if the history is not linearizable, or
-    if the cluster does not recover. The faults also hit whatever else runs in the cluster, and
-    can evict its pods: those without a controller, and the data in emptyDir volumes, are then lost.
+    if the cluster does not recover. The faults also hit whatever else runs in the cluster, and can
+    evict its pods: those without a controller, and the data in emptyDir volumes, are then lost.
     """
     verdicts.interrupt_on_signals()
     with contextlib.ExitStack() as stack:

@@ -96,7 +96,7 @@ def api() -> None:
     help="Match this user (default: all but the cluster's own components and commands).",
 )
 @click.option(
-    "--user-agent", metavar="PREFIX", help="Match user agents that begin so (default: all)."
+    "--user-agent", metavar="PREFIX", help="Match user agents with this prefix (default: all)."
 )
 @click.option(
     "--verb", metavar="LIST", help="Match these verbs, as in update,patch (default: all)."
@@ -135,7 +135,9 @@ def api() -> None:
 @output_format
 @click.pass_obj
 def add(layout: Layout, /, action: str, output: str, **fields: Any) -> None:
-    """Set a rule, which is in force on all replicas when the command returns.
+    """Add a fault rule.
+
+    The rule is in force on all replicas when the command returns.
 
     \b
     ACTION is one of:
@@ -147,7 +149,7 @@ def add(layout: Layout, /, action: str, output: str, **fields: Any) -> None:
       expire         answer lists, and end watches, with 410 Gone
       stale          serve reads from a frozen or lagging view
       skip-events    leave out watch events
-      delay-events   deliver each watch event later, --by that long
+      delay-events   deliver each watch event after the delay --by
     """
     if not math.isfinite(fields["probability"] or 0):  # JSON has no such numbers.
         raise click.UsageError(f"--probability takes {FIELDS['probability'][1]}")
@@ -156,7 +158,9 @@ def add(layout: Layout, /, action: str, output: str, **fields: Any) -> None:
     except errors.BadRequest as error:
         raise click.UsageError(_about_flags(error.message)) from None
     for replica in state.get("unreached", ()):
-        click.echo(f"warning: {replica} did not respond; it follows when it is back", err=True)
+        click.echo(
+            f"warning: {replica} did not respond; it will get the change when it is back", err=True
+        )
     text = f"added rule {state['id']}: {state['description']}"
     click.echo(json.dumps(state, indent=2) if output == "json" else text)
 

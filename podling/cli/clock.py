@@ -58,7 +58,9 @@ class _Forward(click.Command):
 @click.argument("by", type=duration, metavar="DURATION")
 @click.pass_obj
 def advance(layout: Layout, output: str, timeout: float, by: float) -> None:
-    """Move the cluster's time forward by DURATION, such as 90s, 25h or 7d (at most 366d).
+    """Move the cluster's time forward by DURATION.
+
+    Write it like 90s, 25h or 7d. The limit is 366d.
 
     CronJobs fire, deadlines and TTLs pass, back-offs end and tolerations run out, in order. The
     command returns when the cluster has caught up. The time can never be set back.

@@ -11,7 +11,7 @@ from podling.aiokit.clock import system_wall_clock
 from podling.cli.launching import announce, announcing_enforcement, local_cluster
 from podling.cli.options import directory
 from podling.cli.progress import say
-from podling.cli.sections import SectionedCommand, SectionOption
+from podling.cli.sections import BriefCommand, SectionOption
 from podling.cli.setting_options import given_settings, setting_options, use_config_file
 from podling.cli.value_types import Timeout, UserPath, WholeDuration
 from podling.cluster import real_nodes, reconfiguration
@@ -37,7 +37,7 @@ STAND_IN_DATA = (
 )
 
 
-@click.command(cls=SectionedCommand, sections=[section.value for section in Section])
+@click.command(cls=BriefCommand, sections=[section.value for section in Section])
 @setting_options(*settings.ALL, for_up=True)
 @click.option(
     "--config",
@@ -107,9 +107,9 @@ def up(
     """Create or start a cluster, and wait until it is Ready.
 
     On an existing cluster, this starts the processes that are not running, and restarts those that
-    run an earlier version of Podling. The cluster remembers its settings. Those whose help says
-    what a change restarts can be changed later, as can all --oidc-* options, which are replaced as
-    a group. All others are fixed when it is created.
+    run an earlier version of Podling. The cluster remembers its settings. You can change an option
+    later if its help says "A change restarts". You can also change the --oidc-* options, by giving
+    all of them again. The other settings are fixed when the cluster is created.
     """
     layout: Layout = context.obj
     given = given_settings(context, options)

@@ -38,7 +38,9 @@ def _duration(name: str, text: str) -> Callable[[Function], Function]:
     metavar="URL",
     help="URL of a Service, Ingress or HTTPRoute, which a pod requests steadily. Repeatable.",
 )
-@click.option("-X", "--request", metavar="METHOD", help="Method (default: GET, or with data POST).")
+@click.option(
+    "-X", "--request", metavar="METHOD", help="HTTP method (default: GET, or POST with --data)."
+)
 @click.option(
     "-H",
     "--header",
@@ -57,7 +59,7 @@ def _duration(name: str, text: str) -> Callable[[Function], Function]:
 @click.option(
     "--rate",
     metavar="N/s|N/m",
-    help="Highest rate of each URL and command (default: 40/s and 10/s).",
+    help="Highest rate of requests (default: 40/s for each URL, and 10/s for each command).",
 )
 @click.option(
     "--check",
@@ -79,7 +81,7 @@ def _duration(name: str, text: str) -> Callable[[Function], Function]:
     "--command",
     multiple=True,
     metavar="COMMAND",
-    help="Shell command that is a drill of its own, such as `helm upgrade`. Repeatable.",
+    help="Shell command to run as an additional drill, such as `helm upgrade`. Repeatable.",
 )
 @click.option(
     "--only",
@@ -130,7 +132,7 @@ def drill(
     output: str,
     **options: Any,
 ) -> None:
-    """Find out whether an application drops requests or data, and why.
+    """Find out if and why an application drops requests or data.
 
     Under steady requests, each workload of the namespace goes through a rolling restart, evictions,
     a drain, a crash, a killed node, a cut node, and a restart of all its pods. That replaces the

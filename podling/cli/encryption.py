@@ -25,7 +25,7 @@ def encryption() -> None:
 @directory
 @click.pass_obj
 def status(layout: Layout) -> None:
-    """Show which key each machine encrypts Secrets with, and which others it can decrypt with."""
+    """Show each machine's keys for encrypting and decrypting Secrets."""
     for name, (writer, *readers) in Keys(layout, STATUS_SECONDS, say).current().items():
         writes = (
             "does not encrypt Secrets" if writer == PLAIN else f"encrypts Secrets with {writer}"

@@ -47,14 +47,14 @@ _REPLACED = ("--only", "--patience", "--junit")
 @click.option(
     "--sample",
     metavar="FILE",
-    help="Custom object from which to make the steps. It also goes through the trials, "
-    "and each field of its spec is changed.",
+    help="Custom object to use in place of --step. The explorer creates it, changes each field of "
+    "its spec, and deletes it.",
 )
 @click.option(
     "--trials",
     is_flag=True,
     default=None,
-    help="With --step, also try ordinary events, such as a deleted child or a second object.",
+    help="With --step, also run the trials that --sample runs.",
 )
 @click.option(
     "--upgrade-from",
@@ -96,7 +96,8 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--only",
     multiple=True,
     metavar="SCHEDULE",
-    help="Try only the schedules with this ID or pattern, such as '*:crash:*'. Repeatable.",
+    help="Try only the schedules (planned runs) with this ID or pattern, such as '*:crash:*'. "
+    "Repeatable.",
 )
 @click.option(
     "--skip",
@@ -108,7 +109,7 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--parallel",
     type=int,
     metavar="N",
-    help="Most runs at a time (default: as many as memory allows).",
+    help="Maximum number of runs at a time (default: as many as memory allows).",
 )
 @click.option(
     "--budget",
@@ -120,13 +121,14 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--settle",
     type=duration,
     metavar="DURATION",
-    help="Time without a change after which a step without faults is over (default: 3s).",
+    help="How long nothing must change before a step without faults counts as finished (default: "
+    "3s).",
 )
 @click.option(
     "--patience",
     type=duration,
     metavar="DURATION",
-    help="Time without a change after which a wrong state is final (default: 10s to 90s, "
+    help="How long a wrong state must stay unchanged before it is reported (default: 10s to 90s, "
     "depending on how long the operator backs off).",
 )
 @click.option(
@@ -134,9 +136,11 @@ _REPLACED = ("--only", "--patience", "--junit")
     type=duration,
     metavar="DURATION",
     help="Time limit for the operator's start, and for each step without faults. It is extended "
-    "up to tenfold while they are using the CPU (default: 1m).",
+    "up to tenfold while the operator or the step is using the CPU (default: 1m).",
 )
-@click.option("--kubernetes-version", metavar="VERSION", help="Version (default: the newest).")
+@click.option(
+    "--kubernetes-version", metavar="VERSION", help="Version of Kubernetes (default: the newest)."
+)
 @verdicts.require_all_option
 @verdicts.timelines_option
 @verdicts.junit_option
@@ -154,8 +158,9 @@ def explore(
 
     OPERATOR is the command that starts it, after `--`. In it, {port} stands for a free port. The
     steps run first without faults, and then once for each fault, always in a new in-memory cluster.
-    After each step, the cluster must come to rest in the state that it had without the fault.
-    A sample first goes through trials that need no fault, such as the deletion of its children.
+    After each step, the cluster must come to rest in the state that it had without the fault. With
+    --sample, the explorer first runs trials, which are ordinary events such as the deletion of an
+    object that the operator has created.
 
     The exit status is 0 for no findings, 1 for findings, and 2 if the operator could not be judged.
     """

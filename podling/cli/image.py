@@ -137,7 +137,7 @@ def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
 @click.argument("options", nargs=-1, metavar="[SCANNER_OPTIONS]...", type=click.UNPROCESSED)
 @click.pass_obj
 def scan(layout: Layout, name: str, options: tuple[str, ...]) -> None:
-    """Scan image NAME for vulnerabilities with the installed Trivy or Grype.
+    """Scan image NAME for vulnerabilities with Trivy or Grype.
 
     Trivy is used if both are installed. SCANNER_OPTIONS are passed to the scanner, and its exit
     status is returned. Example: podling image scan web:1 --severity HIGH --exit-code 1
@@ -189,7 +189,7 @@ def _is_unusable(store: ImageStore, name: str) -> bool:
 @directory
 @click.pass_obj
 def list_images(layout: Layout) -> None:
-    """List the images with their commands, and the sizes of those that are not mapped."""
+    """List the images with their commands and sizes."""
     with reported():
         rows = [
             (_names(found), shlex.join([*found.config.entrypoint, *found.config.command]),

@@ -144,7 +144,7 @@ def map_image(
 )
 @click.pass_obj
 def watch(layout: Layout, names: tuple[str, ...], grace_period: float) -> None:
-    """Restart the pods of a project when its files change, and follow their logs.
+    """Restart a project's pods on each edit, and follow their logs.
 
     NAMES are images that were mapped with --project (default: all of them). Files that git ignores
     cause no restart. Press Ctrl-C to stop watching; the pods keep running.

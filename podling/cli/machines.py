@@ -188,7 +188,7 @@ def remove(layout: Layout, name: str) -> None:
         )
     if removed.has_replica:
         say(
-            "its disk has the keys of the cluster, which `podling down --purge --keep-volumes` "
-            "deletes there. If it was stolen, replace them: "
-            "`podling backup FILE`, then begin again with `podling up --restore FILE --new-keys`"
+            "its disk has the keys of the cluster; to delete them, run `podling down --purge "
+            "--keep-volumes` there. If the machine was stolen, replace the keys: `podling backup "
+            "FILE`, then begin again with `podling up --restore FILE --new-keys`"
         )

@@ -41,7 +41,7 @@ def network() -> None:
 def explain(
     layout: Layout, source: str, destination: str, namespace: str, protocol: str, output: str
 ) -> None:
-    """Say whether NetworkPolicies allow a connection, and which rule decides.
+    """Say whether NetworkPolicies allow a connection, and why.
 
     SOURCE is a pod, as NAME or NAMESPACE/NAME, or an IP address. DESTINATION is a pod, a Service or
     an IP address; write service/NAME if a pod has the same name. As in kubectl, deploy/NAME,

@@ -12,7 +12,7 @@ from podling.cluster.layout import Layout
 
 @click.group()
 def rbac() -> None:
-    """Derive the least RBAC roles from what a client has done."""
+    """Derive minimal RBAC roles from what a client has done."""
 
 
 @rbac.command()
@@ -35,7 +35,7 @@ def rbac() -> None:
 @click.option("--include-denied", is_flag=True, help="Also grant the requests that were forbidden.")
 @click.pass_obj
 def suggest(layout: Layout, /, user: str, **options: Any) -> None:
-    """Print the least roles and bindings that cover the requests of USER.
+    """Print minimal roles and bindings for the requests of USER.
 
     A ServiceAccount is system:serviceaccount:NAMESPACE:NAME. The output is for `kubectl apply`.
     """

@@ -6,6 +6,7 @@ from typing import Any
 import click
 
 OTHER = "Other options"
+HELP_ALL = "--help-all"
 
 
 class SectionOption(click.Option):
@@ -23,13 +24,36 @@ class SectionedCommand(click.Command):
         super().__init__(*args, **rest)
         self.sections = sections
 
+    def shows(self, ctx: click.Context, section: str) -> bool:
+        return True
+
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         records: dict[str, list[tuple[str, str]]] = {section: [] for section in self.sections}
         for parameter in self.get_params(ctx):
             if record := parameter.get_help_record(ctx):
                 records.setdefault(getattr(parameter, "section", OTHER), []).append(record)
         for section, listed in records.items():
-            with formatter.section(section):
-                formatter.write_dl(listed)
+            if self.shows(ctx, section):
+                with formatter.section(section):
+                    formatter.write_dl(listed)
         if isinstance(self, click.Group):
             self.format_commands(ctx, formatter)
+
+
+class BriefCommand(SectionedCommand):
+    """A command whose `--help` has only the first of its `sections`, and `--help-all` all."""
+
+    def __init__(self, *args: Any, **rest: Any) -> None:
+        super().__init__(*args, **rest)
+        text = "Show all options and exit."
+        click.help_option(HELP_ALL, help=text, callback=_show_all)(self)
+
+    def shows(self, ctx: click.Context, section: str) -> bool:
+        return HELP_ALL in ctx.meta or section in (self.sections[0], OTHER)
+
+
+def _show_all(context: click.Context, _: click.Parameter, wanted: bool) -> None:
+    if wanted and not context.resilient_parsing:
+        context.meta[HELP_ALL] = True
+        click.echo(context.get_help())
+        context.exit()

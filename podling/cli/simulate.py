@@ -85,7 +85,9 @@ def store(  # noqa: PLR0913 - one for each option
     replayed: Path | None,
     save: Path | None,
 ) -> None:
-    """Simulate the store under crashes, partitions, failing disks and drifting clocks.
+    """Simulate the store under faults.
+
+    The faults are crashes, partitions, failing disks and drifting clocks.
 
     The guarantees of Raft and etcd are checked throughout, and the clients' history is checked for
     linearizability at the end. The same seed and steps give exactly the same run.
@@ -127,7 +129,9 @@ def store(  # noqa: PLR0913 - one for each option
 def cluster(
     seed: int | None, seeds: int, names: tuple[str, ...], trace: bool, inject: str | None
 ) -> None:
-    """Simulate the scheduler and controllers under kills, lost responses and stale caches.
+    """Simulate the scheduler and controllers under faults.
+
+    The faults are kills, lost responses and stale caches.
 
     In each scenario, no object may be created twice, and the final state must be the same as
     without faults. The same seed gives exactly the same run.

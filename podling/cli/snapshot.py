@@ -27,7 +27,10 @@ def snapshot() -> None:
 @click.argument("name")
 @click.pass_obj
 def save(layout: Layout, name: str) -> None:
-    """Save all objects as NAME, which replaces an earlier snapshot of that name."""
+    """Save all objects as the snapshot NAME.
+
+    This replaces an earlier snapshot of that name.
+    """
     saved = AdminClient.of(layout).control("PUT", _path(name))
     click.echo(f"saved {saved['objects']} objects as {name}")
 
@@ -38,7 +41,9 @@ def save(layout: Layout, name: str) -> None:
 @click.option("--yes", is_flag=True, help="Delete PersistentVolumeClaims without asking.")
 @click.pass_obj
 def restore(layout: Layout, name: str, yes: bool) -> None:
-    """Make the objects what they were in NAME, while the cluster and its clients keep running.
+    """Restore the objects of the snapshot NAME.
+
+    The cluster and its clients keep running.
 
     Objects that were created since are deleted, without regard to finalizers or webhooks.
     """

@@ -77,7 +77,7 @@ def _entry_range(_: click.Context, __: click.Parameter, value: str | None) -> Wa
 )
 @click.pass_context
 def inspect(context: click.Context, directory: Path, entries: Wanted, output: str) -> None:
-    """Show the contents and any damage of the data directory DIRECTORY.
+    """Show the contents of a data directory, and any damage.
 
     This changes nothing and takes no lock, so the member may be running. The exit status is 1 if a
     member could not start from the directory.
@@ -195,7 +195,10 @@ def _endpoint(
     help="Output format, as in etcdctl.",
 )
 def status(file: Path, write_out: str) -> None:
-    """Verify the snapshot FILE, and print its hash, revision, number of keys and size."""
+    """Verify the snapshot FILE.
+
+    This prints its hash, revision, number of keys and size.
+    """
     with _told():
         found = saved_snapshot.status(OsDisk(), file)
     for line in _STATUS_FORMATS[write_out](found):
@@ -258,7 +261,7 @@ def restore_command(
     initial_advertise_peer_urls: str,
     **options: Any,
 ) -> None:
-    """Create the data directory of one member of a new cluster from the snapshot FILE.
+    """Create a data directory for a new cluster from a snapshot.
 
     Run this for each member, with the same FILE and the same --initial-cluster.
     """
@@ -300,7 +303,7 @@ def restore_command(
 def recover(
     context: click.Context, directory: Path | None, data_dir: Path | None, force_new_cluster: bool
 ) -> None:
-    """Turn the stopped member in DIRECTORY into a new cluster with only that member.
+    """Turn a stopped member into a new cluster of one member.
 
     Use this when a majority of the members is lost permanently. Choose the member with the longest
     log (see `podling store inspect`), because writes that are not in its log are lost. Never start
@@ -330,7 +333,9 @@ def _plan(path: Path) -> force_new_cluster.Plan:
         click.echo(f"  members now:   {describe_configuration(decided.before)}")
         click.echo(f"  members then:  {describe_configuration(decided.after)}")
         click.echo(f"  entries:       {decided.last_index}, all are kept")
-        click.echo(f"                 {kept} of them are not known to be committed, and will be")
+        click.echo(
+            f"                 {kept} of them are not known to be committed; recovery commits them"
+        )
     return decided
 
 

@@ -78,9 +78,15 @@ def _notes(context: RunContext, record: Record) -> Iterator[str]:
             yield f"{each.source} only redirects. If that leads to a login, give --header."
     for source, (rate, _) in context.paces.items():
         if rate < wanted[source]:
-            yield f"The rate of {source} was lowered to {rate:.1f}/s, which the application bears."
+            yield (
+                f"The rate of {source} was lowered to {rate:.1f}/s, which the application can "
+                "sustain."
+            )
     if context.scenario.url and not any(busy for _, busy in context.paces.values()):
-        yield "Requests in flight at SIGTERM were left to chance; that test needs a slower URL."
+        yield (
+            "A request may not have been in flight at SIGTERM. To be sure of testing that, give a "
+            "URL that responds more slowly."
+        )
 
 
 def _statuses(record: Record) -> dict[str, set[int]]:

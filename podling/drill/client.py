@@ -149,7 +149,11 @@ class Client:
                 return dict(self._api.request("POST", kinds.POD.path(scenario.namespace), pod))
             except errors.ApiError as error:
                 refusal = error.message
-        advice = QUOTA if "quota" in refusal else "With --check in place of --url, none is needed."
+        advice = (
+            QUOTA
+            if "quota" in refusal
+            else "With --check in place of --url, no client pod is needed."
+        )
         raise DrillError(f"the client pod was not admitted: {refusal}. {advice}")
 
     def _follow(self) -> None:

@@ -158,7 +158,10 @@ def of_lost(record: Record, lost: Mapping[int, float]) -> Finding:
     if (hit := record.hit()) and all(evidence.is_worker(record, each) for each in hit):
         workload = workload or min(hit)
         cause = causes.DROPS_JOBS
-        summary += f" No server was hit, but only {workload}, which fetches its work."
+        summary += (
+            f" No server was hit, but only {workload}, which seems to be a worker that fetches "
+            "jobs."
+        )
     return Finding(cause, workload, summary, seen, lost=sorted(lost))
 
 
@@ -252,7 +255,10 @@ def _at_pods(cause: str, suspects: Sequence[Suspect], container: str) -> str:
     elif cause == causes.CALLED_UNREADY:
         text = "before it was Ready."
     elif cause == causes.STALE_ADDRESS:
-        text = f"up to {last - pod.leaving:.0f} s after its deletion, when none should have come."
+        text = (
+            f"up to {last - pod.leaving:.0f} s after its deletion, when it should no longer have "
+            "been called."
+        )
     else:
         verb = f"{were} cut off by"
         text = f"on open connections after its SIGTERM.{_WHY_NOT_STOPPED.get(cause, '')}"

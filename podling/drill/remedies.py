@@ -105,7 +105,9 @@ class Adviser:
         name = self._finding.container
         hook = _hook(self._container)
         if hook and hook != _hook(_named(self._pod.spec, name)):
-            return Remedy("The new pods have another `preStop` hook. Drill a rollout to judge it.")
+            return Remedy(
+                "The new pods have a different `preStop` hook. Drill a rollout to judge it."
+            )
         grace = self._spec.get("terminationGracePeriodSeconds", GRACE_SECONDS)
         text = f"Add a `preStop` sleep of at least {self._sleep} seconds to the container {name}"
         if hook:

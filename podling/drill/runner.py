@@ -39,7 +39,10 @@ RECOVERY_SECONDS = 30.0
 """The default time to recover with local timings. Other timings add their longer waits."""
 HEALTHY_SECONDS = 30.0
 """How long an application that was just installed may take to become healthy."""
-REPEATED = "it was repeated, since a request may only have met the closing of an idle connection"
+REPEATED = (
+    "it was repeated, since a request may have failed only because the server was just closing an "
+    "idle connection"
+)
 
 
 class Runner:

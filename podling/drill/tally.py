@@ -121,7 +121,10 @@ class Tally:
 
 def _before_repeat(finding: Finding, record: Record) -> Iterator[str]:
     if record.drill.kind == drills.COMMAND:
-        yield "Undo the command, as with `helm rollback`, or it may have nothing left to change."
+        yield (
+            "Undo the command, as with `helm rollback`, because running it a second time may "
+            "change nothing."
+        )
     if finding.cause == causes.STUCK:
         yield "Make the application healthy again."
     if HIDDEN in finding.repeat:

@@ -165,7 +165,7 @@ class Explorer:
         runs.parallel = 1
         baseline = self._learn(runs, scenario)
         self.report.notes.append(
-            "The operator exits beside another copy of itself, so the runs took turns. If it "
+            "The operator exits if another copy of it is running, so the runs took turns. If it "
             "listens on a port, write {port} in the place of that port's number."
         )
         return baseline

@@ -364,7 +364,7 @@ class LocalCluster:
         if self.layout.has_data():
             raise ClusterError(
                 f"{self.layout.cluster_file} is missing, but {self.layout.root / 'data'} has a "
-                f"cluster's data, which no other can use: {cluster_file.REMEDY}"
+                f"cluster's data, which a new cluster cannot use: {cluster_file.REMEDY}"
             )
         self._say(f"making a cluster in {self.layout.root}")
         cluster, listener = cluster_spec.design(spec, self._rng, self._network)

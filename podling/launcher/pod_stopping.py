@@ -108,11 +108,13 @@ class PodStopping:
     def _connect(self, node: str) -> socket.socket:
         if not self._resume(node):
             if not self._resume(fork_client.NAME):
-                raise LauncherError("its agent does not run")
+                raise LauncherError("its node process is not running")
             self._say(f"starting {node} again to stop its pods")
             fork_client.ForkClient(self._layout).start(node)
         elif not (self._layout.root / self._layout.socket(socket_name(node))).exists():
-            raise LauncherError("its agent is of an older release, or has not finished starting")
+            raise LauncherError(
+                "its node process is from an older release, or has not finished starting"
+            )
 
         def attempt() -> socket.socket | None:
             connection = socket.socket(socket.AF_UNIX)
@@ -123,7 +125,7 @@ class PodStopping:
             connection.close()
             return None
 
-        return wait_for(attempt, START_SECONDS, lambda: "its agent")
+        return wait_for(attempt, START_SECONDS, lambda: "its node process")
 
     def _follow(self, agents: list[_Agent]) -> bool:
         """Read pending reports and drop the agents that are done. Return whether all are done."""
@@ -133,7 +135,7 @@ class PodStopping:
                 if agent.pods == {}:
                     agents.remove(agent)
                 elif not agent.silence.remaining:
-                    raise LauncherError("its agent does not answer")
+                    raise LauncherError("its node process does not answer")
                 elif agent.pods and not any(self._graces[pod].remaining for pod in agent.pods):
                     raise LauncherError("they still run after their grace periods")
             except (LauncherError, OSError) as error:
@@ -148,7 +150,7 @@ class PodStopping:
             return
         data = agent.connection.recv(1 << 20)
         if not data:
-            raise LauncherError("its agent closed the connection")
+            raise LauncherError("its node process closed the connection")
         *lines, agent.unread = (agent.unread + data).split(b"\n")
         if lines:
             pods: dict[str, int] = json.loads(lines[-1])["pods"]

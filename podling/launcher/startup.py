@@ -139,7 +139,7 @@ class Startup:
         """
         for name in deleted:
             if name not in self._started:
-                self._say(f"{name} was deleted from the cluster: its agent registers it again")
+                self._say(f"{name} was deleted from the cluster: its kubelet registers it again")
                 self._processes.stop([name])
 
     def _check_alive(self) -> None:

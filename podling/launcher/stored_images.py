@@ -50,7 +50,7 @@ def _problems(layout: Layout) -> Iterator[str]:
             )
         for name in store.damaged():
             yield (
-                f"the image {name} is damaged; mend it with `podling image pull {name}` or "
+                f"the image {name} is damaged; repair it with `podling image pull {name}` or "
                 f"`podling image load FILE`, or remove it with: podling image remove {name}"
             )
     except OSError as error:

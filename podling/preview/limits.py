@@ -21,8 +21,8 @@ def not_imitated(report: Report, source: State, before: State, after: State) -> 
     """Yield a sentence for each limit that matters to this report. `source` is what was copied."""
     if own := _pods(source) ^ _pods(before):
         yield (
-            f"The cluster was not at rest: {counted(len(own), 'pod')} came or went in the copy "
-            "before the command. The report starts from there."
+            f"The cluster was not at rest: {counted(len(own), 'pod')} appeared or disappeared in "
+            "the copy before the command. The report starts from there."
         )
     if any(pod.action != "deleted" for pod in report.pods):
         yield "New pods count as Ready. No image was pulled, and no container or probe ran."

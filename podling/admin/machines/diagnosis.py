@@ -117,8 +117,8 @@ def problems(
     yield from _pod_paths(states) if served else ()
     if backup_makers and not any(s.report and s.machine.uid in backup_makers for s in states):
         yield (
-            "the machine that made scheduled backups is gone: on one with a replica, run "
-            "`podling backup FOLDER --every DURATION` (0: do without)"
+            "the machine that made scheduled backups is gone: on one with a replica, run `podling "
+            "backup FOLDER --every DURATION` (or `--every 0` if you want none)"
         )
     if len({report.version for report in reports.values()}) > 1:
         yield "the machines run different versions; see: podling upgrade --plan"
@@ -198,7 +198,8 @@ def _pod_paths(states: list[MachineState]) -> Iterator[str]:
         if problem is None:
             yield (
                 f"the traffic of pods from {one.name} to {other.name} was not checked; unless one "
-                f"is starting or runs an earlier version, run `podling logs` on {one.name}"
+                "of these machines is starting or runs an earlier version, run `podling logs` on "
+                f"{one.name}"
             )
         elif problem:
             yield f"pods on {one.name} cannot reach those on {other.name}: {problem}"

@@ -153,7 +153,11 @@ def version(quiet: bool) -> None:
 @click.option(
     "--wait", type=duration, default="0s", help="How long to wait until Ready (at least 2m)."
 )
-@click.option("--strict", is_flag=True, help="As `podling up --strict`. The real kind lacks this.")
+@click.option(
+    "--strict",
+    is_flag=True,
+    help="Create the cluster as `podling up --strict` does. The real kind lacks this flag.",
+)
 @kubeconfig_option
 def create_cluster(
     name: str, config: str, image: str, retain: bool, wait: float, strict: bool, path: Path | None
@@ -250,7 +254,7 @@ def get_kubeconfig(name: str, internal: bool) -> None:
 @kubeconfig_option
 @internal_option
 def export_kubeconfig(name: str, path: Path | None, internal: bool) -> None:
-    """Add a cluster's context to your kubeconfig, and make it the current one."""
+    """Add a cluster's context to your kubeconfig, and select it."""
     with clusters.turn(name, say):
         _export(name, path, internal=internal)
 
@@ -259,7 +263,10 @@ def export_kubeconfig(name: str, path: Path | None, internal: bool) -> None:
 @name_option
 @click.argument("folder", metavar="[DIRECTORY]", type=UserPath(path_type=Path), required=False)
 def export_logs(name: str, folder: Path | None) -> None:
-    """Copy the logs of a cluster and its pods to DIRECTORY, or to a temporary one."""
+    """Copy the logs of a cluster and its pods to DIRECTORY.
+
+    The default is a temporary directory.
+    """
     layout = clusters.existing(name)
     folder = folder or Path(tempfile.mkdtemp())
     say(f'Exporting logs for cluster "{name}" to:')

@@ -17,7 +17,9 @@ def check(spec: Any) -> None:
         if not row.works_in_memory and getattr(spec, row.name):
             raise LauncherError(f"--in-memory excludes --{row.flags[0].key}")
     if spec.network not in (settings.AUTO_NETWORK, "loopback"):
-        raise LauncherError("--in-memory excludes a private --network, because its pods have none")
+        raise LauncherError(
+            "--in-memory excludes a private --network, because simulated pods have no network"
+        )
 
 
 def shape(spec: Any) -> Any:

@@ -37,7 +37,8 @@ class KubeadmSettings:
     pod_subnet: str = setting(
         "",
         Section.NETWORK,
-        "Addresses of pods, on one machine with a private --network (default: a part of that).",
+        "Address range of pods. It needs a single machine and a private --network (default: a "
+        "part of that network).",
         metavar="CIDR",
         check=subnets.of_pods,
         works_in_memory=False,
@@ -45,7 +46,8 @@ class KubeadmSettings:
     service_subnet: str = setting(
         "",
         Section.NETWORK,
-        "Cluster IPs, on one machine with a private --network (default: a part of that).",
+        "Range of cluster IPs. It needs a single machine and a private --network (default: a part "
+        "of that network).",
         metavar="CIDR",
         check=subnets.of_services,
         works_in_memory=False,
@@ -67,8 +69,8 @@ class KubeadmSettings:
     extra_mount: str = setting(
         "",
         Section.CAPACITY,
-        "Lead a node's hostPath and local volumes at or below PATH to SOURCE on this machine, as "
-        "in node-1:/data=/home/me/data (default: none).",
+        "Mount SOURCE of this machine at PATH on NODE, for hostPath and local volumes, as in "
+        "node-1:/data=/home/me/data (default: none).",
         metavar="NODE:PATH=SOURCE[:ro]",
         repeatable=True,
         check=extra_mounts.parse,

@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 
 class Section(Enum):
-    """The headings of `podling up --help`, in their order."""
+    """The headings of `podling up --help-all`, in their order. `--help` has only the first."""
 
     COMMON = "Common options"
     CAPACITY = "Capacity"

@@ -84,18 +84,18 @@ class CreationSettings:
     )
     timings: str = setting(
         "local",
-        Section.CONTROL_PLANE,
+        Section.COMMON,
         "Profile of heartbeats and timeouts: short ones for one machine, longer ones for several "
         "machines, or those of upstream Kubernetes. With --advertise, the default is 'machines'.",
         choices=sorted(PROFILES),
     )
     network: str = setting(
         AUTO_NETWORK,
-        Section.NETWORK,
-        "Address range of pods and Services. A private /16 gives each pod a network namespace, and "
-        "without root needs subordinate IDs and pasta or slirp4netns; 'loopback' gives each pod a "
-        "loopback address; 'private' picks a free /16; 'auto' does so where that works for root, "
-        "and is 'loopback' elsewhere.",
+        Section.COMMON,
+        "Network of pods and Services. With 'loopback', each pod gets a loopback address. With a "
+        "private /16, or 'private' to pick a free one, each pod gets a network namespace; without "
+        "root, that needs subordinate IDs and pasta or slirp4netns. 'auto' means 'private' if you "
+        "are root and it works, and otherwise 'loopback'.",
         metavar="auto|loopback|private|CIDR",
         current=lambda cluster: cluster.network if cluster.has_private_network else "loopback",
     )
@@ -110,7 +110,7 @@ class CreationSettings:
     )
     advertise: str = setting(
         "",
-        Section.MACHINES,
+        Section.COMMON,
         "Start a cluster that other machines can join at this IP address. This machine then runs "
         "one replica and one node.",
         metavar="ADDRESS",
@@ -253,7 +253,7 @@ class Settings(StrictSettings):
     )
     ingress_ports: str = setting(
         "",
-        Section.NETWORK,
+        Section.COMMON,
         "Ports on localhost at which Ingresses are served (default: 28000 and 29000 plus a number "
         "that differs between clusters; `podling status` prints them).",
         metavar="HTTP,HTTPS",
@@ -264,7 +264,7 @@ class Settings(StrictSettings):
     publish: str = setting(
         "",
         Section.NETWORK,
-        "Port of this machine that leads to a node's port, as in 8080=node-1:30080 or "
+        "Port of this machine to forward to a node's port, as in 8080=node-1:30080 or "
         "5353=node-1:30053/udp, or to the API, as in 16443=api. ADDRESS is 127.0.0.1 if omitted.",
         metavar="[ADDRESS:]PORT=TARGET",
         repeatable=True,
@@ -408,9 +408,9 @@ class Settings(StrictSettings):
     stand_ins: str = setting(
         STAND_INS_FALLBACK,
         Section.NETWORK,
-        "When a node without root runs a program of the machine for an official image such as "
-        "postgres: only if it cannot pull or run the image, or without trying to pull it. With "
-        "'never', any image that cannot be pulled is an error, on every node.",
+        "When to run a program of this machine in place of an official image such as postgres. "
+        "'fallback' does so if the image cannot be pulled or run. With 'first', nodes without "
+        "root do not try to pull it. With 'never', an image that cannot be pulled is an error.",
         choices=STAND_INS,
         check=_one_of(STAND_INS),
         restarts=Restart.NODES,
@@ -424,10 +424,10 @@ class Settings(StrictSettings):
     )
     kubernetes_version: str = setting(
         "",
-        Section.CONTROL_PLANE,
+        Section.COMMON,
         f"Version of Kubernetes that the API behaves as, from 1.{versions.OLDEST} to "
-        f"1.{versions.NEWEST}. Controllers and nodes behave as in the newest. An existing cluster "
-        "can be raised, but not lowered (default: the newest).",
+        f"1.{versions.NEWEST}. Controllers and nodes behave as in the newest. You can raise the "
+        "version later, but not lower it (default: the newest).",
         metavar="VERSION",
         check=versions.parse,
         restarts=Restart.ALL,

@@ -37,7 +37,7 @@ def _values(content: object, directory: Path) -> dict[str, str | list[str]]:
     for key, value in content.items():
         if key not in _FLAGS:
             close = difflib.get_close_matches(str(key).lower(), _FLAGS, 1)
-            hint = f"did you mean {close[0]}?" if close else "see: podling up --help"
+            hint = f"did you mean {close[0]}?" if close else "see: podling up --help-all"
             raise ValueError(f"unknown setting {key}; {hint}")
         if value is not None:
             values[_FLAGS[key].name] = _value(_FLAGS[key], value, directory)

@@ -32,9 +32,10 @@ class StrictSettings(KubeadmSettings):
     strict: bool = setting(
         False,
         Section.COMMON,
-        "Turn off the conveniences that let a test pass here and fail on Kubernetes, and fail "
-        "unless pods get network namespaces and all user IDs. This sets --stand-ins, "
-        "--sleep-ignores-sigterm and the options under 'Conveniences', unless you give them too.",
+        "Turn off the conveniences that let a test pass here and fail on Kubernetes. The machine "
+        "must be able to give pods network namespaces and all user IDs. This sets --stand-ins, "
+        "--sleep-ignores-sigterm and the options under 'Conveniences' in --help-all, unless you "
+        "give them too.",
         check=_check_switch,
         restarts=Restart.REPLICAS_AND_NODES,
     )

@@ -149,7 +149,8 @@ def check_subnets(network: str, subnets: list[IPv4Network]) -> None:
         if other := next(filter(subnet.overlaps, in_use), None):
             raise LauncherError(
                 f"{subnet} overlaps {other}, which this machine or another cluster uses; choose "
-                "another range, or run without root, which keeps the subnets from the machine"
+                "another range, or run without root, in which case the machine gets no routes to "
+                "the subnets"
             )
 
 

@@ -9,7 +9,9 @@ from podling.explore.reporting.results import Finding, Report
 from podling.kube.objects.comparison import dotted
 
 FINDINGS_MAX = 20
-EXCUSED = "These fields differed, but were let pass as mere records of the operator's work"
+EXCUSED = (
+    "These fields differed, but were accepted because they seem only to record the operator's work"
+)
 
 #: Suspects that probably have one cause. Only the first is repeated.
 Group = dict[Schedule, Problem]

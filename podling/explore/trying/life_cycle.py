@@ -38,7 +38,9 @@ def create(subject: Subject) -> None:
     user.wait()
     for each in complaints.refusals(run):
         if str(each) in subject.baseline.refusals[0] and each.times <= PROBES_MAX:
-            subject.remark("At its start, the operator asks in vain, and goes on", each)
+            subject.remark(
+                "These requests are refused when the operator starts, but it continues", each
+            )
             user.usual.add(str(each))
     subject.settle()
 

@@ -31,7 +31,10 @@ def long_name(subject: Subject) -> None:
     subject.prepare()
     with contextlib.suppress(Declined):  # It is right to refuse such a name, and to say so.
         if lacking := create_copy(subject, key, {}):
-            raise Stuck(f"an object with a name of {NAME_MAX} characters fails in silence", lacking)
+            raise Stuck(
+                f"an object with a name of {NAME_MAX} characters fails without reporting an error",
+                lacking,
+            )
 
 
 def create_copy(subject: Subject, key: Key, existing: dict[Key, Fields]) -> str:
@@ -75,7 +78,7 @@ def _beside(subject: Subject, other: Key) -> Problem | None:
     summary = "a second object takes over a child of the first"
     if not taken():
         if lacking:
-            raise Stuck("a second object fails in silence", lacking, _COLLISION)
+            raise Stuck("a second object fails without reporting an error", lacking, _COLLISION)
         services = children.selectors(first)
         for selector, key in children.selectors(subject.children()).items():
             if services.get(selector, key) != key:

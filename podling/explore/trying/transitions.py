@@ -135,7 +135,10 @@ class Transitions:
         if any(self.sample.has(e.place) and is_old_default(e, left, change) for e in found):
             if any(e.place.path[: len(change.path)] == change.path for e in found):
                 return []  # The API has refused the change, or the operator has respelled it.
-            raise Inconclusive("the spec has kept a default, and so is not that of a creation")
+            raise Inconclusive(
+                "the changed spec has kept a default from before, so it cannot be compared with a "
+                "new object"
+            )
         found = [e for e in comparable(found) if matters(e, left) and not self.sample.has(e.place)]
         return [each for each in found if not self._baseline.excuse_undeclared(each.place)]
 

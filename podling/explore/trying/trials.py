@@ -67,7 +67,7 @@ class Trials:
         add("second", "a second object is created and deleted", neighbors.second)
         if self._sample.key.namespace:
             add("delete-namespace", "the namespace is deleted", life_cycle.delete_namespace)
-            add("namesake", "another namespace gets one of the same name", neighbors.namesake)
+            add("namesake", "another namespace gets an object of the same name", neighbors.namesake)
         add("long-name", "the object has a name of 63 characters", neighbors.long_name)
         add("labels", "another writer adds a label and an annotation", drift.labels)
         if any(each.kind == "Pod" for each in self._baseline.touched[self._sample.step]):

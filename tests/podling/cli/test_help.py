@@ -1,5 +1,6 @@
 """Help and shell completion."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -9,6 +10,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from podling.cli.kind.program import kind
 from podling.cli.main import main
 
 
@@ -29,6 +31,36 @@ def test_every_command_and_option_has_help():
         if isinstance(option, click.Option) and not option.hidden and not option.help
     ]
     assert not without
+
+
+def test_no_summary_is_cut_off_on_a_terminal_of_80_columns(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    cut_off = [
+        f"{path}: {line}"
+        for path, command in [*commands(), *commands(kind, "kind")]
+        for line in command.get_help(click.Context(command, **main.context_settings)).splitlines()
+        if isinstance(command, click.Group) and re.fullmatch(r"  \w.*\.\.\.", line)
+    ]
+    assert not cut_off
+
+
+def test_the_top_help_leads_to_the_drills():
+    assert "podling chaos drill" in " ".join(CliRunner().invoke(main, ["--help"]).output.split())
+
+
+def listed_options(*arguments):
+    result = CliRunner().invoke(main, arguments)
+    assert result.exit_code == 0
+    options = result.output.partition("options:")[2]
+    return set(re.findall(r"^  (--[\w-]+)", options, re.MULTILINE))
+
+
+def test_up_shows_a_dozen_options_and_all_on_request():
+    options = dict(commands())["podling up"].params
+    assert listed_options("up", "--help-all") == {each.opts[0] for each in options}
+    brief = listed_options("up", "--help")
+    assert {"--nodes", "--strict", "--dir", "--help-all"} < brief
+    assert len(brief - {"--help-all"}) == 12
 
 
 def completions(line, **environment):

@@ -107,7 +107,7 @@ def test_a_wrong_file_is_named_with_its_key_and_creates_nothing(tmp_path, text, 
 
 
 def test_help_begins_with_the_common_options():
-    text = CliRunner().invoke(main, ["up", "--help"]).output
+    text = CliRunner().invoke(main, ["up", "--help-all"]).output
     assert text.index("Common options:") < text.index("--replicas") < text.index("Capacity:")
 
 

@@ -41,7 +41,7 @@ def test_a_deletion_waits_for_a_finalizer():
 
 def test_what_the_copy_did_before_the_command_is_told_apart():
     [note] = notes({}, {}, source=one(kinds.POD, {}))
-    assert note.startswith("The cluster was not at rest: 1 pod came or went")
+    assert note.startswith("The cluster was not at rest: 1 pod appeared or disappeared")
 
 
 @pytest.mark.parametrize(

@@ -192,7 +192,9 @@ def test_an_operator_may_follow_a_default_that_it_has_derived_from_the_old_spec(
         sites.run(defaulting)
         """
     options = SAMPLE | {"only": ["*:change:spec.host=*"], "setup": [allow_alias]}
-    assert "1 because the spec has kept a default" in failure_of(explore, program, [], **options)
+    assert "1 because the changed spec has kept a default" in failure_of(
+        explore, program, [], **options
+    )
 
 
 def test_a_default_that_a_creation_lacks_excuses_only_a_change_in_its_own_section():
