@@ -3,22 +3,25 @@
 import json
 import re
 import shutil
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from podling.kube.objects.meta import Object
-from tests.docs.guide_runner import File, steps
+from tests.docs.guide_runner import File, missing_lines, steps
 from tests.e2e.pki import Pki
 from tests.machines import real_node
 from tests.machines.busybox_image import CONTAINERD, IMAGE, write_image
 from tests.machines.lan import Lan, Machine, until
 from tests.referee import PROGRAMS
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.foreign("growing"), pytest.mark.timeout(1200)]
 
 GUIDE = (Path(__file__).parents[2] / "docs/guide/growing.md").read_text()
-COMMAND = re.compile(r"^vm(\d)\$ ((?:.*\\\n)*.*)\n((?!vm\d\$|```).*)?", re.MULTILINE)
+COMMAND = re.compile(r"^vm(\d)\$ ((?:.*\\\n)*.*)\n((?:(?!vm\d\$|```).*\n)*)", re.MULTILINE)
+CSR = "csr-6k68b"
 MEMBERS = (11, 12, 13)
 ETCD = ",".join(f"https://192.168.77.{number}:2379" for number in MEMBERS)
 OURS, THEIRS = "podling kubectl", "kubectl --kubeconfig admin.conf"
@@ -48,12 +51,19 @@ class Reader:
             machine = self._lan[int(number)]
             if command == "sh join.sh":
                 shutil.copy(self._lan[1].home / "join.sh", machine.home)
-            line = re.sub("TOKEN|CSR", lambda word: self._words[word[0]], command)
+            line = re.sub(f"TOKEN|{CSR}", lambda word: self._words[word[0]], command)
             line = f"export ETCD={ETCD} PATH=~/bin:{PROGRAMS}:$PATH; {line}"
-            printed = until(machine, line, expected) if expected else machine(line)
-            for word, pattern in {"TOKEN": r"--token (\S+)", "CSR": r"(csr-\w+)"}.items():
+            printed = until_shown(machine, line, expected) if expected else machine(line)
+            for word, pattern in {"TOKEN": r"--token (\S+)", CSR: r"(csr-\w+)"}.items():
                 if found := re.search(pattern, printed):
                     self._words[word] = found[1]
+
+
+def until_shown(machine: Machine, line: str, expected: str) -> str:
+    """Repeat a query until it prints the lines that the guide shows, and return its output."""
+    query = partial(until, machine, line)
+    eventually(lambda: not missing_lines(expected, query()), 90, query)
+    return query()
 
 
 def start_etcd(lan: Lan) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.docs.guide_runner import missing_lines
 from tests.machines.lan import USER, Lan
 from tests.waiting import eventually
 
@@ -30,8 +31,8 @@ def test_the_guide_works_as_written(section: str, lan: Lan) -> None:
             command = partial(lan[int(prompt[1])], prompt[2].replace("TOKEN", token))
             printed = command()
             token = [token, *re.findall(r"--token (\S+)", printed)][-1]
-        elif line not in printed:  # A busy machine may miss one round of reports.
-            eventually(lambda: line in command(), 60, command)  # noqa: B023
+        elif missing_lines(line, printed):  # A busy machine may miss one round of reports.
+            eventually(lambda: not missing_lines(line, command()), 60, command)  # noqa: B023
 
     lan[2].wait_until_well()
     assert len(lan[2].status()["machines"]) == {"Two": 2, "Three": 3}[section.split()[0]]
