@@ -121,8 +121,8 @@ _REPLACED = ("--only", "--patience", "--junit")
     "--settle",
     type=duration,
     metavar="DURATION",
-    help="How long nothing must change before a step without faults counts as finished (default: "
-    "3s).",
+    help="How long the cluster must be quiet before a step without faults counts as finished "
+    "(default: 3s).",
 )
 @click.option(
     "--patience",

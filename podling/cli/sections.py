@@ -41,12 +41,19 @@ class SectionedCommand(click.Command):
 
 
 class BriefCommand(SectionedCommand):
-    """A command whose `--help` has only the first of its `sections`, and `--help-all` all."""
+    """A command whose `--help` shows only its first section. `--help-all` shows every one."""
 
     def __init__(self, *args: Any, **rest: Any) -> None:
         super().__init__(*args, **rest)
-        text = "Show all options and exit."
-        click.help_option(HELP_ALL, help=text, callback=_show_all)(self)
+        option = click.Option(
+            [HELP_ALL],
+            is_flag=True,
+            is_eager=True,
+            expose_value=False,
+            callback=_show_all,
+            help="Show all options and exit.",
+        )
+        self.params.append(option)
 
     def shows(self, ctx: click.Context, section: str) -> bool:
         return HELP_ALL in ctx.meta or section in (self.sections[0], OTHER)
