@@ -16,7 +16,14 @@ from dataclasses import replace
 
 from podling.controlplane.raft import configuration_entry, describe
 from podling.controlplane.raft.config import Config
-from podling.controlplane.raft.messages import Entry, EntryKind, InstallSnapshot, Message
+from podling.controlplane.raft.messages import (
+    AppendRequest,
+    AppendResponse,
+    Entry,
+    EntryKind,
+    InstallSnapshot,
+    Message,
+)
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.rawnode import ProposalRefused
 from podling.controlplane.raft.state import Role
@@ -54,6 +61,10 @@ class Simulation:
         self.cut: set[int] = set()
         """No message passes between these and the others."""
         self.loss = self.rng.choice([0.0, 0.02, 0.2])
+        self.has_poor_hints = seed % 4 == 1
+        """An exact hint makes the leader's next append replace a follower's stale entries at once.
+        Only with a poor one does a follower accept appends while it still has those.
+        """
         self.haste = self.rng.choice([0.3, 0.6, 0.9])
         """How often a member answers at once."""
         self.pace = {number: self.rng.choice([0.05, 1.0, 1.0]) for number in self.members}
@@ -101,17 +112,28 @@ class Simulation:
         message = self.network[position]
         if self.rng.random() >= 0.03:
             del self.network[position]
+        if self.has_poor_hints and isinstance(message, AppendResponse):
+            message = replace(message, hint_index=0, hint_term=0)
         receiver = self.members[message.to]
         crosses = (message.sender in self.cut) != (message.to in self.cut)
         lost = crosses or self.rng.random() < self.loss
         if receiver.running and not lost:
-            receiver.node.step(message)
+            self.receive(receiver, message)
         if isinstance(message, InstallSnapshot) and self.members[message.sender].running:
             self.members[message.sender].node.snapshot_sent(message.to, ok=not lost)
         if receiver.running and self.rng.random() < self.haste:
             self.act(receiver)
             self.persist(receiver)
         self.check(receiver)
+
+    def receive(self, member: Member, message: Message) -> None:
+        """An append may commit only what it has compared. The rest is too seldom stale to tell."""
+        log = member.node.raft.log
+        before = log.committed
+        member.node.step(message)
+        if isinstance(message, AppendRequest):
+            compared = message.previous_index + len(message.entries)
+            assert log.committed <= max(before, compared), "it commits beyond the append"
 
     def act(self, member: Member) -> None:
         before = len(member.reads)

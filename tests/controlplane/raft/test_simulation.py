@@ -14,6 +14,7 @@ from podling.controlplane.raft.messages import NONE, VoteRequest
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.state import Raft
 from podling.controlplane.raft.storage import StoredState
+from tests.controlplane.raft.exhaustive.mistakes import MISTAKES
 from tests.controlplane.raft.member import Durable
 from tests.controlplane.raft.simulation import Simulation
 
@@ -105,7 +106,12 @@ def keep_a_configuration_that_is_overwritten(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(ConfigurationHistory, "cut", lambda *_: None)
 
 
+def commit_a_stale_tail(patch: pytest.MonkeyPatch) -> None:
+    MISTAKES["a follower commits its stale tail"].plant(patch)
+
+
 FIRST_SEEDS = {
+    commit_a_stale_tail: 0,
     commit_without_quorum: 0,
     count_learners: 290,
     decide_by_the_new_voters_alone: 1320,
