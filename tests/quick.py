@@ -15,7 +15,7 @@ LEFT_OUT = """
     controlplane/apiserver/test_every_kind.py controlplane/apiserver/test_heavy_requests.py
     controlplane/apiserver/test_kubectl.py controlplane/apiserver/test_readiness.py
     controlplane/apiserver/watch_cache controlplane/controllers controlplane/raft/test_simulation.py
-    controlplane/replica controlplane/store/etcd controlplane/wal
+    controlplane/raft/exhaustive controlplane/replica controlplane/store/etcd controlplane/wal
     kube/cel/test_program.py kube/client kube/test_real_api_server.py kube/test_stopped_server.py
     kube/cel/test_admission.py node podling/cluster/identity/test_user_kubeconfig.py
     podling/cli/test_conformance.py podling/cli/test_help.py

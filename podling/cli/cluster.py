@@ -109,7 +109,7 @@ def up(
     On an existing cluster, this starts the processes that are not running, and restarts those that
     run an earlier version of Podling. The cluster remembers its settings. You can change an option
     later if its help says "A change restarts". You can also change the --oidc-* options, by giving
-    all of them again. The other settings are fixed when the cluster is created.
+    all of them again. Other settings are fixed at creation, unless their help says otherwise.
     """
     layout: Layout = context.obj
     given = given_settings(context, options)

@@ -83,10 +83,7 @@ def _notes(context: RunContext, record: Record) -> Iterator[str]:
                 "sustain."
             )
     if context.scenario.url and not any(busy for _, busy in context.paces.values()):
-        yield (
-            "A request may not have been in flight at SIGTERM. To be sure of testing that, give a "
-            "URL that responds more slowly."
-        )
+        yield "To test whether SIGTERM cuts off running requests, give a URL that is slower."
 
 
 def _statuses(record: Record) -> dict[str, set[int]]:

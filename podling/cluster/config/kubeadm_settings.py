@@ -103,8 +103,8 @@ class KubeadmSettings:
     service_account_issuer: str = setting(
         "",
         Section.USERS,
-        "Accepted issuer of service account tokens. New tokens name the first (default: "
-        "https://kubernetes.default.svc.DOMAIN).",
+        "Accepted issuer of service account tokens. If you give several, new tokens use the "
+        "first (default: https://kubernetes.default.svc.DOMAIN).",
         metavar="URL",
         repeatable=True,
     )

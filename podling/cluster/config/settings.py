@@ -102,8 +102,8 @@ class CreationSettings:
     user_ids: str = setting(
         AUTO_IDS,
         Section.NETWORK,
-        "User and group IDs of pods without root: the user's ranges in /etc/subuid and "
-        "/etc/subgid, or only the user's own ID. 'auto' gives a new cluster the ranges if they "
+        "User and group IDs of pods if you are not root: your ranges in /etc/subuid and "
+        "/etc/subgid, or only your own ID. 'auto' gives a new cluster the ranges if they "
         "work. A stopped cluster can be switched to 'subordinate', but not back.",
         choices=USER_IDS,
         check=_one_of(USER_IDS),

@@ -62,7 +62,7 @@ class StrictSettings(KubeadmSettings):
     report_brief_states: bool = setting(
         True,
         Section.CONVENIENCES,
-        "Report a container as running even if it exits at once, except with --timings upstream.",
+        "Briefly show a container that exits at once as Running. Ignored with --timings upstream.",
         restarts=Restart.NODES,
     )
     alpha_fields: bool = setting(

@@ -105,7 +105,7 @@ class Baseline:
     def excuse_undeclared(self, place: Place) -> bool:
         """Let a field of a status pass if its CRD does not declare it, and return whether it does.
 
-        Frameworks put the results of handlers there, and which handlers run depends on the way.
+        Frameworks put the results of handlers there, and a fault changes which handlers run.
         """
         key, path = place
         declared = self.declared.get(key.kind)

@@ -143,7 +143,7 @@ class Transitions:
         return [each for each in found if not self._baseline.excuse_undeclared(each.place)]
 
     def _problem(self, user: User, change: Change, differences: list[Difference]) -> Problem:
-        """The runs part where the operator does not write an object, or leaves a field in it."""
+        """Its origins are the objects that the operator did not write, or left a field in."""
         run = user.run
         masking = self._baseline.names.masking(run.journal.snapshot)
         written = {masking.key(each.key) for each in run.requests()}

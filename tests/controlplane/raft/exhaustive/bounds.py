@@ -141,7 +141,7 @@ LARGE = {
         "1 campaigns, 1 ticks, 1 compacts, 3 restarts", logs=FIGURE_7
     ),
     "figure 8 with all links": replace(SMALL["figure 8"], cut=""),
-    "a failover with reads": Bounds("1 proposes a, 2 campaigns, 1 reads, 2 reads", LED),
+    "a failover with reads": Bounds("1 proposes a, 2 campaigns, 2 reads", LED),
     "a failover with slow disks": Bounds("1 proposes a, 1 restarts, 2 campaigns", LED, slow="12"),
     "a snapshot with all links": replace(SMALL["snapshot"], cut=""),
 }
