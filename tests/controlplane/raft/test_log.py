@@ -177,3 +177,10 @@ def test_entries_that_replace_written_ones_do_not_count_as_written() -> None:
     assert log.next_unstable_entries(1) == entries(2, 2, first=2)
     log.written(1)
     assert log.stable == 3
+
+
+def test_the_term_before_the_first_entry_is_the_snapshot_s_only_if_it_ends_there() -> None:
+    for last, term in ((2, 2), (3, 1)):
+        stored = StoredState(SnapshotMeta(last, 2), HardState(), entries(2, 2, first=3), 1)
+        log = RaftLog(stored)
+        assert (log.term(2), log.last_index) == (term, 4)

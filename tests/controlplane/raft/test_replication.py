@@ -5,14 +5,17 @@ import pytest
 from podling.controlplane.raft.messages import (
     AppendRequest,
     AppendResponse,
+    Entry,
+    EntryKind,
     HeartbeatResponse,
     InstallSnapshot,
+    TimeoutNow,
 )
-from tests.controlplane.raft.nodes import acknowledge, leader, settle
+from tests.controlplane.raft.nodes import THREE, acknowledge, leader, member, settle
 
 
-def to(member, messages):
-    return [each for each in messages if each.to == member]
+def to(receiver, messages):
+    return [each for each in messages if each.to == receiver]
 
 
 def test_a_new_commit_index_is_sent_once_and_without_entries():
@@ -63,3 +66,27 @@ def test_a_snapshot_goes_only_to_a_follower_that_answers_and_only_once(compacted
 
     compacted.propose([b"c"], 2)
     assert [(each.to, type(each)) for each in settle(compacted)] == [(2, AppendRequest)]
+
+
+def test_a_transfer_waits_until_its_target_has_the_whole_log():
+    node = leader()
+    node.propose([b"a", b"b"], 1)
+    node.transfer_leadership(2)
+    settle(node)
+    node.step(AppendResponse(2, 1, 1, 2))
+    assert TimeoutNow(1, 2, 1) not in settle(node)
+    assert TimeoutNow(1, 2, 1) in acknowledge(node, 2)
+
+
+def test_a_transfer_to_the_leader_itself_blocks_no_proposal():
+    node = leader()
+    node.transfer_leadership(1)
+    assert node.propose([b"a"], 1).first_index == 2
+
+
+def test_an_append_commits_nothing_beyond_its_own_entries():
+    node = member(THREE)
+    shared, stale = (Entry(index, 1, EntryKind.COMMAND, b"") for index in (1, 2))
+    node.step(AppendRequest(2, 1, 1, 0, 0, (shared, stale), 0))
+    node.step(AppendRequest(3, 1, 2, 0, 0, (shared,), 2))
+    assert node.ready().committed == (shared,)
