@@ -340,7 +340,8 @@ def main() -> int:
     split = sys.argv.index("--")
     plugin = Mutation(parser.parse_args(sys.argv[1:split]))
     quiet = ["-qq", "--timeout=0", "-p", "no:cacheprovider", "-o", "console_output_style=classic"]
-    return pytest.main([*quiet, *sys.argv[split + 1 :]], plugins=[plugin])
+    # pytest would rewrite each function that has an `assert`, and `plant` would not find it.
+    return pytest.main([*quiet, "--assert=plain", *sys.argv[split + 1 :]], plugins=[plugin])
 
 
 if __name__ == "__main__":
