@@ -1,9 +1,11 @@
 """A purge removes all that Podling has made, and nothing else."""
 
 import contextlib
+import os
 import random
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -13,6 +15,7 @@ from podling.cluster import ownership
 from podling.cluster.layout import FOLDERS, DirectoryError, Layout
 from podling.launcher import purging
 from podling.launcher.local_cluster import LocalCluster
+from tests import abilities
 
 RELEASES = sorted(Path(__file__).parents[2].glob("releases/*/cluster.tar.gz"))
 USERS_FILES = """
@@ -154,3 +157,26 @@ def test_the_ids_stay_as_long_as_files_that_may_need_them(tmp_path):
     (layout.root / "images").symlink_to(tmp_path / "gone")
     purging.purge(layout, print, keep_volumes=False)
     assert layout.user_ids.exists()
+
+
+@abilities.needs(abilities.PRIVATE_MOUNTS)
+def test_a_disk_that_is_mounted_among_the_data_is_not_emptied(tmp_path):
+    Layout.at(tmp_path / "c").create()
+    write(tmp_path, "mine/thesis", "c/data/disk/a", "c/data/volumes/disk/a", "c/data/other/a")
+    program = f"""from {purging.__name__} import *
+for keep in True, False:
+    purge(Layout.at(Path('c')), print, keep_volumes=keep)"""
+    script = 'mount --bind mine c/data/disk && mount --bind mine c/data/volumes/disk && "$@"'
+    alone = ["unshare", "--mount", *([] if abilities.MOUNT else ["--map-root-user"])]
+    command = [*alone, "sh", "-c", script, "sh", sys.executable, "-c", program]
+    assert subprocess.check_output(command, cwd=tmp_path, text=True).count("kept in") == 2
+    assert os.listdir(tmp_path / "mine") == ["thesis"]
+    assert not (tmp_path / "c/data/other").exists()
+
+
+def test_without_the_option_nothing_is_purged(tmp_path):
+    layout = Layout.at(tmp_path)
+    layout.create()
+    write(tmp_path, "data/replica-1/wal", "pki/ca.key")
+    assert LocalCluster(layout, random.Random(1), print).down(purge=False)
+    assert names(tmp_path) >= {"data/replica-1/wal", "pki/ca.key"}

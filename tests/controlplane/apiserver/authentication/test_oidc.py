@@ -55,6 +55,7 @@ def test_claims_become_a_user(config: Any, claims: Any, user: User) -> None:
         ({}, {"nbf": NOW + 61}, "not valid yet"),
         ({}, {"nbf": "soon"}, "not valid yet"),
         ({}, {"sub": ""}, "parse username"),
+        ({}, {"sub": 1}, "parse username"),
         ({}, {"sub": None}, "parse username"),
         ({"username_claim": "email"}, {"email_verified": False}, "email not verified"),
         ({"required_claims": {"org": "x"}}, {}, "required claim org"),
@@ -84,6 +85,24 @@ async def test_an_unavailable_provider_authenticates_no_user(provider: OidcConfi
     text = TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": away.issuer_url})
     with pytest.raises(InvalidToken, match="verify token"):
         await OidcTokens(away, ["api"], lambda: NOW).authenticate(text, ["api"])
+
+
+@pytest.mark.parametrize(
+    ("path", "document", "reason"),
+    [
+        ("/another", lambda key: {"keys": [key]}, "issuer mismatch"),
+        ("", lambda key: {"keys": [key | {"kid": "another"}]}, "unknown key"),
+        ("", lambda key: {"keys": [key | {"alg": "ECDH-ES"}]}, "unknown key"),
+        ("", lambda key: key, "has no keys"),
+        ("", lambda key: [key], "not a JSON object"),
+    ],
+)
+async def test_a_key_counts_only_as_it_is_published(provider, published, path, document, reason):
+    published["/keys"] = document(*published["/keys"]["keys"])
+    config = replace(provider, issuer_url=provider.issuer_url + path)
+    token = TokenKeys(TOKEN_KEY).sign({**CLAIMS, "iss": config.issuer_url})
+    with pytest.raises(InvalidToken, match=reason):
+        await OidcTokens(config, [], lambda: NOW).authenticate(token, [])
 
 
 def new_key(**fields: str) -> tuple[Any, dict[str, Any]]:
@@ -129,6 +148,9 @@ async def test_groups_may_be_a_distributed_claim(provider: OidcConfig, published
     assert (await tokens.authenticate(token, [])).user.groups == ("ops", AUTHENTICATED)
     published["/groups"] = sign({**claims, "groups": ["ops"], "aud": "another"})
     with pytest.raises(InvalidToken, match="expected audience"):
+        await tokens.authenticate(token, [])
+    published["/groups"] = sign(claims)
+    with pytest.raises(InvalidToken, match="not in the token of its endpoint"):
         await tokens.authenticate(token, [])
 
 
