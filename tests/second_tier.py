@@ -27,6 +27,7 @@ twin/nodes/test_nodes.py::a_sample
 twin/api/test_boundaries.py
 twin/api/test_lives.py
 twin/api/test_admission.py
+twin/api/test_authorization.py
 twin/test_rest.py::every_cluster_comes_to_rest[1]
 e2e/test_encrypted_etcd.py
 e2e/test_store_under_kube_apiserver.py
@@ -45,6 +46,7 @@ e2e/test_drill_command.py::a_check_in_a_pod
 e2e/test_drill_command.py::values_that_never
 e2e/test_drill_command.py::nodes_with_a_pod
 podling/launcher/chaos/test_drill_faults.py
+podling/drill/test_load.py
 ui/test_drills.py
 e2e/test_node_failure.py::a_killed_kubelet_comes_back
 
@@ -150,6 +152,7 @@ podling/explore/trying/test_trials.py::a_correct_operator
 podling/explore/trying/test_trials.py::each_of_many_flaws
 podling/explore/trying/test_trials.py::one_cause_is_one_finding[option-needs-right
 podling/explore/trying/test_trials.py::an_upgrade_keeps_the_data_and_ends_like_a_new_install[-new
+podling/judging/test_known_secrets.py
 podling/explore/test_surroundings.py::exec_gets
 podling/explore/test_explorer.py::a_correct_operator_passes_every_kind_of_fault
 e2e/test_preview.py::a_helm_upgrade_then_does_what_was_predicted
