@@ -59,3 +59,19 @@ async def test_deleting_the_node_object_is_no_proof_while_its_machine_runs(user:
     assert stays(user, pod)
     await user.machines.delete_instance(node)
     await user.until("it is replaced", lambda: user.ready("db-0") and not stays(user, pod))
+
+
+@two_nodes
+async def test_the_silence_of_a_node_that_podling_does_not_run_is_no_proof(user: User) -> None:
+    status = {
+        "nodeInfo": {"containerRuntimeVersion": "containerd://2"},
+        "conditions": [{"type": "Ready", "status": "True"}],
+    }
+    await user.create(NODE, "foreign", status=status)
+    template = specs.template("db", nodeName="foreign")
+    await user.create(STATEFUL_SET, "db", specs.workload("db", template=template))
+    await user.until("it waits", lambda: events(user, "db-0", "WaitingForNode"))
+    pod = user.state.get(POD, "db-0")
+    await user.client.patch(POD, "db-0", {"metadata": {"labels": {"a": "b"}}}, "default")
+    await asyncio.sleep(10)
+    assert stays(user, pod)

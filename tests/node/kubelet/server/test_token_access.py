@@ -1,0 +1,39 @@
+"""A token opens only the paths and the node that its user's roles name, while they name them."""
+
+import asyncio
+
+from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
+from podling.controlplane.apiserver.frontends.inprocess_transport import InProcessTransport
+from podling.controlplane.apiserver.users import ANONYMOUS_USER
+from podling.kube import kinds
+from podling.kube.client.client import Client
+from podling.node.kubelet.server.token_access import TokenAccess
+from tests.controlplane.apiserver.api import ADMIN, running_api
+from tests.controlplane.apiserver.authentication.test_service_accounts import ACCOUNTS, token
+from tests.controlplane.apiserver.authorization.rbac_objects import binding, role
+from tests.virtual_time import in_virtual_time
+
+
+@in_virtual_time
+async def test_a_token_is_refused_unless_the_api_server_has_lately_allowed_it():
+    async with running_api() as api:
+        client = Client(InProcessTransport(api.core.handler.handle, ADMIN), user_agent="test")
+        await api.create(ACCOUNTS, {"metadata": {"name": "robot"}})
+        rule = allow("get", "core", "nodes/metrics nodes/proxy", "own")
+        await client.create(kinds.CLUSTER_ROLE, role("r", rule))
+        bound = binding("b", "ClusterRole/r", "ServiceAccount/default/robot")
+        await client.create(kinds.CLUSTER_ROLE_BINDING, bound)
+        valid = await token(api)
+        access = TokenAccess(client, "own")
+        assert await access.check(valid, "/metrics") == 200
+        assert await access.check("made-up", "/metrics") == 401
+        for path in ("/stats/summary", "/exec/default/web/metrics", "/containerLogs/a/b/c"):
+            assert await access.check(valid, path) == 403
+        assert await TokenAccess(client, "other").check(valid, "/metrics") == 403
+        unable = Client(
+            InProcessTransport(api.core.handler.handle, ANONYMOUS_USER), user_agent="test"
+        )
+        assert await TokenAccess(unable, "own").check(valid, "/metrics") == 503
+        await client.delete(kinds.CLUSTER_ROLE_BINDING, "b")
+        await asyncio.sleep(31)
+        assert await access.check(valid, "/metrics") == 403
