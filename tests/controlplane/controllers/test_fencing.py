@@ -68,10 +68,10 @@ async def test_the_silence_of_a_node_that_podling_does_not_run_is_no_proof(user:
         "conditions": [{"type": "Ready", "status": "True"}],
     }
     await user.create(NODE, "foreign", status=status)
-    template = specs.template("db", nodeName="foreign")
-    await user.create(STATEFUL_SET, "db", specs.workload("db", template=template))
-    await user.until("it waits", lambda: events(user, "db-0", "WaitingForNode"))
-    pod = user.state.get(POD, "db-0")
-    await user.client.patch(POD, "db-0", {"metadata": {"labels": {"a": "b"}}}, "default")
-    await asyncio.sleep(10)
-    assert stays(user, pod)
+    for name in ("db", "queue"):  # The second is decided by the remembered answer for the first.
+        template = specs.template(name, nodeName="foreign")
+        await user.create(STATEFUL_SET, name, specs.workload(name, template=template))
+    await user.until_count(POD, "", 2)
+    with user.always("both pods stay", lambda: len(user.state.of(POD, "")) == 2):
+        await asyncio.sleep(400)
+    assert events(user, "db-0", "WaitingForNode") and events(user, "queue-0", "WaitingForNode")

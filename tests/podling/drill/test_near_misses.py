@@ -4,10 +4,11 @@ import pytest
 
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
-from podling.drill import destinations, evidence
+from podling.drill import destinations, evidence, findings
 from podling.drill.destinations import Destination
+from podling.drill.record import NEVER, Connection, Interior, Request
 from podling.drill.scenario import DrillError
-from tests.podling.drill.records import WEB, life, request, round_of
+from tests.podling.drill.records import WEB, leaving, life, request, round_of
 from tests.podling.drill.test_tally import flaw, play, tally_of
 
 
@@ -23,6 +24,51 @@ def test_a_worker_calls_others_and_is_never_called(calls, is_worker):
     for caller, called in calls.split():
         record.traffic.append(Sighting(9, sightings.CONNECTED, f"ip-{called}", f"ip-{caller}:1"))
     assert evidence.is_worker(record, WEB) == is_worker
+
+
+def test_pods_that_only_talk_to_each_other_were_not_reached():
+    calling = Interior({80}, {Connection(4000, "ip-c", True)})
+    others = (
+        life("b", workload="deployment/b", interior=calling),
+        life("c", workload="deployment/c"),
+    )
+    record = round_of("crash", life("a"), *others)
+    request(record, 9, "", "a")
+    assert evidence.calls(record) == {(evidence.LOAD, "ip-a"), ("ip-b", "ip-c")}
+    assert evidence.involved(record) == {WEB}
+
+
+def test_the_pod_behind_one_url_says_nothing_about_another():
+    record = round_of("crash")
+    record.requests = [Request(name, 9, 9, 9, peer=f"ip-{name}") for name in "ab"]
+    assert evidence.entrances(record, "a") == {"ip-a"}
+
+
+def test_what_a_sibling_serves_shows_no_kept_connection():
+    lingering = leaving("a", kills={"main": 40}, interior=Interior({80}), later=Interior())
+    record = round_of("rollout", lingering, life("b"))
+    request(record, 20, "", "b")
+    assert [each.cause for each in findings.of_kills(record)] == ["sigterm-ignored"]
+
+
+@pytest.mark.parametrize(("status", "unclean"), [(0, set()), (137, {"main"})])
+def test_only_an_exit_code_makes_an_ending_unclean(status, unclean):
+    record = round_of("rollout", leaving("a"))
+    record.see_nodes([Sighting(11, sightings.KILLED, uid="a", container="main", status=status)])
+    assert record.lives["a"].unclean == unclean
+
+
+def test_a_node_that_is_still_away_was_not_brought_back():
+    assert not findings.history(round_of("kill-node", node="node-1", ended=NEVER))
+
+
+@pytest.mark.parametrize(
+    ("failure", "words"), [("error", "an error response"), ("refused", "6 s after its deletion")]
+)
+def test_a_late_failure_is_not_described_as_cut_off(failure, words):
+    record = round_of("rollout", leaving("a", pre_stop=5), life("b"))
+    request(record, 16, failure, "a")
+    assert words in next(findings.of_failures(record)).summary
 
 
 def test_a_doubt_about_one_round_does_not_undo_the_finding_of_another():

@@ -3,10 +3,11 @@
 import pytest
 
 from podling.explore.comparing import children
-from podling.explore.observing import excuses, signals
+from podling.explore.observing import excuses, fields, signals
 from podling.explore.observing.fields import Key
-from podling.explore.planning.spec_changes import Change
+from podling.explore.planning.spec_changes import Change, of_object
 from podling.explore.trying.complaints import Refusal
+from tests.podling.explore.observations import site
 
 PHASE = "status", "phase"
 
@@ -31,6 +32,7 @@ def test_only_a_refusal_by_rbac_is_a_missing_right(code, message, lacks_right):
         ("Pod", {PHASE: "Succeeded"}, False),
         ("ReplicaSet", {("spec", "replicas"): 1}, True),
         ("ReplicaSet", {("spec", "replicas"): 0}, False),
+        ("Deployment", {("spec", "replicas"): 0}, True),
         ("ControllerRevision", {}, False),
         ("PersistentVolumeClaim", {}, False),
         ("Job", {}, False),
@@ -58,3 +60,48 @@ def test_the_status_of_a_built_in_object_is_not_the_word_of_the_operator(group, 
 )
 def test_only_an_upgrade_and_a_larger_volume_are_not_changed_back(change, is_one_way):
     assert Change.parse(f"spec.{change}").is_one_way == is_one_way
+
+
+@pytest.mark.parametrize(
+    ("path", "count"), [("phase", 1), ("backup.phase", 0), ("color", 0), ("backup.lastError", 1)]
+)
+def test_only_a_summary_or_an_error_field_is_a_signal(path, count):
+    assert len(list(signals.of(Key.of(site()), {("status", *path.split(".")): "Failed"}))) == count
+
+
+@pytest.mark.parametrize("path", ["spec.ref.name", "metadata.ownerReferences.[0].apiVersion"])
+def test_a_child_that_changes_otherwise_was_not_taken(path):
+    child, first, second = (Key.of(site(name)) for name in ("child", "first", "second"))
+    before, after = ({child: {tuple(path.split(".")): value}} for value in "ab")
+    assert not children.taken(before, after, first, second)
+
+
+def test_the_census_adds_up_the_children_of_a_kind():
+    made = {Key("Deployment", "apps", "default", name): {fields.READY[0]: 2} for name in "ab"}
+    assert children.census(made) == {"Deployment": 2, "Ready pod of a Deployment": 4}
+
+
+def test_only_services_with_the_same_selector_in_one_namespace_collide():
+    def selecting(kind="Service", namespace="a", **selector):
+        values = fields.of(site(spec={"selector": selector} if selector else {}))
+        return children.selectors({Key(kind, "", namespace, "web"): values}).keys()
+
+    own = selecting(app="a")
+    assert own & selecting(app="a")
+    assert not own & (selecting(app="b") | selecting(namespace="b", app="a"))
+    assert not selecting() | selecting("Deployment", app="a")
+
+
+def test_the_data_of_a_child_is_edited_and_its_metadata_is_not():
+    values = {("metadata", "labels", "a"): "1", ("data", "a"): "1"}
+    assert list(children.edited(Key("ConfigMap", "", "default", "a"), values, {})) == [
+        ("data", "a")
+    ]
+
+
+@pytest.mark.parametrize("value", [False, True])
+def test_a_change_differs_from_what_the_sample_has(value):
+    schema = {
+        "properties": {"spec": {"type": "object", "properties": {"tls": {"type": "boolean"}}}}
+    }
+    assert [each.value for each in of_object(schema, site(spec={"tls": value}))] == [not value]
