@@ -7,9 +7,11 @@ from podling.cluster.state.sightings import Sighting
 from podling.drill import destinations, evidence, findings
 from podling.drill.destinations import Destination
 from podling.drill.record import NEVER, Connection, Interior, Request
-from podling.drill.scenario import DrillError
+from podling.drill.report import Outcome
+from podling.drill.scenario import DrillError, Scenario
+from podling.drill.tally import Tally
+from podling.preview.secrecy import Secrecy
 from tests.podling.drill.records import WEB, leaving, life, request, round_of
-from tests.podling.drill.test_tally import flaw, play, tally_of
 
 
 def test_a_refused_connection_has_reached_no_pod():
@@ -72,8 +74,8 @@ def test_a_late_failure_is_not_described_as_cut_off(failure, words):
 
 
 def test_a_doubt_about_one_round_does_not_undo_the_finding_of_another():
-    tally = tally_of("rollout")
-    outcome = play(tally, "rollout", flaw())
+    tally = Tally(Scenario(check="true"), Secrecy(), str, ["kubectl"])
+    outcome = Outcome("rollout", result="failed")
     tally.end_drill(outcome, "", "it has changed no pod")
     assert outcome.result == "failed"
 

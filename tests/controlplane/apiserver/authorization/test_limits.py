@@ -2,13 +2,15 @@
 
 import pytest
 
+from podling.controlplane.apiserver.access_control import AccessControl
 from podling.controlplane.apiserver.authorization.bootstrap_policy import policy
 from podling.controlplane.apiserver.authorization.bootstrap_policy.rules import allow
 from podling.controlplane.apiserver.authorization.impersonation import impersonate
 from podling.controlplane.apiserver.authorization.node_authorizer import NodeAuthorizer
 from podling.controlplane.apiserver.authorization.node_graph import NodeGraph
 from podling.controlplane.apiserver.authorization.rbac import RbacAuthorizer, RbacIndex
-from podling.controlplane.apiserver.users import NODES, User
+from podling.controlplane.apiserver.hook import Hook
+from podling.controlplane.apiserver.users import ANONYMOUS_USER, NODES, User, split_service_account
 from podling.kube.objects import errors
 from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
 from tests.controlplane.apiserver.authorization.rbac_objects import READ_PODS, binding, role
@@ -115,3 +117,23 @@ def test_a_node_loses_what_a_new_list_of_the_objects_lacks():
         graph.load(objects)
         for request in ("get pods web/a", "create serviceaccounts/token web/a"):
             assert node_may(graph, request) == bool(objects)
+
+
+@pytest.mark.parametrize("rest", ["web", "web:", "a.b:c", "web:a:b"])
+def test_a_name_that_only_resembles_a_service_account_s_is_none(rest):
+    assert split_service_account(f"system:serviceaccount:{rest}") is None
+    assert split_service_account("web:a") is None
+
+
+@pytest.mark.parametrize(("who", "reads"), [(ANONYMOUS_USER, []), (user("ann"), ["store"])])
+async def test_a_denial_is_reported_and_only_a_known_user_s_reads_the_store(who, reads):
+    seen = []
+
+    async def catch_up():
+        seen.append("store")
+
+    observer = Hook()
+    observer.attach(lambda _, allowed: seen.append(allowed))
+    with pytest.raises(errors.Forbidden):
+        await AccessControl(catch_up, observer).authorize(attributes_of(who, "list pods"))
+    assert seen == [*reads, False]

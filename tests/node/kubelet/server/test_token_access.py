@@ -9,9 +9,10 @@ from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.node.kubelet.server.token_access import TokenAccess
 from tests.controlplane.apiserver.api import ADMIN, running_api
-from tests.controlplane.apiserver.authentication.test_service_accounts import ACCOUNTS, token
 from tests.controlplane.apiserver.authorization.rbac_objects import binding, role
 from tests.virtual_time import in_virtual_time
+
+ACCOUNTS = kinds.SERVICE_ACCOUNT.path("default")
 
 
 @in_virtual_time
@@ -23,9 +24,10 @@ async def test_a_token_is_refused_unless_the_api_server_has_lately_allowed_it():
         await client.create(kinds.CLUSTER_ROLE, role("r", rule))
         bound = binding("b", "ClusterRole/r", "ServiceAccount/default/robot")
         await client.create(kinds.CLUSTER_ROLE_BINDING, bound)
-        valid = await token(api)
+        valid = (await api.create(f"{ACCOUNTS}/robot/token", {"spec": {}}))["status"]["token"]
         access = TokenAccess(client, "own")
         assert await access.check(valid, "/metrics") == 200
+        assert await access.check(valid, "/pods") == 200
         assert await access.check("made-up", "/metrics") == 401
         for path in ("/stats/summary", "/exec/default/web/metrics", "/containerLogs/a/b/c"):
             assert await access.check(valid, path) == 403
