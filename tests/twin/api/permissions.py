@@ -51,7 +51,7 @@ def path_rule(rng: Random) -> Object:
 
 
 def impersonation_rule(rng: Random) -> Object:
-    """No rule has the verb `*`, which also grants the constrained impersonation of 1.36."""
+    """It never has the verb `*`, which also grants the constrained impersonation of 1.36."""
     return {
         "verbs": ["impersonate"],
         "apiGroups": some(rng, ("", AUTHENTICATION, "*"), 1),

@@ -33,6 +33,13 @@ SEEDS = range(40 if sides.EVERYTHING else 3)
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 PROXY_BINDINGS = ("podling:node-proxier", "podling:traffic-proxy")
 """Podling's nodes are also its proxies. These bindings would hide the Node authorizer's denials."""
+NEWER_NODE_GROUPS = tuple(
+    (True, {"userInfo": {"username": "system:node:a", "groups": [*more, "system:authenticated"]}})
+    for more in ([], ["system:nodes"])
+)
+"""A difference of versions: the verb `*` grants the constrained impersonation of 1.36, which gives
+a node its group. Podling has that in every version.
+"""
 
 
 class Question(NamedTuple):
@@ -176,7 +183,7 @@ async def test_decisions_agree_with_kube_apiserver() -> None:
                 both = await asyncio.gather(decisions(real, seed), decisions(ours, seed))
                 for (question, expected), (_, actual) in zip(*both, strict=True):
                     counts[question.topic, expected[0]] += 1
-                    if actual != expected:
+                    if actual != expected and (expected, actual) != NEWER_NODE_GROUPS:
                         differences.append(f"seed {seed}: {question}: {actual}, not {expected}")
     print(f"{counts.total()} decisions, by topic and by whether they allow: {dict(counts)}")
     assert not differences, "\n".join([f"{len(differences)} differ:", *differences[:10]])
