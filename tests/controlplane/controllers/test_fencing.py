@@ -59,3 +59,19 @@ async def test_deleting_the_node_object_is_no_proof_while_its_machine_runs(user:
     assert stays(user, pod)
     await user.machines.delete_instance(node)
     await user.until("it is replaced", lambda: user.ready("db-0") and not stays(user, pod))
+
+
+@two_nodes
+async def test_the_silence_of_a_node_that_podling_does_not_run_is_no_proof(user: User) -> None:
+    status = {
+        "nodeInfo": {"containerRuntimeVersion": "containerd://2"},
+        "conditions": [{"type": "Ready", "status": "True"}],
+    }
+    await user.create(NODE, "foreign", status=status)
+    for name in ("db", "queue"):  # The second is decided by the remembered answer for the first.
+        template = specs.template(name, nodeName="foreign")
+        await user.create(STATEFUL_SET, name, specs.workload(name, template=template))
+    await user.until_count(POD, "", 2)
+    with user.always("both pods stay", lambda: len(user.state.of(POD, "")) == 2):
+        await asyncio.sleep(400)
+    assert events(user, "db-0", "WaitingForNode") and events(user, "queue-0", "WaitingForNode")
