@@ -1,0 +1,49 @@
+"""A request that touches no key still needs a user, and an outdated identity gets nothing."""
+
+import pytest
+
+from podling.controlplane.store import errors
+from podling.controlplane.store import requests as rq
+from podling.controlplane.store.auth_requests import Identity
+from podling.controlplane.store.machine.auth import authorization
+from podling.controlplane.store.machine.auth.auth_store import AuthStore, User
+from podling.controlplane.store.machine.leases import Leases
+
+
+@pytest.fixture
+def auth():
+    store = AuthStore()
+    store.load(True, 5, [User("root", roles=("root",)), User("anna")], [])
+    return store
+
+
+@pytest.mark.parametrize(
+    ("check", "subject"),
+    [
+        (authorization.check, rq.TxnRequest((), ())),
+        (authorization.check, rq.LeaseGrantRequest(60)),
+        (authorization.check, rq.CompactionRequest(1)),
+        (authorization.check, rq.LeaseRevokeRequest(7)),
+        (authorization.check, rq.LeaseKeepAliveRequest(7)),
+        (authorization.check_lease_readable, 7),
+    ],
+)
+def test_a_request_without_keys_needs_only_a_user(auth, check, subject):
+    check(auth, Leases(), Identity("anna", 5), subject)
+    for nobody in (None, Identity("", 5)):
+        with pytest.raises(errors.UserEmpty):
+            check(auth, Leases(), nobody, subject)
+
+
+def test_even_root_must_be_up_to_date_to_end_a_lease_with_keys(auth):
+    leases = Leases()
+    leases.grant(7, 60, 0).keys.add(b"a")
+    with pytest.raises(errors.AuthOldRevision):
+        authorization.check_lease_writable(auth, leases, Identity("root", 4), 7)
+
+
+def test_a_snapshot_takes_away_the_permissions_that_it_lacks(auth):
+    auth.check_write(Identity("root", 5), b"a")
+    auth.load(True, 6, [User("root")], [])
+    with pytest.raises(errors.PermissionDenied):
+        auth.check_write(Identity("root", 6), b"a")
