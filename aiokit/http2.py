@@ -168,7 +168,9 @@ class Http2Session:
         self.greeted = False
         """Whether the peer's first frame has arrived."""
         self.capacity = limits.streams
-        """The streams that may be open at once; 0 once no new one may be opened."""
+        """The streams that may be open at once. The peer may lower it to 0 and raise it again."""
+        self.closing = False
+        """Whether no new stream may ever be opened."""
         _limit_unsent(transport.get_extra_info("socket"))
         self._flush_soon()
 
@@ -193,7 +195,7 @@ class Http2Session:
         self._flush_soon()
 
     def lost(self) -> None:
-        self._over, self.capacity = True, 0
+        self._over = self.closing = True
         for number in list(self.streams):
             self._close(number, CANCEL)
 
@@ -204,7 +206,7 @@ class Http2Session:
                 raise ngh2.ConnectionClosingError
             stream.number = self._engine.send_request(headers, end_stream=last)
         except ngh2.NGH2Error:
-            stream.ended, self.capacity = True, 0
+            stream.ended = self.closing = True
             self._loop.call_soon(stream.on_closed, REFUSED_STREAM)
         else:
             self.streams[stream.number] = stream
@@ -301,7 +303,7 @@ class Http2Session:
 
     def go_away(self) -> None:
         """Accept no further streams, and end the connection after the open ones."""
-        self.capacity = 0
+        self.closing = True
         self._send(self._engine.send_goaway)
 
     def _take_turns(self, stream: Http2Stream) -> None:
@@ -400,11 +402,10 @@ class Http2Session:
                 stream.on_interim_response(event.headers)
         elif isinstance(event, ngh2.SettingsReceived):
             self.greeted = True
-            if self.capacity:
-                offered = event.settings.get(ngh2.Setting.MAX_CONCURRENT_STREAMS, self.capacity)
-                self.capacity = min(offered, self._limits.streams)
+            offered = event.settings.get(ngh2.Setting.MAX_CONCURRENT_STREAMS, self.capacity)
+            self.capacity = min(offered, self._limits.streams)
         elif isinstance(event, ngh2.GoAwayReceived):
-            self.capacity = 0
+            self.closing = True
         elif isinstance(event, ngh2.ConnectionClosed):
             self._end()
 

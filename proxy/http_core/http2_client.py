@@ -30,7 +30,7 @@ class Http2Client(asyncio.Protocol):
 
     @property
     def available(self) -> bool:
-        return len(self._session.streams) < self._session.capacity
+        return not self._session.closing and len(self._session.streams) < self._session.capacity
 
     @property
     def idle(self) -> bool:
@@ -52,7 +52,7 @@ class Http2Client(asyncio.Protocol):
         return stream
 
     def close(self) -> None:
-        self._session.capacity = 0
+        self._session.closing = True
         self.transport.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

@@ -105,7 +105,7 @@ async def test_stopping_lets_calls_finish_and_takes_no_longer(service, ours) -> 
     await until(lambda: service.waiting, "it has begun")
 
     async def finish():
-        await until(lambda: not ours.session.capacity, "the client is told to go away")
+        await until(lambda: ours.session.closing, "the client is told to go away")
         service.proceed.set()
         return await call.receive_only()
 

@@ -5,7 +5,11 @@ import contextlib
 import json
 
 import grpc
+import h2.config
+import h2.connection
+import h2.events
 import pytest
+from h2.settings import SettingCodes
 
 from podling.proxy.http_core import limits
 from podling.proxy.http_core.table import Ejection, Match, Protocol, Timeouts
@@ -169,6 +173,28 @@ async def test_an_endpoint_that_shuts_down_gracefully_fails_no_call(rig):
         await leaving.stop(30)
         await until(lambda: len(rig.forwarding.pools) == 1, "its connection has ended")
         assert {await who(b"") for _ in range(4)} == {b"b"}
+
+
+async def test_a_connection_is_used_again_after_its_stream_limit_was_zero_for_a_while(rig):
+    streams = []
+
+    async def pausing(reader, writer):
+        server = h2.connection.H2Connection(h2.config.H2Configuration(client_side=False))
+        server.initiate_connection()
+        server.receive_data(b"PRI * HTTP/2.0\r\n\r\n")  # The rig has read this much.
+        while data := await reader.read(1 << 16):
+            for event in server.receive_data(data):
+                if isinstance(event, h2.events.RequestReceived):
+                    streams.append(event.stream_id)
+                    server.update_settings({SettingCodes.MAX_CONCURRENT_STREAMS: 0})
+                    server.update_settings({SettingCodes.MAX_CONCURRENT_STREAMS: 10})
+                    server.send_headers(event.stream_id, [(":status", "200")], end_stream=True)
+            writer.write(server.data_to_send())
+
+    await rig.scripted(pausing)
+    rig.serve(rule(backends=(to("web", protocol=Protocol.HTTP2),)))
+    assert [(await rig.fetch()).status for _ in range(2)] == [200, 200]
+    assert streams == [1, 3]
 
 
 async def test_an_endpoint_that_does_not_speak_http2_gives_502(rig):
