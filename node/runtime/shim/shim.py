@@ -24,7 +24,6 @@ from podling.node.runtime.shim.isolation.capabilities import Capabilities
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
 from podling.node.runtime.shim.isolation.sandboxes import Sandboxes
-from podling.node.runtime.shim.localhost_servers import NotingSockets
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
 from podling.node.runtime.shim.protocol import (
     EXIT_UNKNOWN,
@@ -38,6 +37,7 @@ from podling.node.runtime.shim.protocol import (
 )
 from podling.node.runtime.shim.reaper import Reaper
 from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
+from podling.node.runtime.shim.sockets.pod_sockets import PodSockets
 from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
 from podling.node.runtime.shim.stdio import standard_streams
 from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink, Throttle
@@ -367,7 +367,7 @@ class Shim:
     def _keeper(self, spec: ProcessSpec) -> SocketKeeper | None:
         if not spec.address:
             return None
-        sockets = NotingSockets(
+        sockets = PodSockets(
             IPv4Address(spec.address), self._files.listeners, host_network=spec.host_network
         )
         rules = None if spec.host_network else self._files.rules

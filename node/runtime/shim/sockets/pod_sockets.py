@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from podling.aiokit.addresses import is_bound, is_bound_everywhere, is_local
 from podling.aiokit.low_ports import actual_port
+from podling.node.listen_records import ListenRecords
 from podling.node.network.kernel import listening_sockets
 from podling.node.runtime.shim import inspection, process_table
 from podling.node.runtime.shim.sockets import pod_addresses
@@ -40,9 +41,10 @@ class Route(NamedTuple):
 class PodSockets:
     """The addresses of one pod's sockets. Methods raise OSError."""
 
-    def __init__(self, pod: IPv4Address, *, host_network: bool) -> None:
+    def __init__(self, pod: IPv4Address, records: ListenRecords, *, host_network: bool) -> None:
         """With `host_network`, `pod` is the node's address and localhost stays the machine's."""
         self.pod = pod
+        self._records = records
         self._machine = pod_addresses.machine_address(pod)
         self._host_network = host_network
         self._bound = BoundPorts()
@@ -75,6 +77,9 @@ class PodSockets:
             self._bound.bind(own, found, "any" if wanted.ip in ANY else "pod")
         if own.is_udp:
             self._connected.pop(own.local.port, None)
+        elif wanted.ip in LOCALHOST and wanted.port:
+            # It has the pod's address, so probes could not tell that it asked for localhost.
+            self._records.add_on_localhost(str(self.pod), own.local.port, own.inode)
         return True
 
     def listen(self, own: Duplicate, backlog: int) -> None:

@@ -45,8 +45,8 @@ if os.fork() == 0:
 theirs.close()
 
 async def keep():
-    sockets = pod_sockets.PodSockets(ipaddress.IPv4Address(pod), host_network=False)
     records = ListenRecords(pathlib.Path(folder))
+    sockets = pod_sockets.PodSockets(ipaddress.IPv4Address(pod), records, host_network=False)
     cuts = pod_cuts.PodCuts()
     keeper = socket_keeper.SocketKeeper(sockets, records, None, cuts, lends=access == "lent")
     keeper.serve(socket.recv_fds(ours, 1, 1)[1][0])

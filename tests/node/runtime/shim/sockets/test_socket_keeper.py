@@ -32,7 +32,7 @@ if os.fork() == 0:
 async def keep():
     (listener,) = socket.recv_fds(ours, 1, 1)[1]
     pod, records = ipaddress.IPv4Address("127.1.70.9"), ListenRecords(pathlib.Path(sys.argv[2]))
-    sockets = pod_sockets.PodSockets(pod, host_network=False)
+    sockets = pod_sockets.PodSockets(pod, records, host_network=False)
     socket_keeper.SocketKeeper(sockets, records, None, pod_cuts.PodCuts()).serve(listener)
     await asyncio.to_thread(os.wait)
 
