@@ -8,6 +8,7 @@ import asyncio
 import itertools
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Any
 
 import pytest
@@ -41,9 +42,7 @@ def config_map(name: str = "", **more: Any) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, **more}
 
 
-def pod(name: str = "", **spec: Any) -> Object:
-    main = {"name": "main", "image": "example", "command": ["true"]}
-    return manifests.pod(name or fresh_name("p"), main, metadata={"namespace": "default"}, **spec)
+pod = partial(manifests.pod, namespace="default", image="example", command=["true"])
 
 
 def node(name: str = "") -> Object:
@@ -135,7 +134,7 @@ class ObjectContract:
         assert await client.update(kinds.CONFIG_MAP, made) == made
 
     async def test_spec_and_status_are_written_apart(self, client: Client) -> None:
-        made = await client.create(kinds.POD, pod())
+        made = await client.create(kinds.POD, pod(fresh_name("p")))
         both = {**made, "status": {"phase": "Running"}}
         both["metadata"] = {**made["metadata"], "labels": {"a": "b"}}
         after = await client.update(kinds.POD, both)
@@ -167,7 +166,7 @@ class ObjectContract:
         assert after["data"] == {"b": "4", "c": "3", "d": "5"}
 
     async def test_a_strategic_patch_merges_conditions_by_type(self, client: Client) -> None:
-        made = await client.create(kinds.POD, pod())
+        made = await client.create(kinds.POD, pod(fresh_name("p")))
         for type_, status in (("A", "True"), ("B", "True"), ("A", "False")):
             after = await client.patch(
                 kinds.POD,
@@ -230,7 +229,7 @@ class DeletionContract:
 
     async def test_a_pod_on_a_node_is_deleted_in_two_steps(self, client: Client) -> None:
         await client.create(kinds.NODE, node(name := fresh_name("n")))
-        made = await client.create(kinds.POD, pod(nodeName=name))
+        made = await client.create(kinds.POD, pod(fresh_name("p"), nodeName=name))
         await client.delete(kinds.POD, meta.name(made), "default")
         left = await client.get(kinds.POD, meta.name(made), "default")
         assert meta.is_deleting(left)
@@ -240,14 +239,14 @@ class DeletionContract:
             await client.get(kinds.POD, meta.name(made), "default")
 
     async def test_a_pod_without_a_node_is_deleted_at_once(self, client: Client) -> None:
-        made = await client.create(kinds.POD, pod())
+        made = await client.create(kinds.POD, pod(fresh_name("p")))
         await client.delete(kinds.POD, meta.name(made), "default")
         with pytest.raises(NotFound):
             await client.get(kinds.POD, meta.name(made), "default")
 
     async def test_a_pod_is_bound_once(self, client: Client) -> None:
         await client.create(kinds.NODE, node(name := fresh_name("n")))
-        made = await client.create(kinds.POD, pod())
+        made = await client.create(kinds.POD, pod(fresh_name("p")))
         bind = binding(meta.name(made), name)
         await client.create_subresource(kinds.POD, meta.name(made), "binding", bind, "default")
         bound = await client.get(kinds.POD, meta.name(made), "default")

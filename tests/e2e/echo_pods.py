@@ -49,19 +49,22 @@ for target in sys.argv[1:]:
 """Prints `yes` or `no` for TCP and for UDP, on a line for each HOST:PORT."""
 
 
-def pod(name: str, node: str, port: int, host_port: int = 0, **spec: Any) -> dict[str, Any]:
+def echo_pod(name: str, node: str, port: int, host_port: int = 0, **spec: Any) -> dict[str, Any]:
     """Labelled with its name, and as `app: echo`. Also serves its own localhost:19999."""
-    ports = [{"containerPort": port, "hostPort": host_port, "protocol": p} for p in ("TCP", "UDP")]
-    container = {
-        "name": "c",
-        "image": "host",
-        "command": ["python3", "-Sc", SERVER, str(port), "host" if "hostNetwork" in spec else ""],
-        "env": [{"name": "NAME", "value": name}],
-        "ports": ports,
-        "readinessProbe": {"tcpSocket": {"port": port}, "periodSeconds": 1, "timeoutSeconds": 10},
-    }
-    labels = {"name": name, "app": "echo", "port": str(port)}
-    return manifests.pod(name, container, metadata={"labels": labels}, nodeName=node, **spec)
+    return manifests.pod(
+        name,
+        labels={"name": name, "app": "echo", "port": str(port)},
+        container_name="c",
+        image="host",
+        command=["python3", "-Sc", SERVER, str(port), "host" if "hostNetwork" in spec else ""],
+        env=[{"name": "NAME", "value": name}],
+        ports=[
+            {"containerPort": port, "hostPort": host_port, "protocol": p} for p in ("TCP", "UDP")
+        ],
+        readinessProbe={"tcpSocket": {"port": port}, "periodSeconds": 1, "timeoutSeconds": 10},
+        nodeName=node,
+        **spec,
+    )
 
 
 def service(name: str, port: int, **spec: Any) -> dict[str, Any]:

@@ -1,5 +1,9 @@
 """Objects for clusters whose pods run no process."""
 
+from functools import partial
+
+from tests import manifests
+
 CRD = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -16,11 +20,11 @@ spec:
 """
 GREETING = {"apiVersion": "example.com/v1", "kind": "Greeting", "metadata": {"name": "ada"}}
 PROBE = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 600}
+APP = {"name": "app", "image": "example.invalid/app", "readinessProbe": PROBE}
 
 
 def template(restart, **spec):
-    containers = [{"name": "app", "image": "example.invalid/app", "readinessProbe": PROBE}]
-    spec = {"containers": containers, "restartPolicy": restart, **spec}
+    spec = {"containers": [dict(APP)], "restartPolicy": restart, **spec}
     return {"metadata": {"labels": {"app": "web"}}, "spec": spec}
 
 
@@ -31,9 +35,7 @@ def workload(kind, restart="Always", **spec):
     return {"apiVersion": f"{group}/v1", "kind": kind, "metadata": {"name": "web"}, "spec": spec}
 
 
-def pod(restart="Always", **spec):
-    named = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}}
-    return template(restart, **spec) | named
+pod = partial(manifests.pod, "web", container=APP, restartPolicy="Always")
 
 
 def config_map(**metadata):

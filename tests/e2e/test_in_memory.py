@@ -86,7 +86,7 @@ def test_only_a_rule_that_names_an_init_container_fails_it(podling_api):
     podling_api.pods.unready()
     podling_api.pods.fail(container="migrate")
     inits = [{"name": name, "image": "example.invalid/app"} for name in ("wait", "migrate")]
-    podling_api.apply(pod("Never", initContainers=inits))
+    podling_api.apply(pod(restartPolicy="Never", initContainers=inits))
     status = podling_api.wait_for("pod/web", lambda p: p["status"]["phase"] == "Failed")["status"]
     codes = [each["state"]["terminated"]["exitCode"] for each in status["initContainerStatuses"]]
     assert codes == [0, 1]

@@ -2,10 +2,11 @@
 
 import json
 import os
+from functools import partial
 
 import pytest
 
-from tests import abilities
+from tests import abilities, manifests
 from tests.node.kubelet.volumes.mounting import bind, hung, points
 
 pytestmark = [
@@ -19,12 +20,9 @@ WAIT_FOR_GO = "until [ -e /tmp/go ]; do sleep 0.1; done; sleep 0.5"
 STAGED = "plugins/kubernetes.io/csi/disk/globalmount"
 
 
-def pod(name: str, paths: dict[str, str], **fields) -> dict:
-    """A pod with each host path of `paths` at the same place, with the given propagation."""
+def mounting(paths: dict[str, str]) -> dict:
+    """The fields of a pod with each host path at the same place, with the given propagation."""
     container = {
-        "name": "c",
-        "image": "busybox",
-        "command": ["sleep", "600"],
         "terminationMessagePath": "/tmp/end",  # By default it would be made in the machine's /dev.
         "securityContext": {"privileged": "Bidirectional" in paths.values()},
         "volumeMounts": [
@@ -33,8 +31,16 @@ def pod(name: str, paths: dict[str, str], **fields) -> dict:
         ],
     }
     volumes = [{"name": f"v{n}", "hostPath": {"path": path}} for n, path in enumerate(paths)]
-    spec = {"containers": [container], "volumes": volumes, "terminationGracePeriodSeconds": 1}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec | fields}
+    return {"container": container, "volumes": volumes}
+
+
+pod = partial(
+    manifests.pod,
+    container_name="c",
+    command=["sleep", "600"],
+    terminationGracePeriodSeconds=1,
+    **mounting({}),
+)
 
 
 @pytest.fixture
@@ -59,15 +65,15 @@ def test_what_a_driver_mounts_reaches_the_node_and_outlives_the_driver(podling, 
     data.mkdir()
     (data / "file").write_text("precious")
     both = dict.fromkeys(["/var/lib/kubelet", PLUGINS], "Bidirectional")
-    driver = pod("driver", {**both, "/dev": "None", str(data): "None"})
-    run(pod("bystander", {"/var/lib/kubelet": "None"}))
+    driver = pod("driver", **mounting({**both, "/dev": "None", str(data): "None"}))
+    run(pod("bystander", **mounting({"/var/lib/kubelet": "None"})))
     assert points(root) == ["secrets"]
-    run(driver, pod("watcher", {PLUGINS: "HostToContainer"}))
+    run(driver, pod("watcher", **mounting({PLUGINS: "HostToContainer"})))
     staged = f"/var/lib/kubelet/{STAGED}"
     shell("driver", f"mkdir -p {staged}; mount --bind {data} {staged}")
     assert shell("watcher", f"cat {staged}/file") == "precious"
     podling("kubectl", "delete", "pod", "driver")
-    run(driver, pod("later", {"/var/lib/kubelet": "None"}), pod("unrelated", {}))
+    run(driver, pod("later", **mounting({"/var/lib/kubelet": "None"})), pod("unrelated"))
     assert points(root) == [".", STAGED, "secrets"]
     assert shell("later", f"cat {staged}/file") == "precious"
     assert "globalmount" not in shell("unrelated", "cat /proc/self/mountinfo")
@@ -83,7 +89,7 @@ def test_what_a_driver_mounts_reaches_the_node_and_outlives_the_driver(podling, 
 
 def test_a_volume_inside_a_bidirectional_one_is_not_mounted_on_the_node(podling, run):
     root = podling.root / "data/node-1/kubelet"
-    driver = pod("driver", {PLUGINS: "Bidirectional"})
+    driver = pod("driver", **mounting({PLUGINS: "Bidirectional"}))
     container = driver["spec"]["containers"][0]
     container["terminationMessagePath"] = f"{PLUGINS}/end"
     container["volumeMounts"].append({"name": "own", "mountPath": f"{PLUGINS}/disk/own"})
@@ -101,7 +107,7 @@ def test_a_volume_inside_a_bidirectional_one_is_not_mounted_on_the_node(podling,
 
 @pytest.mark.skipif(not os.path.exists("/dev/loop-control"), reason="no loop devices")
 def test_a_loop_device_that_a_driver_binds_on_a_file_is_a_block_volume(podling, run):
-    run(pod("driver", {PLUGINS: "Bidirectional", "/dev": "None"}))
+    run(pod("driver", **mounting({PLUGINS: "Bidirectional", "/dev": "None"})))
     in_driver = ("kubectl", "exec", "driver", "--", "sh", "-ec")
     script = f"cd {PLUGINS}; echo blocks >disk; truncate -s 1M disk; losetup --find --show disk"
     device = podling(*in_driver, script).strip()
@@ -116,9 +122,7 @@ def test_a_loop_device_that_a_driver_binds_on_a_file_is_a_block_volume(podling, 
             {**head, "kind": "PersistentVolumeClaim", "spec": size | claim},
             wait=False,
         )
-        user = pod(
-            "user", {}, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "raw"}}]
-        )
+        user = pod("user", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "raw"}}])
         user["spec"]["containers"][0]["volumeDevices"] = [{"name": "v", "devicePath": "/dev/raw"}]
         run(user)
         assert podling("kubectl", "exec", "user", "--", "head", "-c6", "/dev/raw") == "blocks"
@@ -129,7 +133,7 @@ def test_a_loop_device_that_a_driver_binds_on_a_file_is_a_block_volume(podling, 
 @pytest.mark.parametrize("takes_requests", [False, True])
 def test_a_file_system_that_hangs_holds_up_only_its_own_pods(podling, run, takes_requests):
     volume = podling.root / "data/node-1/kubelet/plugins/fuse"
-    late = pod("late", {f"{PLUGINS}/fuse": "None"})
+    late = pod("late", **mounting({f"{PLUGINS}/fuse": "None"}))
     first = {"name": "first", "image": "busybox", "command": ["sh", "-c", WAIT_FOR_GO]}
     late["spec"]["initContainers"] = [first]
     run(late, wait=False)
@@ -138,9 +142,9 @@ def test_a_file_system_that_hangs_holds_up_only_its_own_pods(podling, run, takes
     with hung(volume, takes_requests=takes_requests):
         # One pod meets it in the runtime, the other in the kubelet.
         podling("kubectl", "exec", "late", "-c", "first", "--", "touch", "/tmp/go")
-        run(pod("early", {f"{PLUGINS}/fuse": "None"}), wait=False)
+        run(pod("early", **mounting({f"{PLUGINS}/fuse": "None"})), wait=False)
         podling("kubectl", "wait", "--for=condition=Initialized", "pod/late")
-        run(pod("other", {PLUGINS: "None"}))
+        run(pod("other", **mounting({PLUGINS: "None"})))
         assert podling("kubectl", "exec", "other", "--", "echo", "fine") == "fine\n"
         podling("kubectl", "delete", "pod", "early", "--timeout=30s")
         podling("down")

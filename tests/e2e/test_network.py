@@ -17,7 +17,7 @@ import pytest
 
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
-from tests.e2e.echo_pods import CLIENT, ask, pod, service
+from tests.e2e.echo_pods import CLIENT, ask, echo_pod, service
 from tests.e2e.shell import PODLING
 from tests.e2e.waiting import fetch
 from tests.waiting import eventually
@@ -32,10 +32,10 @@ OBJECTS = [
         "metadata": {"name": "plain"},
         "handler": "process",
     },
-    pod("a", "node-1", PORT, HOST_PORT),
-    pod("b", "node-2", PORT, HOST_PORT),
-    pod("process", "node-1", PORT, runtimeClassName="plain"),
-    *(pod(f"host-{n}", f"node-{n}", HOST_NETWORK_PORT, hostNetwork=True) for n in (1, 2)),
+    echo_pod("a", "node-1", PORT, HOST_PORT),
+    echo_pod("b", "node-2", PORT, HOST_PORT),
+    echo_pod("process", "node-1", PORT, runtimeClassName="plain"),
+    *(echo_pod(f"host-{n}", f"node-{n}", HOST_NETWORK_PORT, hostNetwork=True) for n in (1, 2)),
     service("a", PORT, type="NodePort"),
     service("b", PORT, type="LoadBalancer", externalTrafficPolicy="Local"),
     service("near", PORT, selector={"port": str(PORT)}, internalTrafficPolicy="Local"),

@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 
 from podling.testing.clusters import Clusters
-from tests.e2e.echo_pods import REACH, ask, pod
+from tests.e2e.echo_pods import REACH, ask, echo_pod
 from tests.e2e.policy_objects import DNS, HOST_PORT, NO, OBJECTS, PORT, YES, peers
 from tests.e2e.shell import Shell
 from tests.proxy.policy.objects import named, policy
@@ -123,7 +123,7 @@ def test_a_node_port_and_a_host_port_are_no_way_around(network):
 @pytest.mark.slow
 def test_a_new_pods_first_calls_are_judged_by_its_labels(network):
     names = [f"new-{number}" for number in range(4)]
-    pods = [pod(name, f"node-{1 + number % 2}", PORT) for number, name in enumerate(names)]
+    pods = [echo_pod(name, f"node-{1 + number % 2}", PORT) for number, name in enumerate(names)]
     for one in pods:
         one["metadata"]["labels"] = {"name": "new"}
         calls = ["python3", "-Sc", REACH, *(network.at[name] for name in ("a", "b", "service/b"))]

@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import sys
+from functools import partial
 
 import pytest
 
@@ -49,11 +50,13 @@ spec: {policyName: no-nodes, validationActions: [Deny]}
 """
 
 
-def pod(name, command, **container):
-    image = "python" if command[0] == sys.executable else "busybox"
-    main = {"name": "a", "image": image, "command": command, **container}
-    metadata = {"labels": {"app": name}}
-    return manifests.pod(name, main, metadata=metadata, terminationGracePeriodSeconds=1)
+pod = partial(
+    manifests.pod,
+    labels=manifests.app_label,
+    container_name="a",
+    command=["sleep", "1000"],
+    terminationGracePeriodSeconds=1,
+)
 
 
 @pytest.mark.podling(fresh=True, replicas=1, nodes=1, timings="upstream")
@@ -66,7 +69,7 @@ def test_a_restarted_node_process_changes_the_readiness_of_no_node_and_no_pod(po
         "probed": {"readinessProbe": slow, "startupProbe": probe},
         "unready": {"readinessProbe": probe | {"exec": {"command": ["false"]}}},
     }
-    cluster.apply(*(pod(name, ["sleep", "1000"], **probes) for name, probes in pods.items()))
+    cluster.apply(*(pod(name, **probes) for name, probes in pods.items()))
     cluster.wait_for("pod/unready", lambda found: found["status"]["phase"] == "Running")
     cluster.wait_for("pod/probed", "Ready")
     cluster.wait_for("pod/plain", "Ready")
@@ -77,7 +80,7 @@ def test_a_restarted_node_process_changes_the_readiness_of_no_node_and_no_pod(po
     eventually(lambda: cluster.launcher.pid("node-1") != killed, 60, lambda: "its end")
     cluster.up()
     # The new kubelet has probed and reported on all pods by the time that a later one is ready.
-    cluster.apply(pod("later", ["sleep", "1000"], readinessProbe=slow))
+    cluster.apply(pod("later", readinessProbe=slow))
     cluster.wait_for("pod/later", "Ready", timeout=90)
 
     seen = set()
@@ -153,9 +156,9 @@ def test_a_cluster_comes_back_under_a_webhook_for_everything_that_runs_in_its_ow
     podling("kubectl", "wait", "--for=create", "serviceaccount/default")
     podling("kubectl", "create", "service", "clusterip", "hook", "--tcp=443:9443")
     # If addresses were handed out anew after the restart, the webhook's would now be another one.
-    create(pod("earlier", ["sleep", "1000"]))
+    create(pod("earlier"))
     podling("kubectl", "wait", "--for=condition=Ready", "pod/earlier", "--timeout=60s")
-    create(pod("hook", command, env=[address], readinessProbe=probe))
+    create(pod("hook", image="python", command=command, env=[address], readinessProbe=probe))
     ready = "--for=jsonpath={.endpoints[0].conditions.ready}=true"
     slices = ("endpointslice", "-lkubernetes.io/service-name=hook")
     podling("kubectl", "wait", ready, *slices, "--timeout=60s")

@@ -2,7 +2,7 @@
 
 import json
 import os
-from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -21,11 +21,7 @@ CONNECTIONS_MAX = 24
 """Four informers, four watches for all volumes, and what is written at the same time."""
 
 
-def pod(name: str, command: Sequence[str], **more: object) -> dict[str, object]:
-    container = {"name": "main", "image": "busybox", "command": command}
-    if "volumeMounts" in more:
-        container["volumeMounts"] = more.pop("volumeMounts")
-    return manifests.pod(name, container, terminationGracePeriodSeconds=1, **more)
+pod = partial(manifests.pod, terminationGracePeriodSeconds=1)
 
 
 def apply(namespace: ClusterNamespace, *objects: object) -> None:
@@ -57,11 +53,11 @@ def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
     paths = {"over": "/tmp", "beside": "/tmp/a/b", "above": str(layout.root.parent)}
     apply(
         podling_namespace,
-        pod("plain", command, restartPolicy="Never"),
+        pod("plain", command=command, restartPolicy="Never"),
         *(
             pod(
                 name,
-                command,
+                command=command,
                 restartPolicy="Never",
                 volumes=[{"name": "tmp", "emptyDir": {}}],
                 volumeMounts=[{"name": "tmp", "mountPath": path}],
@@ -100,7 +96,9 @@ def test_a_node_keeps_a_handful_of_connections_whatever_its_pods_mount(
         volumes = [{"name": key, "configMap": {"name": key}} for key in keys]
         mounts = [{"name": key, "mountPath": f"/volumes/{key}"} for key in keys]
         command = ("sleep", "1000")
-        objects.append(pod(name, command, nodeName="node-1", volumes=volumes, volumeMounts=mounts))
+        objects.append(
+            pod(name, command=command, nodeName="node-1", volumes=volumes, volumeMounts=mounts)
+        )
     apply(podling_namespace, *objects)
     podling_namespace.kubectl("wait", "--for=condition=Ready", "pod", "--all", "--timeout=80s")
     assert connections(layout, "node-1") <= CONNECTIONS_MAX

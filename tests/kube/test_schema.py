@@ -1,4 +1,5 @@
 import copy
+from functools import partial
 from typing import Any
 
 import pytest
@@ -9,10 +10,7 @@ from podling.kube import kinds, schema, schema_table
 from tests import manifests
 from tests.kube.json_values import VALUES
 
-
-def pod(**spec: Any) -> dict[str, Any]:
-    container = {"name": "c", "image": "i"}
-    return manifests.pod("a", container, metadata={"labels": {"app": "web"}}, **spec)
+pod = partial(manifests.pod, "a", labels={"app": "web"}, container_name="c", image="i")
 
 
 def errors(kind: kinds.Kind, obj: Any) -> list[str]:

@@ -68,17 +68,21 @@ for number in itertools.count():
 SILENCE = "TimeoutError"
 
 
-def pod(name: str, node: str, host_port: int = 0, **spec: Any) -> dict[str, Any]:
-    ports = [{"containerPort": ECHO, "hostPort": host_port, "protocol": p} for p in ("TCP", "UDP")]
-    container = {
-        "name": "c",
-        "image": "host",
-        "command": ["python3", "-Sc", SERVER],
-        "ports": ports,
-        "readinessProbe": {"tcpSocket": {"port": ECHO}, "periodSeconds": 1},
-    }
-    spec |= {"nodeName": node, "terminationGracePeriodSeconds": 1}
-    return manifests.pod(name, container, metadata={"labels": {"name": name}}, **spec)
+def probed_pod(name: str, node: str, host_port: int = 0, **spec: Any) -> dict[str, Any]:
+    return manifests.pod(
+        name,
+        labels={"name": name},
+        container_name="c",
+        image="host",
+        command=["python3", "-Sc", SERVER],
+        ports=[
+            {"containerPort": ECHO, "hostPort": host_port, "protocol": p} for p in ("TCP", "UDP")
+        ],
+        readinessProbe={"tcpSocket": {"port": ECHO}, "periodSeconds": 1},
+        nodeName=node,
+        terminationGracePeriodSeconds=1,
+        **spec,
+    )
 
 
 def caller(name: str, node: str, host: str) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 
@@ -24,17 +25,15 @@ socketserver.ThreadingTCPServer(("", 7000), Echo).serve_forever()
 """
 
 
-def pod(name: str, node: str, *program: str) -> object:
-    container = {"name": "c", "image": "python", "command": ["python", "-c", *program]}
-    return manifests.pod(
-        name,
-        container,
-        metadata={"labels": {"app": name}},
-        nodeName=node,
-        tolerations=[{"operator": "Exists"}],
-        restartPolicy="Never",
-        terminationGracePeriodSeconds=0,
-    )
+pod = partial(
+    manifests.pod,
+    labels=manifests.app_label,
+    container_name="c",
+    image="python",
+    tolerations=[{"operator": "Exists"}],
+    restartPolicy="Never",
+    terminationGracePeriodSeconds=0,
+)
 
 
 def wait_for_line(machine: Machine, name: str, word: str) -> None:
@@ -47,13 +46,16 @@ def wait_for_line(machine: Machine, name: str, word: str) -> None:
 def start(machine: Machine, callers: dict[str, tuple[str, str]]) -> None:
     """Start an echo server on node-1, and each caller on its node, calling `pod` or `service`."""
     machine("podling up --replicas 1 --nodes 2")
-    machine.apply(pod("echo", "node-1", ECHO))
+    machine.apply(pod("echo", nodeName="node-1", command=["python", "-c", ECHO]))
     machine("podling kubectl expose pod echo --port 7000")
     machine("podling kubectl wait --for=condition=Ready pod/echo --timeout=60s")
     found = json.loads(machine("podling kubectl get pod/echo service/echo -o json"))["items"]
     at = {"pod": found[0]["status"]["podIP"], "service": found[1]["spec"]["clusterIP"]}
     machine.apply(
-        *(pod(name, node, link_probes.CALLER, at[what]) for name, (node, what) in callers.items())
+        *(
+            pod(name, nodeName=node, command=["python", "-c", link_probes.CALLER, at[what]])
+            for name, (node, what) in callers.items()
+        )
     )
     for name in callers:
         wait_for_line(machine, name, "echo")
@@ -96,7 +98,9 @@ def test_on_loopback_the_proxies_obey_and_the_command_names_the_rest(lan: Lan, t
     machine.apply(*hook, configuration, ingress("far", "far.test/ far"))
     machine.apply(link_probes.service("far", "far", 30001), link_probes.service("meshed", "far"))
     machine("podling kubectl annotate service meshed mesh.podling.io/enabled=true")
-    deploy(machine, link_probes.pod("near", "node-1"), link_probes.pod("far", "node-2"))
+    deploy(
+        machine, link_probes.probed_pod("near", "node-1"), link_probes.probed_pod("far", "node-2")
+    )
     path = "{.status.loadBalancer.ingress[0].ip}"
     entrance = until(machine, f"podling kubectl get ingress far -o jsonpath='{path}'", "127.")
     node = machine("podling kubectl get pod far -o jsonpath={.status.hostIP}")

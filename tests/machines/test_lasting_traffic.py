@@ -16,7 +16,7 @@ import pytest
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
 from podling.cluster.state import cluster_file
-from tests.e2e.echo_pods import ask, pod, service
+from tests.e2e.echo_pods import ask, echo_pod, service
 from tests.e2e.web_pods import web
 from tests.machines.lan import USER, Lan
 from tests.machines.pod_traffic import deploy, wait_for_answer, wait_for_page
@@ -100,7 +100,7 @@ def test_a_node_serves_in_an_upgrade_and_without_the_api(lan: Lan) -> None:
     one, two = lan.cluster("node")
     allowed = {"from": [{"ipBlock": {"cidr": f"{lan[9].address}/32"}}]}
     guarded = policy("far", named("far"), ingress=[allowed])
-    deploy(one, guarded, pod("far", "node-vm1", 8080), service("far", 8080, type="NodePort"))
+    deploy(one, guarded, echo_pod("far", "node-vm1", 8080), service("far", 8080, type="NodePort"))
     far = int(one(NODE_PORT % "far"))
     node_port, http = serve_shop(lan, [two])
     check_upgrade(lan, (two.address, node_port))

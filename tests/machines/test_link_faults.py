@@ -10,7 +10,7 @@ import pytest
 
 from tests.machines import webhook_pod
 from tests.machines.lan import ROOTLESS, Lan, Machine, skip_without_private_network, until
-from tests.machines.link_probes import SILENCE, Prober, both, caller, pod, service
+from tests.machines.link_probes import SILENCE, Prober, both, caller, probed_pod, service
 from tests.machines.pod_traffic import deploy
 from tests.proxy.ingress.objects import ingress
 from tests.waiting import eventually
@@ -45,11 +45,11 @@ class Scene:
         machine(
             f"podling up --network 10.44.0.0/16 --replicas 1 --nodes 3 --timings upstream {flags}"
         )
-        pods = [pod("beside", "node-1"), pod("third", "node-3")]
+        pods = [probed_pod("beside", "node-1"), probed_pod("third", "node-3")]
         for name, node in ("near", "node-1"), ("far", "node-2"):
-            pods.append(pod(name, node, HOST_PORT))
-            pods.append(pod(f"{name}-plain", node, runtimeClassName="sandboxed"))
-            pods.append(pod(f"{name}-host", node, hostNetwork=True))
+            pods.append(probed_pod(name, node, HOST_PORT))
+            pods.append(probed_pod(f"{name}-plain", node, runtimeClassName="sandboxed"))
+            pods.append(probed_pod(f"{name}-host", node, hostNetwork=True))
         self.at = deploy(
             machine,
             SANDBOXED,
@@ -173,7 +173,7 @@ def test_a_pod_is_an_end_of_a_link(scene: Scene) -> None:
 
 
 def test_a_cut_off_pod_is_still_probed_and_its_fault_ends_with_it(scene: Scene) -> None:
-    machine, brief = scene.machine, pod("brief", "node-1")
+    machine, brief = scene.machine, probed_pod("brief", "node-1")
     brief["metadata"]["namespace"] = "kube-public"
     machine.apply(brief)
     get = "podling kubectl get -n kube-public pod brief"
@@ -221,7 +221,7 @@ def test_a_replica_calls_an_aggregated_api_over_its_own_link(scene: Scene) -> No
 def test_a_fault_outlasts_every_process_but_not_down(lan: Lan) -> None:
     machine = lan[1]
     machine("podling up --replicas 1 --nodes 3 --timings upstream")
-    ways = both(deploy(machine, pod("near", "node-2"), pod("far", "node-3"))["far"])
+    ways = both(deploy(machine, probed_pod("near", "node-2"), probed_pod("far", "node-3"))["far"])
     near = Prober(machine, "near")
 
     def kill(name: str) -> None:
@@ -240,7 +240,11 @@ def test_a_fault_outlasts_every_process_but_not_down(lan: Lan) -> None:
 
 def test_a_pod_is_an_end_of_a_link_on_several_machines(lan: Lan) -> None:
     one, two = lan.cluster("both")
-    pods = pod("near", "node-vm1"), pod("beside", "node-vm1"), pod("far", "node-vm2")
+    pods = (
+        probed_pod("near", "node-vm1"),
+        probed_pod("beside", "node-vm1"),
+        probed_pod("far", "node-vm2"),
+    )
     ways = both(deploy(one, *pods, service("far", "far"))["far"]) + both("far")
     near = Prober(one, "near")
     near.reaches(*ways)

@@ -67,7 +67,7 @@ def is_accepted(address: str, port: int, certificate: Certificate) -> bool:
 @pytest.mark.parametrize("lan", [0, USER], ids=["private", "loopback"], indirect=True)
 def test_calls_cross_in_mutual_tls_and_never_without_it(lan: Lan) -> None:
     one, two = lan.cluster("node")
-    db = echo_pods.pod("db", "node-vm2", 80)
+    db = echo_pods.echo_pod("db", "node-vm2", 80)
     db["spec"]["containers"].append(
         {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
     )

@@ -15,7 +15,7 @@ from random import Random
 
 import pytest
 
-from tests.e2e.echo_pods import ask, pod, service
+from tests.e2e.echo_pods import ask, echo_pod, service
 from tests.machines import mishaps
 from tests.machines.lan import USER, Lan
 from tests.machines.register import Register
@@ -53,7 +53,7 @@ def three_machines(folder, user, *, own_clocks):
 
 def deploy(machine):
     """Run a pod on each machine, which answers with its node's name. Returns their Service."""
-    spec = pod("web", "", PORT)["spec"] | {"terminationGracePeriodSeconds": 1}
+    spec = echo_pod("web", "", PORT)["spec"] | {"terminationGracePeriodSeconds": 1}
     node = {"fieldRef": {"fieldPath": "spec.nodeName"}}
     spec["containers"][0]["env"] = [{"name": "NAME", "valueFrom": node}]
     template = {"metadata": {"labels": {"name": "web"}}, "spec": spec}

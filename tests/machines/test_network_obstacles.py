@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from tests.e2e.echo_pods import CLIENT, pod, service
+from tests.e2e.echo_pods import CLIENT, echo_pod, service
 from tests.machines.lan import USER, Lan, Machine, join_line
 from tests.machines.pod_traffic import LIKE_A_CLOUD, deploy, in_pod, wait_for_answer
 from tests.waiting import eventually
@@ -47,13 +47,13 @@ def wait_for_event(machine: Machine, reason: str, text: str) -> None:
 @without_root
 def test_ports_that_are_new_or_taken_here_are_reached(lan: Lan) -> None:
     one, two = lan.cluster("node")
-    b, front = pod("b", "node-vm2", 5432, 7000), service("b", 81, externalIPs=[two.address])
+    b, front = echo_pod("b", "node-vm2", 5432, 7000), service("b", 81, externalIPs=[two.address])
     ftp = {"name": "ftp", "image": "host", "command": ["python3", "-Sc", PASSIVE_SERVER]}
     b["spec"]["containers"].append(ftp)
     for port in front["spec"]["ports"]:
         port |= {"port": 8081, "targetPort": 5432}
     with one.call(socket.create_server, ("", 5432)):
-        pods = deploy(one, pod("a", "node-vm1", 80), b, front)
+        pods = deploy(one, echo_pod("a", "node-vm1", 80), b, front)
         wait_for_event(one, "PodPortUnreachable", "only through Services")
         assert in_pod(one, "a", CLIENT, "b:8081") == [f"b {pods['a']}"] * 2
     assert in_pod(one, "a", PASSIVE_CLIENT, pods["b"]) == ["0"] * 15
@@ -70,7 +70,7 @@ def test_without_redirection_services_cross_machines_and_an_event_says_so(lan: L
         front = service(name, 9090)
         for port in front["spec"]["ports"]:
             port["targetPort"] = 8080
-        deploy(one, pod(name, node, 8080), front)
+        deploy(one, echo_pod(name, node, 8080), front)
         address = one(f"podling kubectl get service {name} -o jsonpath={{.spec.clusterIP}}")
         wait_for_answer(client, address, 9090, f"{name} ")
 
@@ -85,7 +85,7 @@ def test_a_tunnel_that_is_closed_after_joining_is_an_event(lan: Lan) -> None:
 @without_root
 def test_a_node_gets_neither_the_range_nor_the_address_of_another(lan: Lan) -> None:
     one, two, three = lan.cluster("node", "node")
-    pods = deploy(one, pod("a", "node-vm1", 80), pod("b", "node-vm2", 80))
+    pods = deploy(one, echo_pod("a", "node-vm1", 80), echo_pod("b", "node-vm2", 80))
     three("podling down")
     taken = pods["b"].rpartition(".")[0]
     free = f"{taken.rpartition('.')[0]}.99"

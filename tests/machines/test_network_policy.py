@@ -5,7 +5,7 @@ from functools import partial
 import pytest
 
 from podling.aiokit.low_ports import HIGH_PORT_OFFSET
-from tests.e2e.echo_pods import REACH, ask, pod, service
+from tests.e2e.echo_pods import REACH, ask, echo_pod, service
 from tests.e2e.policy_objects import DNS, NO, OBJECTS, SYSTEM, YES, peers
 from tests.e2e.web_pods import get, web
 from tests.machines.lan import USER, Lan
@@ -47,10 +47,10 @@ def test_policies_hold_between_machines(lan: Lan, way: str) -> None:
             "servers", {"matchLabels": {"port": "80"}}, ingress=[{"from": [*peers("a"), block]}]
         ),
         policy("a", named("a"), ingress=[], egress=[DNS, {"ports": to_80}]),
-        pod("a", "node-vm1", 81),
-        pod("other", "node-vm1", 81),
-        pod("b", "node-vm2", 80),
-        pod("shared", "node-vm2", 80, runtimeClassName="plain"),
+        echo_pod("a", "node-vm1", 81),
+        echo_pod("other", "node-vm1", 81),
+        echo_pod("b", "node-vm2", 80),
+        echo_pod("shared", "node-vm2", 80, runtimeClassName="plain"),
         service("b", 80, type="NodePort"),
         service("shared", 80),
     )

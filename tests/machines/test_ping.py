@@ -7,7 +7,7 @@ import pytest
 from tests import manifests
 from tests.machines import busybox_image
 from tests.machines.lan import ROOTLESS, Lan, skip_without_private_network, until
-from tests.machines.link_probes import Prober, pod
+from tests.machines.link_probes import Prober, probed_pod
 from tests.machines.pod_traffic import deploy
 
 pytestmark = pytest.mark.slow
@@ -34,8 +34,8 @@ def test_pods_ping_and_capture_as_far_as_their_capabilities_allow(lan: Lan) -> N
         busybox(
             "beyond", {"add": ["NET_RAW"]}, hostNetwork=bool(lan.user), hostUsers=bool(lan.user)
         ),
-        pod("root", "node-1", securityContext={"runAsUser": 0}),
-        pod("user", "node-1", securityContext={"runAsUser": 1000, "runAsGroup": 1000}),
+        probed_pod("root", "node-1", securityContext={"runAsUser": 0}),
+        probed_pod("user", "node-1", securityContext={"runAsUser": 1000, "runAsGroup": 1000}),
     )["root"]
     machine(f"{run} usual -- ping -c 1 {other}")
     Prober(machine, "user").reaches(f"icmp:{other}:0")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.echo_pods import CLIENT, pod, service
+from tests.e2e.echo_pods import CLIENT, echo_pod, service
 from tests.machines.lan import Lan
 from tests.machines.pod_traffic import (
     BULK,
@@ -20,10 +20,10 @@ from tests.waiting import eventually
 def test_with_encryption_the_cable_shows_nothing_of_the_pods(lan: Lan) -> None:
     lan[2].root("iptables -A INPUT -p udp --dport 8472 -j DROP")  # It needs no VXLAN port.
     one, two = lan.cluster("node", options="--pod-encryption tls")
-    b = pod("b", "node-vm2", 80)
+    b = echo_pod("b", "node-vm2", 80)
     mirror = {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
     b["spec"]["containers"].append(mirror)
-    pods = deploy(one, pod("a", "node-vm1", 80), b, service("b", 80))
+    pods = deploy(one, echo_pod("a", "node-vm1", 80), b, service("b", 80))
 
     def is_readable() -> bool:
         with capture(one) as frames:

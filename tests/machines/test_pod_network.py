@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from tests.e2e.echo_pods import CLIENT, ask, pod, service
+from tests.e2e.echo_pods import CLIENT, ask, echo_pod, service
 from tests.machines.lan import USER, Lan, Machine
 from tests.machines.pod_traffic import BULK, LIKE_A_CLOUD, MIRROR, deploy, in_pod, wait_for_answer
 from tests.waiting import eventually
@@ -29,11 +29,11 @@ def test_pods_reach_pods_and_services_on_other_machines(lan: Lan, way: str, flag
     state = "ip -br link; ip -4 route show table all"
     before = lan[2].root(state)
     one, two = lan.cluster("node", options=flags)
-    b = pod("b", "node-vm2", 80)
+    b = echo_pod("b", "node-vm2", 80)
     b["spec"]["containers"].append(
         {"name": "m", "image": "host", "command": ["python3", "-Sc", MIRROR]}
     )
-    pods = deploy(one, pod("a", "node-vm1", 80), b, service("b", 80))
+    pods = deploy(one, echo_pod("a", "node-vm1", 80), b, service("b", 80))
     eventually(
         lambda: way in one.root(f"ip route get {pods['b']} || true"), 60, lambda: one.root(state)
     )
@@ -53,8 +53,8 @@ def test_the_outside_reaches_services_also_when_a_machine_is_lost(lan: Lan) -> N
     outside, shared, own = lan[9], "192.168.77.242", "192.168.77.250"
     deploy(
         one,
-        pod("a", "node-vm1", 80),
-        pod("b", "node-vm2", 80, 8080),
+        echo_pod("a", "node-vm1", 80),
+        echo_pod("b", "node-vm2", 80, 8080),
         service("a", 80, type="LoadBalancer", loadBalancerIP=shared, externalIPs=[two.address]),
         service("b", 80, type="LoadBalancer", loadBalancerIP=own, externalTrafficPolicy="Local"),
     )
@@ -86,7 +86,7 @@ def test_without_root_node_ports_work_and_events_say_what_does_not(lan: Lan) -> 
     one, two = lan.cluster("node", options="--load-balancer-pool 192.168.77.240/28")
     local = service("local", 80, type="NodePort", externalTrafficPolicy="Local")
     local["spec"]["selector"] = {"name": "a"}
-    deploy(one, pod("a", "node-vm1", 80), service("a", 80, type="LoadBalancer"), local)
+    deploy(one, echo_pod("a", "node-vm1", 80), service("a", 80, type="LoadBalancer"), local)
     for name, machine in (("a", one), ("a", two), ("local", one)):
         port = one(f"podling kubectl get service {name} -o jsonpath='{{.spec.ports[0].nodePort}}'")
         wait_for_answer(lan[9], machine.address, int(port), "a ")
@@ -100,7 +100,7 @@ def test_without_root_node_ports_work_and_events_say_what_does_not(lan: Lan) -> 
 def test_on_each_side_of_a_cut_a_service_answers_from_what_is_there(lan: Lan, network: str) -> None:
     one, two = lan.cluster("node", options=f"--network {network}")
     both = service("both", 80, selector={"app": "echo"})
-    deploy(one, pod("a", "node-vm1", 80), pod("b", "node-vm2", 80), both)
+    deploy(one, echo_pod("a", "node-vm1", 80), echo_pod("b", "node-vm2", 80), both)
     address = one("podling kubectl get service both -o jsonpath='{.spec.clusterIP}'")
 
     def wait_for_pods(machine: Machine, names: str) -> None:

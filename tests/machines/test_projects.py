@@ -1,9 +1,11 @@
 """Mapped projects and `podling image watch`, for each kind of user."""
 
 import shlex
+from functools import partial
 
 import pytest
 
+from tests import manifests
 from tests.machines.lan import ROOTLESS, USER
 from tests.waiting import eventually
 
@@ -22,17 +24,11 @@ def machine(lan):
     machine("podling kubectl delete deploy,sts,job,pod --all --grace-period=1 --wait=false")
 
 
-def pod(name, spec=None, **container):
-    spec = {
-        "containers": [{"name": "app", "image": "shop:1", **container}],
-        "terminationGracePeriodSeconds": 1,
-        **(spec or {}),
-    }
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+pod = partial(manifests.pod, container_name="app", image="shop:1", terminationGracePeriodSeconds=1)
 
 
 def workload(kind, name):
-    template = {"metadata": {"labels": {"app": name}}, "spec": pod(name, LONG_GRACE)["spec"]}
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod(name, **LONG_GRACE)["spec"]}
     spec = {"selector": {"matchLabels": {"app": name}}, "template": template}
     return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
@@ -71,7 +67,7 @@ def check_project(machine, name, project, venv):
         args=["sleep", "600"],
         workingDir="/only/in/the/image",
         env=[{"name": "B", "value": "2"}],
-        securityContext={"runAsUser": 1000, "readOnlyRootFilesystem": True},
+        container={"securityContext": {"runAsUser": 1000, "readOnlyRootFilesystem": True}},
         readinessProbe={"exec": {"command": in_venv}, "periodSeconds": 1, "timeoutSeconds": 30},
     )
     inside = start(machine, manifest)
@@ -125,7 +121,7 @@ def test_watch_replaces_pods_at_once_and_outlives_a_moved_project(machine):
     machine("mkdir shop; echo 'exec sleep 600' >shop/app.sh; echo '*.out' >shop/.gitignore")
     machine("podling image map shop --project shop -- sh app.sh")
     machine.apply(
-        pod("bare", LONG_GRACE), workload("Deployment", "web"), workload("StatefulSet", "db")
+        pod("bare", **LONG_GRACE), workload("Deployment", "web"), workload("StatefulSet", "db")
     )
     machine("podling kubectl create job once --image=shop")
     wait_for(machine, "podling kubectl get pods | grep -c Running", "4")
@@ -177,8 +173,10 @@ def test_watch_leaves_alone_what_a_pod_writes_to_a_volume_in_the_project(machine
     machine("mkdir -p shop/data; podling image map shop --project shop -- sleep 600")
     machine("podling image watch >log 2>&1 &")
     wait_for(machine, "cat log", "shop: watching")
-    volumes = {"volumes": [{"name": "data", "hostPath": {"path": "/mnt/shop/data"}}]}
-    inside = start(machine, pod("db", volumes, volumeMounts=[{"name": "data", "mountPath": "/db"}]))
+    volumes = [{"name": "data", "hostPath": {"path": "/mnt/shop/data"}}]
+    inside = start(
+        machine, pod("db", volumes=volumes, volumeMounts=[{"name": "data", "mountPath": "/db"}])
+    )
     inside("touch /db/file")
     wait_for(machine, "cat log", "not watching data, which is a writable volume")
     assert "restarting" not in machine("cat log")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests import manifests
-from tests.e2e.echo_pods import CLIENT, REACH, SERVER, pod, service
+from tests.e2e.echo_pods import CLIENT, REACH, SERVER, echo_pod, service
 from tests.e2e.policy_objects import NO, YES
 from tests.e2e.web_pods import web
 from tests.machines import webhook_pod
@@ -89,7 +89,7 @@ def test_pods_reach_other_hosts_but_not_the_machines_loopback(lan: Lan, helper: 
     serve(outside, python(NAME_SERVER, outside.address, outside.address))
     resolve_with(here, outside.address)
     here(UP)
-    deploy(here, pod("a", "node-1", 80))
+    deploy(here, echo_pod("a", "node-1", 80))
     seen_outside = [f"vm2 {here.address}"] * 2
     assert in_pod(here, "a", CLIENT, "outside.test.:80") == seen_outside
 
@@ -114,7 +114,7 @@ def test_the_user_reaches_workloads_and_policies_hold(lan: Lan, tmp_path_factory
     here(UP)
     here.apply(*web(), ingress("web", "shop.test/ web"), service("b", 80, type="NodePort"))
     here.apply(*webhook_pod.objects(tmp_path_factory.mktemp("hook")))
-    pods = deploy(here, pod("a", "node-1", 80, host_port=8080), pod("b", "node-1", 80))
+    pods = deploy(here, echo_pod("a", "node-1", 80, host_port=8080), echo_pod("b", "node-1", 80))
     status = here.status()
     node = status["node_port_addresses"]["node-1"]
     port = int(here("podling kubectl get service b -o jsonpath='{.spec.ports[0].nodePort}'"))
@@ -151,7 +151,7 @@ def test_nodes_pull_from_a_later_registry_on_the_machines_loopback(lan: Lan) -> 
 def test_it_survives_kills_and_leaves_nothing(lan: Lan) -> None:
     here = lan[1]
     here(UP)
-    deploy(here, pod("a", "node-1", 80, host_port=8080))
+    deploy(here, echo_pod("a", "node-1", 80, host_port=8080))
     node = here.status()["node_port_addresses"]["node-1"]
     here("podling chaos kill network")
     assert "not running: network" in here("podling status")

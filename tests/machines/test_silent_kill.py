@@ -1,6 +1,7 @@
 """A node that is killed silently closes and refuses no connection."""
 
 import json
+from functools import partial
 
 import pytest
 
@@ -71,9 +72,7 @@ while not time.sleep(0.3):
 """
 
 
-def pod(name: str, node: str, *program: str) -> object:
-    container = {"name": "c", "image": "python", "command": ["python", "-c", *program]}
-    return manifests.pod(name, container, metadata={"labels": {"app": name}}, nodeName=node)
+pod = partial(manifests.pod, labels=manifests.app_label, container_name="c", image="python")
 
 
 def both(**results: str) -> dict[str, str]:
@@ -98,11 +97,15 @@ def sees(machine: Machine, wanted: dict[str, str]) -> None:
 def test_only_clients_with_keepalive_notice(lan: Lan, failover: str, ending: str) -> None:
     machine = lan[1]
     machine(f"podling up --replicas 1 --nodes 2 --endpoint-failover {failover}")
-    deploy(machine, pod("old", "node-2", SERVER, "old"), pod("spare", "node-1", SERVER, "spare"))
+    deploy(
+        machine,
+        pod("old", nodeName="node-2", command=["python", "-c", SERVER, "old"]),
+        pod("spare", nodeName="node-1", command=["python", "-c", SERVER, "spare"]),
+    )
     machine("podling kubectl create service clusterip old --tcp=7000 --tcp=7001")
     old, service = json.loads(machine("podling kubectl get pod/old service/old -o json"))["items"]
     addresses = old["status"]["podIP"], service["spec"]["clusterIP"]
-    deploy(machine, pod("client", "node-1", CLIENT, *addresses))
+    deploy(machine, pod("client", nodeName="node-1", command=["python", "-c", CLIENT, *addresses]))
     sees(machine, both(grpc="old", pinging="old", tcp="open", probing="open"))
     assert "only a running node" in machine.refuses("podling chaos kill pod/old --silent")
 

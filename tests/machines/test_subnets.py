@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.echo_pods import CLIENT, REACH, SERVER, pod, service
+from tests.e2e.echo_pods import CLIENT, REACH, SERVER, echo_pod, service
 from tests.e2e.policy_objects import NO, YES
 from tests.machines.lan import ROOTLESS, Lan
 from tests.machines.pod_traffic import deploy, in_pod, python, serve
@@ -52,8 +52,8 @@ def test_traffic_and_policies_work_in_the_subnets(lan: Lan) -> None:
     here("podling up --restore saved")
     here("podling kubectl --server https://127.0.0.1:16443 get nodes")
     here.apply(service("b", 80, clusterIP="10.100.0.15"))
-    here.apply(SANDBOXED, pod("c", "kind-worker", 80, runtimeClassName="sandboxed"))
-    pods = deploy(here, pod("a", "kind-control-plane", 80), pod("b", "kind-worker", 80))
+    here.apply(SANDBOXED, echo_pod("c", "kind-worker", 80, runtimeClassName="sandboxed"))
+    pods = deploy(here, echo_pod("a", "kind-control-plane", 80), echo_pod("b", "kind-worker", 80))
     assert all(address.startswith("172.20.") for address in pods.values())
     assert "10.96.0.10 " in here("podling kubectl get service -n kube-system kube-dns")
 
@@ -61,7 +61,7 @@ def test_traffic_and_policies_work_in_the_subnets(lan: Lan) -> None:
     assert in_pod(here, "a", CLIENT, *targets) == [f"b {pods['a']}"] * 8
     assert in_pod(here, "a", CLIENT, f"{outside.address}:80") == [f"vm2 {here.address}"] * 2
     assert in_pod(here, "c", CLIENT, "b:80") == [f"b {pods['c']}"] * 2
-    node = deploy(here, pod("host", "kind-worker", 81, hostNetwork=True))["host"]
+    node = deploy(here, echo_pod("host", "kind-worker", 81, hostNetwork=True))["host"]
     assert in_pod(here, "host", SOURCE, "10.100.0.15") == [node], "which tells its node's proxy"
     api = "10.96.0.1", "kubernetes.default.svc.shop.test"
     assert in_pod(here, "a", CALL_API, *api) == ["200"] * 2

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.machines.lan import HOME, USER, Lan, Machine
-from tests.vm.service import pod
+from tests.vm.service import diary_pod
 from tests.waiting import eventually
 
 SYSTEMD = "/lib/systemd/systemd"
@@ -141,7 +141,9 @@ def test_the_service_has_the_cluster_also_after_down_and_a_reboot(
     other = "mkdir other; cp .podling/cluster.yaml other; podling install --dir other"
     assert "choose another --unit" in machine.refuses(other)
     volume = {"hostPath": {"path": f"{HOME}/diaries", "type": "DirectoryOrCreate"}}
-    machine(f"echo {shlex.quote(json.dumps(pod('web', volume)))} | podling kubectl create -f -")
+    machine(
+        f"echo {shlex.quote(json.dumps(diary_pod('web', volume)))} | podling kubectl create -f -"
+    )
     for stop in ("podling down", f"{systemctl} stop podling"):
         eventually(lambda: "started" in machine("cat diaries/web; true"), 90, lambda: "the pod")
         assert machine(f"{stop} >&2 && cat diaries/web").split()[-2:] == ["started", "stopped"]

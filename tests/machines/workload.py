@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from podling.cluster.waiting import wait_for
-from tests.e2e.echo_pods import ask, pod, service
+from tests.e2e.echo_pods import ask, echo_pod, service
 from tests.machines.lan import Machine
 from tests.waiting import eventually
 
@@ -38,7 +38,7 @@ it has no timeout, and relies on a dead connection being closed."""
 
 
 def _deployment(replicas: int) -> dict[str, Any]:
-    template, selector = pod("web", "", PORT), {"matchLabels": {"name": "web"}}
+    template, selector = echo_pod("web", "", PORT), {"matchLabels": {"name": "web"}}
     spec = template["spec"]
     node = {"fieldRef": {"fieldPath": "spec.nodeName"}}
     spec["containers"][0]["env"] = [{"name": "NAME", "valueFrom": node}]

@@ -1,5 +1,6 @@
 """The directory of pods by address, and the grant that lets nodes fill it."""
 
+from functools import partial
 from random import Random
 
 import pytest
@@ -14,11 +15,13 @@ from podling.proxy.routes.context import RoutesContext
 from tests import manifests
 from tests.waiting import until
 
-
-def pod(name, address, phase="Running", **spec):
-    metadata = {"namespace": "default", "labels": {"app": name}}
-    made = manifests.pod(name, metadata=metadata, **{"nodeName": "node-1", **spec})
-    return made | {"status": {"podIP": address, "phase": phase}}
+pod = partial(
+    manifests.pod,
+    namespace="default",
+    labels=manifests.app_label,
+    nodeName="node-1",
+    phase="Running",
+)
 
 
 @pytest.fixture
@@ -35,22 +38,22 @@ async def informers(client):
 
 
 def test_only_a_pod_that_holds_an_address_of_its_own_has_an_entry():
-    found = read_pod(pod("web", "10.1.64.2", serviceAccountName="shop"))
+    found = read_pod(pod("web", podIP="10.1.64.2", serviceAccountName="shop"))
     assert (found.key, found.service_account, found.node) == ("default/web", "shop", "node-1")
-    assert read_pod(pod("web", "")) is None
-    assert read_pod(pod("web", "10.1.64.2", "Succeeded")) is None
-    assert read_pod(pod("web", "10.1.254.1", hostNetwork=True)) is None
+    assert read_pod(pod("web", podIP="")) is None
+    assert read_pod(pod("web", podIP="10.1.64.2", phase="Succeeded")) is None
+    assert read_pod(pod("web", podIP="10.1.254.1", hostNetwork=True)) is None
 
 
 async def test_an_address_that_two_pods_report_stays_with_the_one_that_is_left(
     api, client, informers
 ):
     directory = PodDirectory(informers)
-    await api.store(kinds.POD, pod("a", "10.1.64.2"))
+    await api.store(kinds.POD, pod("a", podIP="10.1.64.2"))
     with directory.following():
         await directory.wait_synced()
         assert directory.by_address["10.1.64.2"].name == "a"
-        await api.store(kinds.POD, pod("b", "10.1.64.2"))
+        await api.store(kinds.POD, pod("b", podIP="10.1.64.2"))
         await until(lambda: directory.by_address["10.1.64.2"].name == "b", "the newer pod")
         await client.delete(kinds.POD, "b", "default")
         await until(lambda: directory.by_address["10.1.64.2"].name == "a", "the other pod")
@@ -61,8 +64,8 @@ async def test_a_pod_of_another_node_cannot_take_over_an_address(api, informers)
     await api.store(
         kinds.NODE, {"metadata": {"name": "node-1"}, "spec": {"podCIDRs": ["10.1.64.0/24"]}}
     )
-    await api.store(kinds.POD, pod("a", "10.1.64.2"))
-    await api.store(kinds.POD, pod("b", "10.1.64.2", nodeName="node-2"))
+    await api.store(kinds.POD, pod("a", podIP="10.1.64.2"))
+    await api.store(kinds.POD, pod("b", podIP="10.1.64.2", nodeName="node-2"))
     with directory.following():
         await directory.wait_synced()
         assert directory.by_address["10.1.64.2"].name == "a"
@@ -73,7 +76,7 @@ async def test_pods_are_watched_until_the_last_follower_leaves(api, informers):
     with directory.following(lambda: changes.append(len(directory.by_address))):
         with directory.following():
             await directory.wait_synced()
-        await api.store(kinds.POD, pod("a", "10.1.64.2"))
+        await api.store(kinds.POD, pod("a", podIP="10.1.64.2"))
         await until(lambda: changes == [1], "the pod")
     assert not directory.by_address
     with directory.following():

@@ -1,5 +1,9 @@
 """The objects of scenarios. By default, all are called "web" and select `app: web`."""
 
+from functools import partial
+
+from tests import manifests
+
 HOST = "kubernetes.io/hostname"
 ZONE = "topology.kubernetes.io/zone"
 HOLD = ["example.com/hold"]
@@ -35,8 +39,7 @@ def pod_spec(image="ready:1", cpu=None, container=None, **spec):
     return {"containers": [main], **spec}
 
 
-def pod(name, image="ready:1", labels=WEB, **spec):
-    return meta(thing("Pod", name, spec=pod_spec(image, **spec)), labels=labels)
+pod = partial(manifests.pod, image="ready:1", labels=WEB)
 
 
 def template(image="ready:1", **spec):

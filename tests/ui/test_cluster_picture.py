@@ -1,11 +1,14 @@
 """What the view Cluster makes of reports, faults, nodes and pods."""
 
+from functools import partial
+
 from podling.cluster.state import faults
 from podling.cluster.state.faults import Fault
 from podling.kube.objects import meta
 from podling.ui.views.cluster import node_board
 from podling.ui.views.cluster.consensus import ELECTION_SECONDS, Consensus
 from podling.ui.views.cluster.node_board import UNSCHEDULED, NodeBoard
+from tests import manifests
 
 NAMES = ["a", "b", "c"]
 
@@ -83,9 +86,7 @@ def test_each_message_is_drawn_once_and_ends_at_a_cut():
         assert consensus.picture(drawn[-1]["id"], 0)["messages"] == []
 
 
-def pod(name, node, phase="Succeeded"):
-    metadata = {"namespace": "n", "name": name}
-    return {"metadata": metadata, "spec": {"nodeName": node}, "status": {"phase": phase}}
+pod = partial(manifests.pod, namespace="n", phase="Succeeded")
 
 
 def test_only_the_places_between_which_a_pod_moves_have_changed():
@@ -93,16 +94,16 @@ def test_only_the_places_between_which_a_pod_moves_have_changed():
     for name in ("node-10", "node-2"):
         board.set_node(name, {"metadata": {"name": name}})
     assert board.order() == ["node-2", "node-10"]
-    board.set_pod("n/p", pod("p", "", "Pending"))
+    board.set_pod("n/p", pod("p", nodeName="", phase="Pending"))
     version = board.version
     board.set_node("node-10", {"metadata": {"name": "node-10", "resourceVersion": "2"}})
-    board.set_pod("n/p", pod("p", "node-2"))
+    board.set_pod("n/p", pod("p", nodeName="node-2"))
     assert board.changed(version) == {UNSCHEDULED, "node-2"}
     assert (board.count(UNSCHEDULED), board.count("node-2"), board.tones.total()) == (0, 1, 1)
 
 
 def test_the_pods_that_stand_for_replicas_are_not_counted():
-    board, etcd = NodeBoard(), pod("etcd", "replica-1")
+    board, etcd = NodeBoard(), pod("etcd", nodeName="replica-1")
     etcd["metadata"] |= {
         "annotations": {meta.MIRROR: ""},
         "labels": {"tier": "control-plane"},
@@ -114,8 +115,8 @@ def test_the_pods_that_stand_for_replicas_are_not_counted():
 def test_a_crowded_card_keeps_the_pod_that_fails():
     board = NodeBoard()
     for number in range(node_board.PODS_MAX):
-        board.set_pod(f"n/p{number}", pod(f"p{number}", "node-1"))
-    board.set_pod("n/z", pod("z", "node-1", "Failed"))
+        board.set_pod(f"n/p{number}", pod(f"p{number}", nodeName="node-1"))
+    board.set_pod("n/z", pod("z", nodeName="node-1", phase="Failed"))
     card = board.card("node-1")
     assert (card["count"], len(card["pods"])) == (node_board.PODS_MAX + 1, node_board.PODS_MAX)
     assert card["pods"][-1][:3] == ("n", "z", "bad")

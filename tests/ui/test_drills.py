@@ -14,7 +14,7 @@ START = 1_800_000_000
 MARKUP = "<img src=x></script>"
 
 
-def pod(name, **phases):
+def pod_life(name, **phases):
     return {"name": name, "node": "node-1", "phases": [[START + t, p] for p, t in phases.items()]}
 
 
@@ -26,9 +26,9 @@ FAILED = {
     "findings": [f"100 requests were refused by {MARKUP}. Add a `preStop` sleep."],
     "faults": [{"label": "rolling restart", "start": START + 1, "end": START + 12}],
     "pods": [
-        pod("web-earlier", ready=-90, gone=-80),
-        pod("web-old", starting=-70, ready=-60, terminating=8, signalled=10, gone=12),
-        pod("web-new", starting=1, unready=4, ready=8),
+        pod_life("web-earlier", ready=-90, gone=-80),
+        pod_life("web-old", starting=-70, ready=-60, terminating=8, signalled=10, gone=12),
+        pod_life("web-new", starting=1, unready=4, ready=8),
     ],
     "requests": [
         [START + 0.01 + n / 50, 0.002 + n % 97 / 9000, MARKUP if 500 <= n < 600 else ""]

@@ -1,14 +1,15 @@
 """What is said about pods and their owners."""
 
+from functools import partial
+
 import pytest
 
 from podling.ui.views.workloads import log_lines, owner_summary
 from podling.ui.views.workloads.pod_summary import summary
+from tests import manifests
 
-
-def pod(spec=None, metadata=None, **status):
-    spec = {"nodeName": "n1"} if spec is None else spec
-    return {"metadata": {"name": "web", **(metadata or {})}, "spec": spec, "status": status}
+unscheduled = partial(manifests.pod, "web", status={})
+pod = partial(unscheduled, nodeName="n1")
 
 
 def condition(kind, status, **fields):
@@ -31,12 +32,12 @@ DELETED = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 PODS = {
     "good|Running|": pod(conditions=condition("Ready", "True")),
     "idle|Completed|": pod(phase="Succeeded"),
-    "busy|Pending|It waits for a scheduler to choose its node.": pod({}),
-    "warning|Unschedulable|No node can take it: 2 Insufficient cpu.": pod(
-        {}, conditions=condition("PodScheduled", "False", message=NO_ROOM)
+    "busy|Pending|It waits for a scheduler to choose its node.": unscheduled(),
+    "warning|Unschedulable|No node can take it: 2 Insufficient cpu.": unscheduled(
+        conditions=condition("PodScheduled", "False", message=NO_ROOM)
     ),
-    "idle|Gated|It waits for its scheduling gates: quota.": pod(
-        {"schedulingGates": [{"name": "quota"}]}
+    "idle|Gated|It waits for its scheduling gates: quota.": unscheduled(
+        schedulingGates=[{"name": "quota"}]
     ),
     "bad|No image|The image web:9 cannot be pulled: not found.": pod(
         containerStatuses=waiting("ImagePullBackOff", PULL)

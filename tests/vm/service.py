@@ -11,16 +11,15 @@ DIARY = (
 """A script that notes each start and each orderly stop in the file that is its argument."""
 
 
-def pod(name, volume, *, mount=None, **container):
+def diary_pod(name, volume, *, mount=None, **container):
     """Return a pod that keeps a diary in the file NAME of `volume`, which it sees at /mnt."""
-    container = {
-        "name": "main",
-        "image": "busybox",
-        "command": ["sh", "-c", DIARY, f"/mnt/{name}"],
-        "volumeMounts": [{"name": "data", "mountPath": "/mnt", **(mount or {})}],
-        **container,
-    }
-    return manifests.pod(name, container, volumes=[{"name": "data", **volume}])
+    return manifests.pod(
+        name,
+        command=["sh", "-c", DIARY, f"/mnt/{name}"],
+        volumeMounts=[{"name": "data", "mountPath": "/mnt", **(mount or {})}],
+        container=container,
+        volumes=[{"name": "data", **volume}],
+    )
 
 
 class Service:

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.vm.machine import PATIENCE
-from tests.vm.service import pod
+from tests.vm.service import diary_pod
 
 pytestmark = [pytest.mark.foreign("vm"), pytest.mark.timeout(4 * PATIENCE)]
 
@@ -16,7 +16,7 @@ def test_pods_with_subordinate_ids_get_cgroups_from_the_users_systemd(machine):
         machine.run(f"XDG_RUNTIME_DIR=/run/user/$(id -u) {up}", "ada")
         command = ["sh", "-c", "chown 999 /mnt && exec tail /dev/zero"]
         limits = {"limits": {"memory": "32Mi"}}
-        greedy = pod("greedy", {"emptyDir": {}}, command=command, resources=limits)
+        greedy = diary_pod("greedy", {"emptyDir": {}}, command=command, resources=limits)
         greedy["spec"]["restartPolicy"] = "Never"
         machine.apply(greedy, user="ada")
         machine.until("podling kubectl get pod greedy | grep -E 'OOMKilled|Error'", "ada")

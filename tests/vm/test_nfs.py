@@ -3,7 +3,7 @@
 import pytest
 
 from tests.vm.machine import PATIENCE
-from tests.vm.service import installed, pod
+from tests.vm.service import diary_pod, installed
 
 pytestmark = [pytest.mark.foreign("vm"), pytest.mark.timeout(4 * PATIENCE)]
 
@@ -24,7 +24,7 @@ def service(machine):
 
 
 def start(service, name, volume, **options):
-    service.machine.apply(pod(name, volume, **options))
+    service.machine.apply(diary_pod(name, volume, **options))
     service.until(f"grep -r started /srv/export --include={name}")
 
 
@@ -57,13 +57,15 @@ def test_a_persistent_volume_is_mounted_with_its_options(service):
 
 def test_a_read_only_export_cannot_be_written(service):
     command = ["sh", "-c", "touch /mnt/x; sleep 9999"]
-    service.machine.apply(pod("reader", {"nfs": EXPORT | {"readOnly": True}}, command=command))
+    service.machine.apply(
+        diary_pod("reader", {"nfs": EXPORT | {"readOnly": True}}, command=command)
+    )
     service.until(f"{KUBECTL} logs reader | grep 'Read-only file system'")
     service.run(f"{KUBECTL} delete pod reader --grace-period=1")
 
 
 def test_the_event_has_the_reason_why_the_server_refuses(service):
-    service.machine.apply(pod("lost", {"nfs": EXPORT | {"path": "/srv/other"}}))
+    service.machine.apply(diary_pod("lost", {"nfs": EXPORT | {"path": "/srv/other"}}))
     service.until(f"{KUBECTL} events --for pod/lost | grep 'FailedMount.*/srv/other.*mount.nfs'")
     service.run(f"{KUBECTL} delete pod lost")
 
@@ -72,7 +74,7 @@ def test_a_server_that_is_gone_holds_up_neither_other_pods_nor_down(service):
     start(service, "stuck", {"nfs": EXPORT})
     service.run("systemctl stop nfs-server")
     try:
-        service.machine.apply(pod("other", {"hostPath": {"path": "/srv/other-pod"}}))
+        service.machine.apply(diary_pod("other", {"hostPath": {"path": "/srv/other-pod"}}))
         service.until("grep started /srv/other-pod/other")
         service.run("podling status --check")
         service.run("podling down --grace-period 2")

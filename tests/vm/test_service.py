@@ -3,7 +3,7 @@
 import pytest
 
 from tests.vm.machine import PATIENCE
-from tests.vm.service import installed, pod
+from tests.vm.service import diary_pod, installed
 
 pytestmark = [pytest.mark.foreign("vm"), pytest.mark.timeout(4 * PATIENCE)]
 
@@ -12,7 +12,9 @@ pytestmark = [pytest.mark.foreign("vm"), pytest.mark.timeout(4 * PATIENCE)]
 def service(machine, request):
     with installed(machine, request.param) as service:
         home = service.run("mkdir -p diaries && echo $HOME")
-        machine.apply(pod("web", {"hostPath": {"path": f"{home}/diaries"}}), user=service.user)
+        machine.apply(
+            diary_pod("web", {"hostPath": {"path": f"{home}/diaries"}}), user=service.user
+        )
         wait_until_well(service)
         yield service
 
@@ -70,7 +72,7 @@ def test_a_reboot_stops_the_pods_in_order_and_starts_them_again(service):
 
 def test_a_pod_that_exceeds_its_memory_limit_ends_alone(service):
     limits = {"limits": {"memory": "32Mi"}}
-    greedy = pod("greedy", {"emptyDir": {}}, command=["tail", "/dev/zero"], resources=limits)
+    greedy = diary_pod("greedy", {"emptyDir": {}}, command=["tail", "/dev/zero"], resources=limits)
     greedy["spec"]["restartPolicy"] = "Never"
     service.run(": >diaries/web")
     service.machine.apply(greedy, user=service.user)

@@ -1,10 +1,12 @@
 """Objects as controllers see them, every field defaulted."""
 
 import itertools
+from functools import partial
 from typing import Any
 
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
+from tests import manifests
 
 _numbers = itertools.count(1)
 
@@ -62,7 +64,7 @@ def replica_set(
     ready = size if available is None else available
     fields: Object = {"annotations": annotations or {}, "generation": 1}
     if owner is not None:
-        fields["ownerReferences"] = [owner_reference(owner)]
+        fields["ownerReferences"] = [manifests.owner_reference(owner)]
     return {
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
@@ -81,56 +83,20 @@ def replica_set(
     }
 
 
-def owner_reference(owner: Object) -> Object:
-    return {
-        "apiVersion": owner["apiVersion"],
-        "kind": owner["kind"],
-        "name": owner["metadata"]["name"],
-        "uid": owner["metadata"]["uid"],
-        "controller": True,
-        "blockOwnerDeletion": True,
-    }
-
-
-def pod(
-    name: str = "p",
-    *,
-    phase: str = "Running",
-    ready: bool = True,
-    ready_at: float = 0.0,
-    node: str = "node-1",
-    address: str = "10.0.0.1",
-    owner: Object | None = None,
-    created: float = 0.0,
-    labels: dict[str, str] | None = None,
-    deleting: bool = False,
-    restarts: int = 0,
-    **spec: Any,
-) -> Object:
-    fields: Object = {"labels": {"app": "web"} if labels is None else labels}
-    if owner is not None:
-        fields["ownerReferences"] = [owner_reference(owner)]
-    if deleting:
-        fields["deletionTimestamp"] = timestamps.format_time(0.0)
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": metadata(name, created, **fields),
-        "spec": {"nodeName": node, **template()["spec"], **spec},
-        "status": {
-            "phase": phase,
-            "podIP": address,
-            "podIPs": [{"ip": address}] if address else [],
-            "conditions": [
-                {
-                    "type": "Ready",
-                    "status": "True" if ready else "False",
-                    "lastTransitionTime": timestamps.format_time(ready_at),
-                }
-            ],
-            "containerStatuses": [{"name": "main", "restartCount": restarts}],
-        },
-    }
+pod = partial(
+    manifests.pod,
+    namespace="default",
+    uid=lambda _: uid(),
+    labels={"app": "web"},
+    created=0.0,
+    image="web:1",
+    nodeName="node-1",
+    phase="Running",
+    address="10.0.0.1",
+    ready=True,
+    ready_at=0.0,
+    restarts=0,
+)
 
 
 def service(name: str = "web", **spec: Any) -> Object:

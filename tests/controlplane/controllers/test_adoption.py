@@ -12,8 +12,9 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
-from tests.controlplane.controllers.objects import deployment, owner_reference, pod, replica_set
+from tests.controlplane.controllers.objects import deployment, pod, replica_set
 from tests.controlplane.controllers.world import World, running
+from tests.manifests import owner_reference
 
 
 def cache(kind: Kind, *objects: Object) -> Informer:
@@ -33,7 +34,7 @@ async def labelled(world: World, kind: Kind, obj: Object) -> Object:
     ("kind", "owner", "child_kind", "child"),
     [
         (kinds.DEPLOYMENT, deployment(0), kinds.REPLICA_SET, replica_set("orphan", 0)),
-        (kinds.REPLICA_SET, replica_set("r", 0), kinds.POD, pod("orphan", node="")),
+        (kinds.REPLICA_SET, replica_set("r", 0), kinds.POD, pod("orphan", nodeName="")),
     ],
 )
 async def test_an_owner_that_is_gone_adopts_nothing(

@@ -297,12 +297,12 @@ async def test_nobody_is_evicted_while_every_node_is_silent() -> None:
 
 
 async def test_pods_of_a_deleted_node_are_removed_but_not_the_control_planes() -> None:
-    component = pod("etcd", node="nowhere")
+    component = pod("etcd", nodeName="nowhere")
     component["metadata"]["labels"] = {"tier": "control-plane"}
     component["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "a"}
     async with running() as world:
         await world.make(kinds.POD, component)
-        await world.make(kinds.POD, pod("lost", node="nowhere"))
+        await world.make(kinds.POD, pod("lost", nodeName="nowhere"))
         await world.until("the pod is gone", lambda: world.gone(kinds.POD, "lost"))
         assert not await world.gone(kinds.POD, "etcd")
 
@@ -310,7 +310,7 @@ async def test_pods_of_a_deleted_node_are_removed_but_not_the_control_planes() -
 def listening(name: str, number: int) -> Object:
     """A pod that calls its port `web`, whatever number it has."""
     ports = [{"name": "web", "containerPort": number, "protocol": "TCP"}]
-    return pod(name, node="", containers=[{"name": "main", "image": "i", "ports": ports}])
+    return pod(name, nodeName="", containers=[{"name": "main", "image": "i", "ports": ports}])
 
 
 @pytest.mark.parametrize("first", ["service", "pods"])

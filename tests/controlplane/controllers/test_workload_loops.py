@@ -165,7 +165,7 @@ async def test_a_long_name_is_shortened_to_make_room_for_the_hash() -> None:
 
 async def test_a_replica_set_adopts_and_releases() -> None:
     async with running() as world:
-        await world.make(kinds.POD, pod("orphan", node=""))
+        await world.make(kinds.POD, pod("orphan", nodeName=""))
         await world.make(kinds.REPLICA_SET, replica_set("r", 2))
 
         async def two_of_ours() -> bool:

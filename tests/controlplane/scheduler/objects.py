@@ -1,6 +1,7 @@
 """Builders of nodes, pods and claims, every option defaulted."""
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
@@ -52,37 +53,15 @@ def node(
     }
 
 
-def pod(
-    name: str = "p",
-    *,
-    requests: Mapping[str, str] | None = None,
-    labels: Mapping[str, str] | None = None,
-    owner: str = "",
-    node_name: str = "",
-    phase: str = "Pending",
-    host_port: int = 0,
-    image: str = "app",
-    **spec: Any,
-) -> Object:
-    container: Object = {"name": "main", "resources": {"requests": dict(requests or {})}}
-    if image:
-        container["image"] = image
-    if host_port:
-        container["ports"] = [{"containerPort": 80, "hostPort": host_port}]
-    metadata: Object = {"namespace": "default", "uid": f"uid-{name}", "labels": dict(labels or {})}
-    if owner:
-        metadata["ownerReferences"] = [
-            {
-                "apiVersion": "apps/v1",
-                "kind": "ReplicaSet",
-                "name": owner,
-                "uid": owner,
-                "controller": True,
-            }
-        ]
-    if node_name:
-        spec["nodeName"] = node_name
-    return manifests.pod(name, container, metadata=metadata, **spec) | {"status": {"phase": phase}}
+pod = partial(
+    manifests.pod,
+    namespace="default",
+    uid="uid-{}".format,
+    labels={},
+    image="app",
+    requests={},
+    phase="Pending",
+)
 
 
 def a_pod(name: str = "p", **more: Any) -> PodInfo:

@@ -11,12 +11,15 @@ from podling.controlplane.scheduler.plugins import node_resources_fit as fit
 from podling.controlplane.scheduler.plugins.pod_topology_spread import ZONE
 from podling.controlplane.scheduler.snapshot import Cluster
 from tests.controlplane.scheduler.objects import a_pod, a_profile, node
+from tests.manifests import an_owner
+
+WEB = an_owner("ReplicaSet")
 
 
 @pytest.mark.parametrize("strategy", [fit.least_allocated, fit.most_allocated])
-@pytest.mark.parametrize(("owner", "zones"), [("", 0), ("web", 0), ("web", 3)])
+@pytest.mark.parametrize(("owner", "zones"), [(None, 0), (WEB, 0), (WEB, 3)])
 def test_each_pod_gets_one_of_the_best_nodes(
-    strategy: fit.Strategy, owner: str, zones: int
+    strategy: fit.Strategy, owner: dict | None, zones: int
 ) -> None:
     cluster, rng = Cluster(), Random(3)
     for number in range(9):

@@ -17,6 +17,7 @@ from tests.controlplane.scheduler.objects import (
     node,
     node_affinity,
 )
+from tests.manifests import an_owner
 
 DICE = Random(5)
 
@@ -61,7 +62,7 @@ def test_replicas_are_spread_evenly() -> None:
     for name in ("n1", "n2", "n3"):
         cluster.set_node(node_facts(node(name)))
     for number in range(9):
-        place(cluster, a_pod(f"p{number}", owner="web"))
+        place(cluster, a_pod(f"p{number}", owner=an_owner("ReplicaSet", "web")))
     assert [len(info.pods) for info in cluster.snapshot().nodes] == [3, 3, 3]
 
 

@@ -6,6 +6,7 @@ from podling.controlplane.scheduler.pod_info import HostPort, pod_info
 from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.objects import a_pod, pod
+from tests.manifests import an_owner
 
 
 def container(cpu: str, **more: str) -> Object:
@@ -52,7 +53,7 @@ def test_containers_without_requests_are_taken_to_use_something() -> None:
     ("changes", "waits"),
     [
         ({}, True),
-        ({"node_name": "n1"}, False),
+        ({"nodeName": "n1"}, False),
         ({"phase": "Succeeded"}, False),
     ],
 )
@@ -67,7 +68,10 @@ def test_who_is_being_deleted_waits_for_no_node() -> None:
 
 
 def test_pods_of_one_owner_are_a_group() -> None:
-    assert a_pod("a", owner="x").group == a_pod("b", owner="x", labels={"a": "b"}).group
+    assert (
+        a_pod("a", owner=an_owner("ReplicaSet", "x")).group
+        == a_pod("b", owner=an_owner("ReplicaSet", "x"), labels={"a": "b"}).group
+    )
     assert a_pod("a", labels={"app": "x"}).group is None
 
 

@@ -35,7 +35,7 @@ async def test_a_victim_is_taken_from_its_budget_once(news: Object, second: str)
         await server.store(kind, BUDGET)
         for priority, name in enumerate(("db1", "db2", "web")):
             labels = {} if name == "web" else DB
-            running = pod(name, requests=CORE, labels=labels, node_name=name, priority=priority)
+            running = pod(name, requests=CORE, labels=labels, nodeName=name, priority=priority)
             await make(client, node(name, cpu="1"), running)
         async with scheduling_with(client) as informers:
             await make(client, pod("one", requests=CORE, priority=9))
@@ -55,8 +55,8 @@ async def test_a_pod_that_is_being_evicted_is_the_cheapest_victim() -> None:
     async with Server() as server:
         client = Client(server, user_agent="test")
         await server.store(kinds.POD_DISRUPTION_BUDGET, BUDGET | {"status": status})
-        web = pod("web", requests=CORE, node_name="n1", priority=1)
-        await make(client, node(cpu="2"), pod("db", requests=CORE, labels=DB, node_name="n1"), web)
+        web = pod("web", requests=CORE, nodeName="n1", priority=1)
+        await make(client, node(cpu="2"), pod("db", requests=CORE, labels=DB, nodeName="n1"), web)
         async with scheduling_with(client):
             await make(client, pod("high", requests=CORE, priority=9))
             await until_pods(client, lambda pods: bool(terminating(pods)), "a victim")

@@ -32,11 +32,14 @@ from tests.controlplane.scheduler.rig import (
     scheduling_with,
     until_pods,
 )
+from tests.manifests import an_owner
 
 
 async def test_waiting_pods_are_spread_over_the_nodes(client: Client) -> None:
     await make(client, *(node(f"n{number}") for number in range(3)))
-    await make(client, *(pod(f"p{number}", owner="web") for number in range(3)))
+    await make(
+        client, *(pod(f"p{number}", owner=an_owner("ReplicaSet", "web")) for number in range(3))
+    )
     async with scheduling_with(client):
         await bound(client, p0="", p1="", p2="")
         found = await client.list(kinds.POD, "default")
@@ -108,7 +111,7 @@ async def test_a_pod_is_woken_by_the_pod_that_it_wants_near(client: Client) -> N
 
 
 async def test_affinity_follows_the_labels_of_namespaces(client: Client) -> None:
-    await make(client, node("n1", labels={"zone": "a"}), pod("cache", node_name="n1"))
+    await make(client, node("n1", labels={"zone": "a"}), pod("cache", nodeName="n1"))
     team = {"team": "shop"}
     term = {"labelSelector": {}, "namespaceSelector": {"matchLabels": team}, "topologyKey": "zone"}
     rules = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -122,7 +125,7 @@ async def test_affinity_follows_the_labels_of_namespaces(client: Client) -> None
 
 
 async def test_room_that_was_promised_to_a_deleted_pod_is_used(client: Client) -> None:
-    victim = pod("victim", requests={"cpu": "1"}, node_name="n1")
+    victim = pod("victim", requests={"cpu": "1"}, nodeName="n1")
     await make(client, node("n1", cpu="2"), victim, pod("high", requests={"cpu": "2"}, priority=9))
     async with scheduling_with(client):
         await reported(client, "Preempted")
@@ -134,8 +137,8 @@ async def test_room_that_was_promised_to_a_deleted_pod_is_used(client: Client) -
 
 async def test_a_preemptor_whose_node_is_lost_makes_room_on_another(client: Client) -> None:
     core = {"cpu": "1"}
-    stuck = pod("stuck", requests=core, node_name="n1")
-    other = pod("other", requests=core, node_name="n2", priority=1, terminationGracePeriodSeconds=0)
+    stuck = pod("stuck", requests=core, nodeName="n1")
+    other = pod("other", requests=core, nodeName="n2", priority=1, terminationGracePeriodSeconds=0)
     await make(client, node("n1", cpu="1"), node("n2", cpu="1"), stuck, other)
     async with scheduling_with(client):
         await make(client, pod("high", requests=core, priority=9))
@@ -152,7 +155,7 @@ async def test_many_preemptors_each_get_room_of_their_own(client: Client) -> Non
         pod(
             f"low{number}",
             requests={"cpu": "1"},
-            node_name=f"n{number // 2}",
+            nodeName=f"n{number // 2}",
             phase="Running",
             terminationGracePeriodSeconds=0,
         )
@@ -175,7 +178,7 @@ async def test_a_node_that_evens_out_a_spread_wakes_a_pod_that_it_cannot_take(
     spread = [rule | {"labelSelector": {"matchLabels": app}}]
     nodes = node("n1", labels={"zone": "a"}), node("n2", labels={"zone": "b"}, unschedulable=True)
     waits = pod(labels=app, topologySpreadConstraints=spread)
-    await make(client, *nodes, pod("there", labels=app, node_name="n1"), waits)
+    await make(client, *nodes, pod("there", labels=app, nodeName="n1"), waits)
     async with scheduling_with(client):
         await reported(client, "FailedScheduling")
         await client.patch(kinds.NODE, "n2", {"metadata": {"labels": {"zone": "a"}}})
@@ -205,7 +208,7 @@ async def test_each_scheduler_name_has_its_own_plugins(client: Client) -> None:
         packing = EnabledPlugin(NodeResourcesFit(most_allocated))
         return [default_profile(listers), Profile((packing,), "packing")]
 
-    there = pod("there", requests={"cpu": "1"}, node_name="n1", phase="Running")
+    there = pod("there", requests={"cpu": "1"}, nodeName="n1", phase="Running")
     await make(client, node("n1"), node("n2"), there)
     async with scheduling_with(client, SchedulerConfig(profiles)):
         await make(client, pod("packed", requests={"cpu": "1"}, schedulerName="packing"))
@@ -277,7 +280,7 @@ async def test_a_pod_is_not_kept_out_by_an_earlier_one_whose_deletion_was_missed
     await make(client, node("n1"))
     async with scheduling_with(client) as informers:
         await informers.wait_synced()
-        earlier = pod("db", host_port=5432, node_name="n1")
+        earlier = pod("db", host_port=5432, nodeName="n1")
         earlier["metadata"]["resourceVersion"] = "1"
         informers.informer(kinds.POD).put(earlier, orjson.dumps(earlier))
         await make(client, pod("db", host_port=5432))
@@ -289,7 +292,9 @@ async def test_many_pods_are_bound_within_the_bound_of_bindings_in_flight(
     client: Client, server: Server
 ) -> None:
     await make(client, *(node(f"n{number}", pods="200") for number in range(3)))
-    await make(client, *(pod(f"p{number}", owner="web") for number in range(150)))
+    await make(
+        client, *(pod(f"p{number}", owner=an_owner("ReplicaSet", "web")) for number in range(150))
+    )
     config = SchedulerConfig(bindings_in_flight=4)
     async with scheduling_with(client, config):
         await bound(client, **{f"p{number}": "" for number in range(150)})
@@ -357,7 +362,7 @@ async def test_a_pod_that_cannot_be_read_costs_only_itself(
 async def test_a_pod_whose_wishes_cannot_be_read_still_takes_its_room(
     client: Client, server: Server
 ) -> None:
-    there = pod("odd", affinity=NO_VALUES, node_name="n1", requests={"cpu": "1"})
+    there = pod("odd", affinity=NO_VALUES, nodeName="n1", requests={"cpu": "1"})
     await make(client, node("n1", cpu="1"))
     await server.store(kinds.POD, there)
     async with scheduling_with(client):

@@ -8,9 +8,9 @@ async def test_bare_pods_are_spread_only_by_a_service(client: Client) -> None:
     served, other = {"app": "web"}, {"app": "db"}
     spec = {"selector": served, "ports": [{"port": 80}]}
     await client.create(kinds.SERVICE, {"metadata": {"name": "web"}, "spec": spec}, "default")
-    await make(client, node("n1"), node("n2"), pod("big", requests={"cpu": "1"}, node_name="n2"))
+    await make(client, node("n1"), node("n2"), pod("big", requests={"cpu": "1"}, nodeName="n2"))
     await make(
-        client, pod("a", labels=served, node_name="n1"), pod("b", labels=other, node_name="n1")
+        client, pod("a", labels=served, nodeName="n1"), pod("b", labels=other, nodeName="n1")
     )
     async with scheduling_with(client) as informers:
         await informers.wait_synced()

@@ -74,8 +74,8 @@ def test_a_refused_pod_makes_room_again() -> None:
 
 def test_pods_of_an_unknown_node_are_counted_when_it_appears() -> None:
     books = cluster("n1")
-    books.set_pod(a_pod("a", node_name="n2"))
-    books.set_pod(a_pod("b", node_name="n2"))
+    books.set_pod(a_pod("a", nodeName="n2"))
+    books.set_pod(a_pod("b", nodeName="n2"))
     assert books.remove_pod("default/b")
     books.set_node(node_facts(node("n2")))
     assert where(books) == {"n1": set(), "n2": {"default/a"}}
@@ -83,7 +83,7 @@ def test_pods_of_an_unknown_node_are_counted_when_it_appears() -> None:
 
 def test_a_node_that_comes_back_has_its_pods() -> None:
     books = cluster("n1")
-    books.set_pod(a_pod("a", node_name="n1"))
+    books.set_pod(a_pod("a", nodeName="n1"))
     books.remove_node("n1")
     assert where(books) == {}
     books.set_node(node_facts(node("n1")))
@@ -135,7 +135,7 @@ def test_the_binding_of_an_assumed_pod_is_no_further_change() -> None:
     books = cluster("n1")
     before = books.generation
     books.assume(a_pod("a"), "n1")
-    books.set_pod(a_pod("a", node_name="n1", phase="Running"))
+    books.set_pod(a_pod("a", nodeName="n1", phase="Running"))
     assert books.generation == before + 1
 
 
@@ -153,4 +153,4 @@ def test_a_binding_that_adds_the_zone_of_the_node_is_no_news() -> None:
     made, zone = Cluster(), {"topology.kubernetes.io/zone": "a"}
     made.set_node(node_facts(node("n1", labels=zone)))
     assumed = made.assume(a_pod(labels={"app": "x"}), "n1")
-    assert assumed == a_pod(labels={"app": "x", **zone}, node_name="n1")
+    assert assumed == a_pod(labels={"app": "x", **zone}, nodeName="n1")

@@ -9,6 +9,7 @@ from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import BATCH, MAX_WAITING, NORMAL, WARNING, EventRecorder
 from podling.kube.objects.meta import Object
 from podling.simulate.api_server import ADMIN, MemoryApiServer
+from tests import manifests
 from tests.waiting import becomes
 
 POD: Object = {
@@ -100,8 +101,7 @@ def batching(server: MemoryApiServer, client: Client, user: User = ADMIN) -> Eve
     return EventRecorder(client, "scheduler", lambda: 1000.0, create_all=create_all)
 
 
-def pod(name: str, namespace: str = "default") -> Object:
-    return {**POD, "metadata": {"name": name, "namespace": namespace, "uid": name}}
+pod = partial(manifests.pod, namespace="default", uid=lambda name: name)
 
 
 @pytest.mark.slow
@@ -125,7 +125,7 @@ async def test_a_refused_event_does_not_cost_the_others_of_its_batch(
 ) -> None:
     recording = batching(server, client)
     for name, namespace in ("a", "default"), ("b", "missing"), ("c", "default"):
-        recording.event(pod(name, namespace), NORMAL, "Scheduled", name)
+        recording.event(pod(name, namespace=namespace), NORMAL, "Scheduled", name)
     await recording.stop()
     assert [event["message"] for event in (await client.list(kinds.EVENT)).items] == ["a", "c"]
 

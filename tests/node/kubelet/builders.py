@@ -1,5 +1,6 @@
 """Pods and runtime states for the tests of the kubelet, every option defaulted."""
 
+from functools import partial
 from typing import Any
 
 from podling.kube.objects.meta import Object
@@ -12,6 +13,7 @@ from podling.node.kubelet.planning.runtime_status import (
     Sandbox,
     order,
 )
+from tests import manifests
 
 UID = "11111111-2222-3333-4444-555555555555"
 NOW = 1_000_000.0
@@ -22,22 +24,19 @@ def container_spec(name: str = "app", **more: Any) -> Object:
     return {"name": name, "image": "app:1", **more}
 
 
-def pod(
-    *containers: Object, name: str = "web", status: Object | None = None, **spec: Any
-) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name, "namespace": "default", "uid": UID, "labels": {"app": name}},
-        "spec": {
-            "nodeName": "node-1",
-            "restartPolicy": "Always",
-            "terminationGracePeriodSeconds": 30,
-            "containers": list(containers) or [container_spec()],
-            **spec,
-        },
-        "status": status or {},
-    }
+pod = partial(
+    manifests.pod,
+    name="web",
+    namespace="default",
+    uid=UID,
+    labels=manifests.app_label,
+    container_name="app",
+    image="app:1",
+    nodeName="node-1",
+    restartPolicy="Always",
+    terminationGracePeriodSeconds=30,
+    status={},
+)
 
 
 def sandbox(attempt: int = 0, *, ready: bool = True) -> Sandbox:

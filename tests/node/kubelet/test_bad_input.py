@@ -13,22 +13,22 @@ FILE_KEY = {"volumeName": "v", "path": "env", "key": "K"}
 
 def with_variable(**source: Object) -> Object:
     spec = container_spec(env=[{"name": "K", "valueFrom": source}])
-    return pod(spec, volumes=[{"name": "v", "emptyDir": {}}])
+    return pod(container=spec, volumes=[{"name": "v", "emptyDir": {}}])
 
 
 def with_volume(**source: Object) -> Object:
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
-    return pod(spec, volumes=[{"name": "v", **source}])
+    return pod(container=spec, volumes=[{"name": "v", **source}])
 
 
 @pytest.mark.parametrize(
     ("wanted", "state", "event", "message"),
     [
-        (pod(container_spec(image="a b")), "InvalidImageName", "InspectFailed",
+        (pod(image="a b"), "InvalidImageName", "InspectFailed",
          'couldn\'t parse image name "a b": invalid reference format'),
-        (pod(container_spec(image="absent:1")), "ImagePullBackOff", "BackOff",
+        (pod(image="absent:1"), "ImagePullBackOff", "BackOff",
          'Back-off pulling image "absent:1"'),
-        (pod(container_spec(image="absent:1", imagePullPolicy="Never")), "ErrImageNeverPull",
+        (pod(image="absent:1", imagePullPolicy="Never"), "ErrImageNeverPull",
          "ErrImageNeverPull", "is not present with pull policy of Never"),
         (with_variable(configMapKeyRef=KEY), "CreateContainerConfigError", "Failed",
          "Error: couldn't find key k in ConfigMap default/settings"),

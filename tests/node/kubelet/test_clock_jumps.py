@@ -42,7 +42,7 @@ async def test_a_step_back_does_not_prolong_a_crash_loop_delay(idle_node: Node) 
 @pytest.mark.slow
 async def test_containers_that_were_all_restarted_after_a_step_back_stay(ready_node: Node) -> None:
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [88]}}]
-    await ready_node.create(pod(container_spec(restartPolicy="Never", restartPolicyRules=rules)))
+    await ready_node.create(pod(container={"restartPolicy": "Never", "restartPolicyRules": rules}))
     await ready_node.until_ready()
     ready_node.runtime.exit("web", "app", 88)
     ready_node.clock.offset -= HOUR
@@ -70,7 +70,7 @@ async def test_a_token_that_a_jump_made_invalid_is_renewed(idle_node: Node, jump
     sources = [{"serviceAccountToken": {"path": "token", "expirationSeconds": HOUR}}]
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
     volumes = [{"name": "v", "projected": {"sources": sources}}]
-    await node.create(pod(spec, volumes=volumes, serviceAccountName="robot"))
+    await node.create(pod(container=spec, volumes=volumes, serviceAccountName="robot"))
     await node.until_ready()
     file = Path(node.runtime.container("web", "app").config.mounts[0].host_path) / "token"
     first = file.read_text()

@@ -12,7 +12,7 @@ from podling.node.kubelet.housekeeping.image_gc import ImagePolicy, removals
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
 from tests.node.images import made_images
 from tests.node.images.registry import serving
-from tests.node.kubelet.builders import CIDR, container_spec, pod
+from tests.node.kubelet.builders import CIDR, pod
 from tests.node.kubelet.node_harness import Node
 
 
@@ -25,7 +25,7 @@ async def restart(node: Node, **changes: object) -> None:
 async def test_a_log_is_rotated_and_its_oldest_files_are_removed(real: Node) -> None:
     await restart(real, log_rotation=LogPolicy(max_size=1000, max_files=2, interval=0.05))
     script = "while seq 100; do sleep 0.05; done"
-    await real.create(pod(container_spec(image="busybox", args=["sh", "-c", script])))
+    await real.create(pod(image="busybox", args=["sh", "-c", script]))
     seen: set[Path] = set()
 
     def rotated_twice() -> bool:
@@ -49,9 +49,7 @@ async def test_only_images_that_are_unused_and_can_be_pulled_again_go(
     async with serving() as registry:
         for name in ("used", "unused"):
             made = made_images.image(layers, Cmd=["sleep", "600"], Env=[f"NAME={name}"])
-            await real.create(
-                pod(container_spec(image=registry.push(f"{name}:1", made)), name=name)
-            )
+            await real.create(pod(name=name, image=registry.push(f"{name}:1", made)))
             await real.until_running(name)
     await real.client.delete(kinds.POD, "unused", "default", grace_period_seconds=0)
     await restart(real, image_gc=ImagePolicy(0, 0, minimum_age=0, interval=0.05))

@@ -39,7 +39,7 @@ async def test_the_strongest_level_is_the_default_and_gets_the_whole_context(lev
     own = {"runAsGroup": 8, "seccompProfile": {"type": "Localhost", "localhostProfile": "a.json"}}
     of_pod = {"runAsGroup": 9, "supplementalGroups": [6]}
     await leveled.create(
-        pod(container_spec(securityContext=own), securityContext=of_pod, hostUsers=False)
+        pod(container={"securityContext": own}, securityContext=of_pod, hostUsers=False)
     )
     assert level_of(await leveled.until_running()) == "Sandboxed"
     node = await leveled.client.get(kinds.NODE, NODE)
@@ -54,7 +54,9 @@ async def test_the_strongest_level_is_the_default_and_gets_the_whole_context(lev
 
 async def test_one_event_names_all_that_a_level_leaves_out(leveled: Node) -> None:
     spec = container_spec(securityContext={"runAsUser": 0, "privileged": True})
-    await leveled.create(pod(spec, {**spec, "name": "b"}, runtimeClassName="plain", hostname="a"))
+    await leveled.create(
+        pod(containers=[spec, {**spec, "name": "b"}], runtimeClassName="plain", hostname="a")
+    )
     assert level_of(await leveled.until_running()) == "Process"
     message = await message_of(leveled, "FieldsNotApplied")
     assert message.endswith('level "process": hostname, runAsUser, privileged')
@@ -62,13 +64,13 @@ async def test_one_event_names_all_that_a_level_leaves_out(leveled: Node) -> Non
 
 async def test_no_level_prepares_the_devices_of_claims(leveled: Node) -> None:
     claims = [{"name": "gpu", "resourceClaimName": "gpu"}]
-    await leveled.create(pod(container_spec(), resourceClaims=claims))
+    await leveled.create(pod(resourceClaims=claims))
     assert (await message_of(leveled, "FieldsNotApplied")).endswith("resourceClaims")
 
 
 async def test_a_restriction_that_cannot_be_applied_keeps_the_container_out(leveled: Node) -> None:
     spec = container_spec(securityContext={"readOnlyRootFilesystem": True})
-    await leveled.create(pod(spec, runtimeClassName="plain"))
+    await leveled.create(pod(container=spec, runtimeClassName="plain"))
     assert "readOnlyRootFilesystem" in await message_of(leveled, "Failed")
 
 

@@ -185,7 +185,7 @@ async def test_a_lost_sandbox_is_replaced(ready_node: Node) -> None:
 @pytest.mark.slow
 async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) -> None:
     spec = container_spec(envFrom=[{"configMapRef": {"name": "settings"}}])
-    await ready_node.create(pod(spec))
+    await ready_node.create(pod(container=spec))
     waiting = await ready_node.until_pod(
         lambda p: (
             bool(p.get("status", {}).get("containerStatuses"))
@@ -250,7 +250,7 @@ async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node)
     healthy = False
     ready_node.runtime.execute = lambda name, command: (0 if healthy else 1, "not yet")
     probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 1}
-    await ready_node.create(pod(container_spec(readinessProbe=probe)))
+    await ready_node.create(pod(readinessProbe=probe))
     running = await ready_node.until_running()
     assert condition(running, "Ready") == "False"
     await ready_node.until_event("Unhealthy")
@@ -262,7 +262,7 @@ async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node)
 async def test_a_failing_liveness_probe_restarts_the_container(ready_node: Node) -> None:
     ready_node.runtime.execute = lambda name, command: (1, "stuck")
     probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 2}
-    await ready_node.create(pod(container_spec(livenessProbe=probe)))
+    await ready_node.create(pod(livenessProbe=probe))
     await ready_node.until_pod(lambda p: restarts_of(p) >= 1, "the restart")
     await ready_node.until_event("Killing")
 
@@ -279,7 +279,7 @@ async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
 async def test_a_volume_whose_object_is_missing_is_waited_for(ready_node: Node) -> None:
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
     volume = {"name": "v", "secret": {"secretName": "login"}}
-    await ready_node.create(pod(spec, volumes=[volume]))
+    await ready_node.create(pod(container=spec, volumes=[volume]))
     await ready_node.until_event("FailedMount")
     waiting = await ready_node.until_pod(
         lambda p: "login" in str(p.get("status", {})), "the missing secret to be named"
@@ -309,7 +309,7 @@ async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
     spec = container_spec(volumeMounts=[{"name": name, "mountPath": f"/{name}"} for name in names])
     volumes = [{"name": name, "configMap": {"name": name, "optional": True}} for name in names]
     await node.client.create(kinds.CONFIG_MAP, config_map("one"))
-    await node.create(pod(spec, volumes=volumes))
+    await node.create(pod(container=spec, volumes=volumes))
     await node.until_running()
     one, other, *_ = (Path(m.host_path) for m in node.runtime.container("web", "app").config.mounts)
     node.api.answer_delay = 0.02
@@ -326,7 +326,9 @@ async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
 async def test_a_volume_follows_the_labels_of_its_pod(ready_node: Node) -> None:
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
     items = [{"path": "app", "fieldRef": {"fieldPath": "metadata.labels['app']"}}]
-    await ready_node.create(pod(spec, volumes=[{"name": "v", "downwardAPI": {"items": items}}]))
+    await ready_node.create(
+        pod(container=spec, volumes=[{"name": "v", "downwardAPI": {"items": items}}])
+    )
     await ready_node.until_running()
     shown = Path(ready_node.runtime.container("web", "app").config.mounts[0].host_path) / "app"
     assert shown.read_text() == "web"
@@ -339,9 +341,9 @@ async def test_a_volume_follows_the_labels_of_its_pod(ready_node: Node) -> None:
 async def test_a_pod_that_names_its_node_is_refused_what_another_one_has(ready_node: Node) -> None:
     node = ready_node
     spec = container_spec(ports=[{"containerPort": 80, "hostPort": 8080}])
-    await node.create(pod(spec, name="first"))
+    await node.create(pod(name="first", container=spec))
     await node.until_running("first")
-    await node.create(pod(spec, name="second"))
+    await node.create(pod(name="second", container=spec))
     refused = (await node.until_pod(phase_is("Failed"), "the refusal", "second"))["status"]
     text = "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports"
     assert (refused["reason"], refused["message"]) == ("NodePorts", f"Pod was rejected: {text}")
@@ -351,14 +353,14 @@ async def test_a_pod_that_names_its_node_is_refused_what_another_one_has(ready_n
     # Neither a new kubelet nor its deletion makes more of it.
     await node.stop_kubelet()
     await node.ready()
-    await node.create(pod(spec, name="third"))
+    await node.create(pod(name="third", container=spec))
     await node.until_pod(phase_is("Failed"), "the next refusal", "third")
     assert (await node.pod("second") or {})["status"] == refused
     await node.client.delete(kinds.POD, "second", "default")
     await node.until_gone("second")
     await node.client.delete(kinds.POD, "first", "default")
     await node.until_gone("first")
-    await node.create(pod(spec, name="fourth"))
+    await node.create(pod(name="fourth", container=spec))
     await node.until_running("fourth")
 
 
@@ -425,7 +427,9 @@ async def test_a_node_that_cannot_mount_says_what_that_means(ready_node: Node) -
     sources = [{"serviceAccountToken": {"path": "token"}}]
     volume = {"name": access, "projected": {"sources": sources}}
     container = container_spec(volumeMounts=[mount])
-    await ready_node.create(pod(container, volumes=[volume], serviceAccountName="default"))
+    await ready_node.create(
+        pod(container=container, volumes=[volume], serviceAccountName="default")
+    )
     await ready_node.until_event("ServiceAccountNotMounted")
     await ready_node.until_running()
     assert not ready_node.runtime.container("web", "app").config.mounts

@@ -15,7 +15,7 @@ async def test_binary_variables_and_prefixed_capabilities(idle_node: Node, lenie
     await idle_node.client.create(kinds.CONFIG_MAP, settings, "default")
     context = {"capabilities": {"add": ["CAP_CHOWN"]}}
     spec = container_spec(envFrom=[{"configMapRef": {"name": "m"}}], securityContext=context)
-    await idle_node.create(pod(spec))
+    await idle_node.create(pod(container=spec))
     await idle_node.until_running()
     made = idle_node.runtime.container("web", "app").config
     assert {each.key for each in made.envs} & {"A", "B"} == ({"A", "B"} if lenient else {"A"})

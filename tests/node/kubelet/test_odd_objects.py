@@ -4,17 +4,17 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from tests.node.kubelet.builders import container_spec, pod
+from tests.node.kubelet.builders import pod
 from tests.node.kubelet.node_harness import Node
 
 
 @pytest.mark.parametrize(
     "odd",
     [
-        pod(container_spec(env=[{"value": "nameless"}]), name="odd"),
-        pod(container_spec(resources={"limits": {"cpu": "lots"}}), name="odd"),
+        pod(name="odd", env=[{"value": "nameless"}]),
+        pod(name="odd", container={"resources": {"limits": {"cpu": "lots"}}}),
         pod(name="odd", volumes=[{"emptyDir": {}}]),
-        pod({"image": "nameless"}, name="odd"),
+        pod(name="odd", image="nameless"),
         pod(name="odd", activeDeadlineSeconds="soon"),
     ],
     ids=["environment", "resources", "volume", "container", "deadline"],

@@ -40,7 +40,7 @@ async def until_only(node: Node, *names: str) -> None:
 async def test_rules_and_policy_of_a_container_come_before_the_pod_s(
     ready_node: Node, of_pod: str, own: Object, code: int, phase: str
 ) -> None:
-    await ready_node.create(pod(container_spec(**own), restartPolicy=of_pod))
+    await ready_node.create(pod(container=own, restartPolicy=of_pod))
     await ready_node.until_running()
     ready_node.runtime.exit("web", "app", code)
     found = await ready_node.until_pod(
@@ -123,7 +123,7 @@ async def test_a_readiness_gate_is_opened_by_another_client(ready_node: Node) ->
 async def test_a_container_restarts_though_its_config_map_is_gone(ready_node: Node) -> None:
     settings = {"metadata": {"name": "settings", "namespace": "default"}}
     await ready_node.client.create(kinds.CONFIG_MAP, settings)
-    await ready_node.create(pod(container_spec(volumeMounts=[MOUNT]), volumes=[SETTINGS]))
+    await ready_node.create(pod(volumeMounts=[MOUNT], volumes=[SETTINGS]))
     await ready_node.until_running()
     await ready_node.client.delete(kinds.CONFIG_MAP, "settings", "default")
     await ready_node.until_event("FailedMount")
@@ -172,7 +172,7 @@ async def test_a_new_image_does_not_wait_out_the_back_off_of_the_old(
     idle_node.changes = {"crash_loop": DelayRange(initial=300)}
     await idle_node.ready()
     idle_node.runtime.absent_images.add("absent:1")
-    await idle_node.create(pod(container_spec(image="absent:1" if "Pull" in reason else "app:1")))
+    await idle_node.create(pod(image="absent:1" if "Pull" in reason else "app:1"))
     for count in range(0 if "Pull" in reason else 2):
         await idle_node.until_pod(lambda p, count=count: runs(p, count), "a run")
         idle_node.runtime.exit("web", "app", 1)
@@ -206,7 +206,7 @@ async def test_a_failed_liveness_probe_is_a_failure_whatever_the_exit_code(
 ) -> None:
     ready_node.runtime.stubborn.add("app")
     probe = {"tcpSocket": {"port": 1}, "failureThreshold": 1, "periodSeconds": 1}
-    await ready_node.create(pod(container_spec(livenessProbe=probe), restartPolicy=policy))
+    await ready_node.create(pod(livenessProbe=probe, restartPolicy=policy))
     await ready_node.until_event("Killing")
     ready_node.runtime.exit("web", "app", 0)
     found = await ready_node.until_pod(
@@ -218,7 +218,7 @@ async def test_a_failed_liveness_probe_is_a_failure_whatever_the_exit_code(
 @pytest.mark.slow
 async def test_a_sleep_hook_ends_with_its_container(ready_node: Node) -> None:
     spec = container_spec(lifecycle={"preStop": {"sleep": {"seconds": 500}}})
-    await ready_node.create(pod(spec, terminationGracePeriodSeconds=600))
+    await ready_node.create(pod(container=spec, terminationGracePeriodSeconds=600))
     await ready_node.until_running()
     await ready_node.client.delete(kinds.POD, "web", "default")
     await ready_node.until_event("Killing")
@@ -231,7 +231,7 @@ async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: N
     spec = container_spec(env=[{"name": "GOT", "valueFrom": source}])
     setup = container_spec("setup", volumeMounts=[{"name": "v", "mountPath": "/v"}])
     await ready_node.create(
-        pod(spec, initContainers=[setup], volumes=[{"name": "v", "emptyDir": {}}])
+        pod(container=spec, initContainers=[setup], volumes=[{"name": "v", "emptyDir": {}}])
     )
     await until_only(ready_node, "setup")
     volume = ready_node.runtime.container("web", "setup").config.mounts[0].host_path
@@ -245,14 +245,14 @@ async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: N
 async def test_a_runtime_that_is_away_fails_no_liveness_probe(ready_node: Node) -> None:
     ready_node.runtime.refuse("ExecSync", grpc.StatusCode.UNAVAILABLE, "restarting")
     probe = {"exec": {"command": ["true"]}, "periodSeconds": 1, "failureThreshold": 1}
-    await ready_node.create(pod(container_spec(livenessProbe=probe | {"timeoutSeconds": 30})))
+    await ready_node.create(pod(livenessProbe=probe | {"timeoutSeconds": 30}))
     await ready_node.until(lambda: ready_node.runtime.calls["ExecSync"] > 1, "a second probe")
     assert not ready_node.runtime.calls["StopContainer"]
 
 
 async def test_a_pod_is_pending_during_its_post_start_hook(ready_node: Node) -> None:
     spec = container_spec(lifecycle={"postStart": {"sleep": {"seconds": 500}}})
-    await ready_node.create(pod(spec, terminationGracePeriodSeconds=500))
+    await ready_node.create(pod(container=spec, terminationGracePeriodSeconds=500))
     await ready_node.until_event("Started")
     patch = {"spec": {"activeDeadlineSeconds": 999}}
     await ready_node.client.patch(kinds.POD, "web", patch, "default")
@@ -275,7 +275,7 @@ async def test_a_volume_lags_by_the_node_s_delay(idle_node: Node) -> None:
     idle_node.changes = {"volume_delay": 0.3}
     await idle_node.ready()
     await idle_node.client.create(kinds.CONFIG_MAP, {"metadata": {"name": "settings"}}, "default")
-    await idle_node.create(pod(container_spec(volumeMounts=[MOUNT]), volumes=[SETTINGS]))
+    await idle_node.create(pod(volumeMounts=[MOUNT], volumes=[SETTINGS]))
     await idle_node.until_ready()
     volume = Path(idle_node.runtime.container("web", "app").config.mounts[0].host_path)
     began = asyncio.get_running_loop().time()

@@ -33,7 +33,7 @@ def pod_with(directory: Path, spec: Object, **more: object) -> Object:
     """A pod that shares a directory with the test."""
     mounts = [{"name": "shared", "mountPath": str(directory)}]
     volumes = [{"name": "shared", "hostPath": {"path": str(directory)}}]
-    return pod({**spec, "volumeMounts": mounts}, volumes=volumes, **more)
+    return pod(container={**spec, "volumeMounts": mounts}, volumes=volumes, **more)
 
 
 async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) -> None:
@@ -65,7 +65,7 @@ async def test_a_server_runs_is_probed_and_serves(real: Node, tmp_path: Path) ->
 
 
 async def test_output_and_exit_code_are_kept(real: Node) -> None:
-    await real.create(pod(shell("echo out; echo err >&2; exit 3"), restartPolicy="Never"))
+    await real.create(pod(container=shell("echo out; echo err >&2; exit 3"), restartPolicy="Never"))
     failed = await real.until_pod(phase_is("Failed"), "the pod to fail")
     assert state_of(failed)["terminated"]["exitCode"] == 3
     assert real.kubelet is not None
@@ -145,14 +145,14 @@ async def test_a_secrets_bytes_arrive_as_they_are(real: Node) -> None:
         envFrom=[{"secretRef": {"name": "key"}}],
         terminationMessagePolicy="FallbackToLogsOnError",
     )
-    await real.create(pod(spec, restartPolicy="Never"))
+    await real.create(pod(container=spec, restartPolicy="Never"))
     failed = await real.until_pod(phase_is("Failed"), "the pod to end")
     assert state_of(failed)["terminated"]["message"] == 3 * checksum
 
 
 @pytest.mark.slow
 async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> None:
-    await real.create(pod(container_spec(image="example.com/unknown:1")))
+    await real.create(pod(image="example.com/unknown:1"))
     waiting = await real.until_pod(
         lambda p: (
             bool(state_of(p).get("waiting", {}).get("message"))
@@ -181,7 +181,9 @@ async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> No
     script = "old=; while true; do new=$(cat /etc/settings/colour); "
     script += 'test "$new" = "$old" || echo "$new"; old=$new; sleep 0.02; done'
     spec = shell(script, volumeMounts=[{"name": "v", "mountPath": "/etc/settings"}])
-    await real.create(pod(spec, volumes=[{"name": "v", "configMap": {"name": "settings"}}]))
+    await real.create(
+        pod(container=spec, volumes=[{"name": "v", "configMap": {"name": "settings"}}])
+    )
     await real.until(lambda: _log_of(real, b"blue"), "the first colour")
     patch = {"data": {"colour": "green"}}
     await real.client.patch(kinds.CONFIG_MAP, "settings", patch, "default")
@@ -210,7 +212,7 @@ async def test_a_container_says_why_it_ended_and_leaves_nothing_on_the_host(
         terminationMessagePath="/dev/termination-log",
         terminationMessagePolicy=policy,
     )
-    await real.create(pod(spec, restartPolicy="Never"))
+    await real.create(pod(container=spec, restartPolicy="Never"))
     failed = await real.until_pod(phase_is("Failed"), "the pod to fail")
     assert state_of(failed)["terminated"].get("message") == message
     await real.client.delete(kinds.POD, "web", "default")
@@ -244,7 +246,7 @@ async def test_a_restarted_kubelet_sees_the_exit_of_a_process_it_did_not_start(
 @pytest.mark.slow
 async def test_twenty_pods_run_at_once(real: Node) -> None:
     for number in range(20):
-        await real.create(pod(shell("exec sleep 60"), name=f"p{number}"))
+        await real.create(pod(name=f"p{number}", container=shell("exec sleep 60")))
     for number in range(20):
         await real.until_running(f"p{number}")
     for number in range(20):
@@ -268,7 +270,7 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
     """A busy pod uses about a core, or what the machine has left for it; a sleeping one nothing."""
     certificates = real.certificates
     for name, script in (("busy", "while :; do :; done"), ("idle", "exec sleep 1000")):
-        await real.create(pod(shell(script), name=name))
+        await real.create(pod(name=name, container=shell(script)))
         await real.until_ready(name)
     assert real.kubelet is not None
     connector = aiohttp.TCPConnector(ssl=certificates.client_context(certificates.api_server))
@@ -291,7 +293,7 @@ async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
         pytest.skip("this node has no mount namespaces")
     spec = shell("getent hosts $(hostname) db.local >/dev/termination-log")
     aliases = [{"ip": "127.0.0.9", "hostnames": ["db.local"]}]
-    await real.create(pod(spec, restartPolicy="Never", hostAliases=aliases))
+    await real.create(pod(container=spec, restartPolicy="Never", hostAliases=aliases))
     ended = await real.until_pod(phase_is("Succeeded"), "its end")
     found = state_of(ended)["terminated"]["message"].split()
     assert found == [ended["status"]["podIP"], "web", "127.0.0.9", "db.local"]

@@ -7,7 +7,7 @@ from podling.node.isolation_levels import Feature
 from podling.node.kubelet.containers import unsupported_fields
 from podling.node.runtime.cri import levels
 from podling.node.runtime.shim.resources import no_cgroup
-from tests.node.kubelet.builders import container_spec, pod
+from tests.node.kubelet.builders import pod
 from tests.node.kubelet.node_harness import NODE, Node
 
 
@@ -15,7 +15,7 @@ async def test_events_name_the_reason_and_the_limits_that_do_not_hold(idle_node:
     found = {"mount_namespace": "user", "uid": "1000", **no_cgroup("it is read-only")}
     idle_node.runtime.capabilities = json.dumps({**found, "levels": levels.available(found, False)})
     await idle_node.ready()
-    await idle_node.create(pod(container_spec(resources={"limits": {"cpu": "1", "memory": "1Mi"}})))
+    await idle_node.create(pod(container={"resources": {"limits": {"cpu": "1", "memory": "1Mi"}}}))
     await idle_node.until_event("CgroupsUnavailable", NODE)
     await idle_node.until_event("FieldsNotApplied")
     said = {e["reason"]: e["message"] for e in (await idle_node.client.list(kinds.EVENT)).items}

@@ -66,7 +66,9 @@ class Node:
 
     async def sandbox(self, name: str = "web", level: str = "", **values: Any) -> str:
         response = await self.cri.RunPodSandbox(
-            cri.RunPodSandboxRequest(config=pod(name, self.folder, **values), runtime_handler=level)
+            cri.RunPodSandboxRequest(
+                config=sandbox_config(name, self.folder, **values), runtime_handler=level
+            )
         )
         own = self.folder / "runtime" / "sandboxes" / response.pod_sandbox_id
         for path in (own, *own.iterdir()):  # The shim may run as another user than this server.
@@ -125,7 +127,7 @@ class Node:
             pass
 
 
-def pod(
+def sandbox_config(
     name: str, folder: Path, labels: Mapping[str, str] | None = None, **values: Any
 ) -> cri.PodSandboxConfig:
     return cri.PodSandboxConfig(

@@ -20,10 +20,12 @@ def service(name, address, namespace="default", port=80, protocol="TCP"):
 OBJECTS = [
     {"kind": "Namespace", "metadata": {"name": "default"}},
     {"kind": "Namespace", "metadata": {"name": "kube-system", "labels": SYSTEM["matchLabels"]}},
-    pod("web", "10.44.65.2"),
-    pod("db", "10.44.65.3", ports=[("sql", 5432, "TCP")]),
-    pod("agent", "10.44.254.1", hostNetwork=True),
-    pod("pending", ""),
+    pod("web", podIP="10.44.65.2"),
+    pod(
+        "db", podIP="10.44.65.3", ports=[{"name": "sql", "containerPort": 5432, "protocol": "TCP"}]
+    ),
+    pod("agent", podIP="10.44.254.1", hostNetwork=True),
+    pod("pending", podIP=""),
     service("store", "10.44.0.20"),
     service("empty", "10.44.0.21"),
     service("kube-dns", "10.44.0.10", "kube-system", 53, "UDP"),
@@ -116,7 +118,7 @@ def test_what_stands_for_nothing_is_an_error(source, destination, text):
 
 
 def test_a_workload_stands_for_one_of_its_pods():
-    web, db = pod("web-5d9-x", "10.44.65.8"), pod("db-0", "10.44.65.9")
+    web, db = pod("web-5d9-x", podIP="10.44.65.8"), pod("db-0", podIP="10.44.65.9")
     web["metadata"]["labels"]["pod-template-hash"] = "5d9"
     web["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "name": "web-5d9"}]
     db["metadata"]["ownerReferences"] = [{"kind": "StatefulSet", "name": "db"}]

@@ -1,10 +1,13 @@
 """Made-up records of a round, in which the fault begins at time 10."""
 
+from functools import partial
+
 from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.drill import findings
 from podling.drill.drills import Drill
 from podling.drill.record import Life, Record, Request
+from tests import manifests
 
 WEB = "deployment/web"
 
@@ -38,11 +41,6 @@ def found(record):
     return [(each.cause, each.workload) for each in findings.of_failures(record)]
 
 
-def pod(name, kind="StatefulSet", ready=True, metadata=None, status=None, **spec):
-    owners = [{"kind": kind, "name": "web", "controller": True}] if kind else []
-    conditions = [{"type": "Ready", "status": str(ready)}]
-    return {
-        "metadata": {"name": name, "uid": name, "ownerReferences": owners} | (metadata or {}),
-        "spec": {"containers": [{"name": "main"}]} | spec,
-        "status": {"conditions": conditions} | (status or {}),
-    }
+pod = partial(
+    manifests.pod, uid=lambda name: name, owner=manifests.an_owner("StatefulSet"), ready=True
+)

@@ -6,6 +6,7 @@ from podling.cluster.state import sightings
 from podling.cluster.state.sightings import Sighting
 from podling.drill.drills import Drill
 from podling.drill.record import NEVER
+from tests.manifests import an_owner
 from tests.podling.drill.records import WEB, leaving, life, pod, request, round_of
 
 LEAVING = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
@@ -16,7 +17,7 @@ def test_each_change_of_a_pod_is_noted_when_it_is_first_seen():
     looks = [pod("a", ready=ready) for ready in (False, True, True, False)]
     looks += [pod("a", metadata=LEAVING)] * 2
     for now, each in enumerate(looks, 1):
-        record.see_pods([each, pod("of-a-job", "Job")], now)
+        record.see_pods([each, pod("of-a-job", owner=an_owner("Job"))], now)
     for now in 7, 8:
         record.see_pods([], now)
     (only,) = record.lives.values()

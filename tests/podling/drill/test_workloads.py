@@ -10,6 +10,7 @@ from podling.drill.observer import Observer
 from podling.drill.rounds import Rounds
 from podling.drill.scenario import Scenario
 from podling.drill.workloads import Workload
+from tests.manifests import an_owner
 from tests.podling.drill.records import WEB, pod
 
 LEAVING = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
@@ -52,8 +53,13 @@ def test_a_workload_is_healthy_with_all_pods_ready_and_no_rollout_under_way(obj,
 
 
 def test_a_workload_of_an_operator_needs_as_many_pods_as_it_had_at_first():
-    finished = pod("c", "Db", status={"phase": "Failed"})
-    pods = [pod("a", "Db"), pod("b", "Db", metadata=LEAVING), finished, pod("d", None)]
+    finished = pod("c", owner=an_owner("Db"), status={"phase": "Failed"})
+    pods = [
+        pod("a", owner=an_owner("Db")),
+        pod("b", owner=an_owner("Db"), metadata=LEAVING),
+        finished,
+        pod("d", owner=None),
+    ]
     first = workloads.group({}, pods, {})
     assert first == {"db/web": Workload("db/web", 1, None, pods[:2])}
     assert workloads.group({}, [], first) == {"db/web": Workload("db/web", 1)}
@@ -67,7 +73,7 @@ def test_the_pods_of_a_replica_set_belong_to_its_deployment():
         WEB: controller({"replicas": 3}),
         "daemonset/log": controller(desiredNumberScheduled=2),
     }
-    found = workloads.group(controllers, [own, pod("b", "ReplicaSet")], {})
+    found = workloads.group(controllers, [own, pod("b", owner=an_owner("ReplicaSet"))], {})
     assert [(name, each.replicas, len(each.pods)) for name, each in found.items()] == [
         ("daemonset/log", 2, 0),
         (WEB, 3, 1),

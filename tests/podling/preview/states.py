@@ -3,6 +3,7 @@
 from podling.kube import kinds
 from podling.preview.report import Report
 from podling.preview.state import key_of
+from tests import manifests
 
 LEAVING = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
@@ -24,9 +25,10 @@ def controlled_by(kind, name="web"):
     return {"ownerReferences": [owner]}
 
 
-def pod(name, metadata=None, status=None, **spec):
-    spec = {"containers": [{"name": "app", "image": "v1"}]} | spec
-    return item(kinds.POD, name, metadata, spec=spec, status=status or {})
+def with_pod(name, **fields):
+    """Return a state with one pod."""
+    made = manifests.pod(name, container_name="app", image="v1", **fields)
+    return item(kinds.POD, name, made["metadata"], spec=made["spec"], status=made.get("status", {}))
 
 
 def template(image="v1", **metadata):

@@ -6,7 +6,7 @@ from podling.kube import kinds
 from podling.preview import endings
 from podling.preview.report import Report
 from podling.preview.state import key_of
-from tests.podling.preview.states import controlled_by, item, one, pod
+from tests.podling.preview.states import controlled_by, item, one, with_pod
 
 TAINT = {"key": "a", "effect": "NoExecute"}
 
@@ -76,7 +76,7 @@ def only(state):
     ],
 )
 def test_the_taint_that_is_tolerated_least_decides(tolerations, seconds):
-    obj = only(pod("a", nodeName="a", tolerations=tolerations))
+    obj = only(with_pod("a", nodeName="a", tolerations=tolerations))
     tainted = item(kinds.NODE, "a", spec={"taints": [TAINT, TAINT | {"key": "b"}]})
     reason = endings.eviction(obj, obj, item(kinds.NODE, "a", spec={}), tainted)
     assert reason.endswith(f"for only {seconds} s")
@@ -84,14 +84,16 @@ def test_the_taint_that_is_tolerated_least_decides(tolerations, seconds):
 
 @pytest.mark.parametrize(("name", "is_removed"), [("my-db-1", False), ("my-db-2", True)])
 def test_a_name_with_hyphens_has_its_ordinal_at_the_end(name, is_removed):
-    obj = only(pod(name, controlled_by(kinds.STATEFUL_SET, "my-db")))
+    obj = only(with_pod(name, metadata=controlled_by(kinds.STATEFUL_SET, "my-db")))
     before, after = (item(kinds.STATEFUL_SET, "my-db", spec={"replicas": n}) for n in (3, 2))
     assert bool(endings.removal(obj, before, after)) == is_removed
     assert endings.removal(obj, {}, after) == endings.removal(obj, before, {}) == ""
 
 
 def test_a_new_image_restarts_an_init_container_too():
-    old, new = (only(pod("a", initContainers=[{"name": "side", "image": each}])) for each in "12")
+    old, new = (
+        only(with_pod("a", initContainers=[{"name": "side", "image": each}])) for each in "12"
+    )
     assert [each.path for each in endings.restarting_fields(old, new)] == [
         "spec.initContainers[side].image"
     ]

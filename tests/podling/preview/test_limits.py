@@ -6,7 +6,7 @@ from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.preview import limits
 from podling.preview.report import Report
-from tests.podling.preview.states import controlled_by, item, one, pod
+from tests.podling.preview.states import controlled_by, item, one, with_pod
 
 
 def notes(before, after, source=None):
@@ -102,10 +102,10 @@ NEW_PODS = "New pods count as Ready"
         ({}, one(kinds.PERSISTENT_VOLUME_CLAIM, {"volumeName": "a"}, annotations=PROVISIONED), []),
         ({}, one(kinds.JOB, {"managedBy": "kubernetes.io/job-controller"}), []),
         ({}, one(kinds.DEVICE_TAINT_RULE, {"taint": {"effect": "NoSchedule"}}), []),
-        (pod("a"), {}, []),
-        ({}, pod("a", nodeName="a"), [NEW_PODS]),
-        ({}, pod("a", priority=2 * 10**9), [NEW_PODS]),
-        ({}, pod("a", status=SCHEDULED, nodeName="a", priority=2 * 10**9), [NEW_PODS]),
+        (with_pod("a"), {}, []),
+        ({}, with_pod("a", nodeName="a"), [NEW_PODS]),
+        ({}, with_pod("a", priority=2 * 10**9), [NEW_PODS]),
+        ({}, with_pod("a", status=SCHEDULED, nodeName="a", priority=2 * 10**9), [NEW_PODS]),
     ],
 )
 def test_a_change_gets_the_notes_that_apply_and_no_others(before, after, beginnings):

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube import kinds
-from tests.podling.preview.states import LEAVING, compared, controlled_by, item, pod
+from tests.podling.preview.states import LEAVING, compared, controlled_by, item, with_pod
 
 
 def changes(before, after):
@@ -24,7 +24,7 @@ def settings(value="1", **metadata):
         (settings(), settings("2"), ("changed", "data.a")),
         (settings(), settings(uid="2"), ("recreated",)),
         (settings(), settings("2", uid="2"), ("recreated", "data.a")),
-        (pod("a"), pod("a", priority=1), ("changed", "spec.priority")),
+        (with_pod("a"), with_pod("a", priority=1), ("changed", "spec.priority")),
     ],
 )
 def test_what_happens_to_an_object(before, after, change):
@@ -64,7 +64,7 @@ def test_a_status_a_version_and_the_annotations_of_tools_are_no_change(annotatio
 @pytest.mark.parametrize(
     ("state", "is_listed"),
     [
-        (pod("a"), False),
+        (with_pod("a"), False),
         (item(kinds.LEASE, "a"), False),
         (item(kinds.REPLICA_SET, "a"), True),
         (item(kinds.REPLICA_SET, "a", controlled_by(kinds.DEPLOYMENT)), False),
@@ -83,5 +83,5 @@ def test_endpoints_are_the_users_only_if_their_service_has_no_selector(spec, is_
 
 def test_objects_of_all_sorts_are_listed_together():
     same = item(kinds.CONFIG_MAP, "same")
-    after = same | settings() | pod("a") | item(kinds.SECRET, "db")
+    after = same | settings() | with_pod("a") | item(kinds.SECRET, "db")
     assert [each.object.name for each in compared(same, after).objects] == ["web", "db"]

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube import kinds
-from tests.podling.preview.states import LEAVING, compared, controlled_by, item, pod, template
+from tests.podling.preview.states import LEAVING, compared, controlled_by, item, template, with_pod
 
 IMAGE = 'spec.template.spec.containers[app].image: "v1" -> "v2"'
 OF_SET = controlled_by(kinds.STATEFUL_SET)
@@ -25,7 +25,7 @@ def replica_set(name, made_from, *pods):
     spec = {"template": made_from | {"metadata": made_from["metadata"] | {"labels": labels}}}
     state = item(kinds.REPLICA_SET, name, controlled_by(kinds.DEPLOYMENT), spec=spec)
     for each in pods:
-        state |= pod(each, controlled_by(kinds.REPLICA_SET, name))
+        state |= with_pod(each, metadata=controlled_by(kinds.REPLICA_SET, name))
     return state
 
 
@@ -43,13 +43,15 @@ def stateful_set(image, pods, **spec):
     state = item(kinds.STATEFUL_SET, "web", spec=spec) | revisions()
     for ordinal, own in pods.items():
         labels = {"controller-revision-hash": f"web-{own}"}
-        state |= pod(f"web-{ordinal}", OF_SET | {"labels": labels, "uid": f"{ordinal}-{own}"})
+        state |= with_pod(
+            f"web-{ordinal}", metadata=OF_SET | {"labels": labels, "uid": f"{ordinal}-{own}"}
+        )
     return state
 
 
 def daemon(name, image, **spec):
     labels = {"controller-revision-hash": image}
-    return pod(name, controlled_by(kinds.DAEMON_SET) | {"labels": labels}, **spec)
+    return with_pod(name, metadata=controlled_by(kinds.DAEMON_SET) | {"labels": labels}, **spec)
 
 
 @pytest.mark.parametrize(
@@ -84,7 +86,7 @@ def test_a_rollout_that_was_already_stuck_is_not_charged_to_the_change():
 def test_a_replica_set_keeps_its_pods_when_its_template_changes():
     def state(image):
         owner = item(kinds.REPLICA_SET, "web", spec={"template": template(image)})
-        return owner | pod("a", controlled_by(kinds.REPLICA_SET))
+        return owner | with_pod("a", metadata=controlled_by(kinds.REPLICA_SET))
 
     assert changes(state("v1"), state("v2")) == []
 
@@ -154,7 +156,7 @@ def test_without_a_new_size_any_field_may_have_removed_a_pod():
 
 def job(name=None, **metadata):
     state = item(kinds.JOB, "web", metadata, spec={"template": template()})
-    return state | (pod(name, controlled_by(kinds.JOB)) if name else {})
+    return state | (with_pod(name, metadata=controlled_by(kinds.JOB)) if name else {})
 
 
 @pytest.mark.parametrize(
@@ -166,15 +168,15 @@ def job(name=None, **metadata):
         (job("a"), job(**LEAVING), ("deleted", "a", "the Job is deleted")),
         (job("a"), job("b", uid="2"), ("replaced", "a", "the Job is deleted and created again")),
         (job("a"), job("b"), ("replaced", "a", "the pod is deleted or evicted")),
-        (pod("a"), pod("a", LEAVING), ("deleted", "a", "the Pod is deleted")),
+        (with_pod("a"), with_pod("a", metadata=LEAVING), ("deleted", "a", "the Pod is deleted")),
         (
-            pod("a", nodeName="one"),
-            pod("a", {"uid": "2"}, nodeName="two"),
+            with_pod("a", nodeName="one"),
+            with_pod("a", uid="2", nodeName="two"),
             ("replaced", "a", "the Pod is deleted and created again"),
         ),
         (
-            pod("a"),
-            pod("a", {"uid": "2"}, hostname="b"),
+            with_pod("a"),
+            with_pod("a", uid="2", hostname="b"),
             ("replaced", "a", 'spec.hostname: (none) -> "b"'),
         ),
     ],
@@ -183,20 +185,24 @@ def test_each_pod_that_comes_or_goes_has_a_cause(before, after, change):
     assert changes(before, after) == [change]
 
 
-@pytest.mark.parametrize("before", [pod("a", LEAVING), pod("a", status={"phase": "Failed"})])
+@pytest.mark.parametrize("before", [with_pod("a", metadata=LEAVING), with_pod("a", phase="Failed")])
 def test_a_pod_that_had_finished_or_was_leaving_is_not_interrupted(before):
     assert changes(before, {}) == changes(before, before) == []
 
 
 def test_a_new_image_restarts_a_pod_in_place():
-    after = pod("a", containers=[{"name": "app", "image": "v2"}])
-    assert changes(pod("a"), after) == [("restarted", "a", IMAGE.removeprefix("spec.template."))]
+    after = with_pod("a", containers=[{"name": "app", "image": "v2"}])
+    assert changes(with_pod("a"), after) == [
+        ("restarted", "a", IMAGE.removeprefix("spec.template."))
+    ]
 
 
 def test_a_container_that_ends_restarts_a_ready_pod():
     ready = {"conditions": [{"type": "Ready", "status": "True"}]}
-    after = pod("a", status={"containerStatuses": [{"restartCount": 1}]})
-    assert changes(pod("a", status=ready), after) == [("restarted", "a", "a container has ended")]
+    after = with_pod("a", containerStatuses=[{"restartCount": 1}])
+    assert changes(with_pod("a", status=ready), after) == [
+        ("restarted", "a", "a container has ended")
+    ]
 
 
 @pytest.mark.parametrize(
@@ -204,14 +210,14 @@ def test_a_container_that_ends_restarts_a_ready_pod():
     [("Failed", "Never", True), ("Succeeded", "Always", True), ("Succeeded", "Never", False)],
 )
 def test_a_pod_that_ends_is_interrupted_unless_its_work_is_done(phase, policy, is_interrupted):
-    before = pod("a", restartPolicy=policy)
-    after = pod("a", status={"phase": phase}, restartPolicy=policy)
+    before = with_pod("a", restartPolicy=policy)
+    after = with_pod("a", phase=phase, restartPolicy=policy)
     ending = ("deleted", "a", f"the pod's phase becomes {phase}")
     assert changes(before, after) == ([ending] if is_interrupted else [])
 
 
 def test_a_failed_pod_of_a_job_is_replaced_once_it_has_a_successor():
-    failed = pod("a", controlled_by(kinds.JOB), {"phase": "Failed"})
+    failed = with_pod("a", metadata=controlled_by(kinds.JOB), phase="Failed")
     assert [each[:2] for each in changes(job("a"), job() | failed)] == [("deleted", "a")]
     assert [each[:2] for each in changes(job("a"), job("b") | failed)] == [("replaced", "a")]
 

@@ -3,7 +3,7 @@
 import pytest
 
 from podling.kube import kinds
-from tests.podling.preview.states import compared, controlled_by, item, pod
+from tests.podling.preview.states import compared, controlled_by, item, with_pod
 
 
 def warnings(before, after):
@@ -15,7 +15,7 @@ def container(**content):
 
 
 def reading(**reference):
-    return pod("a", volumes=[{"configMap": {"name": "look", **reference}}])
+    return with_pod("a", volumes=[{"configMap": {"name": "look", **reference}}])
 
 
 def look(**data):
@@ -41,8 +41,8 @@ def look(**data):
     ],
 )
 def test_a_new_pod_cannot_start_without_what_it_refers_to(kind, spec):
-    assert warnings({}, pod("a", **spec)) == [f"cannot start without {kind} default/x"]
-    assert warnings({}, pod("a", status={"phase": "Succeeded"}, **spec)) == []
+    assert warnings({}, with_pod("a", **spec)) == [f"cannot start without {kind} default/x"]
+    assert warnings({}, with_pod("a", phase="Succeeded", **spec)) == []
 
 
 @pytest.mark.parametrize("keys", [{"key": "color"}, {"items": [{"key": "size"}, {"key": "color"}]}])
@@ -75,7 +75,7 @@ def test_a_pod_that_stays_is_named_if_what_it_reads_changes(user, after, verb):
 )
 def test_a_new_pod_that_fits_no_node_is_named(status, expected):
     condition = {"type": "PodScheduled", "status": status, "message": "no room"}
-    assert warnings({}, pod("a", status={"conditions": [condition]})) == expected
+    assert warnings({}, with_pod("a", conditions=[condition])) == expected
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import pytest
 from podling.kube import kinds
 from podling.preview.report import Report
 from podling.preview.secrecy import Secrecy
-from tests.podling.preview.states import compared, controlled_by, item, pod
+from tests.podling.preview.states import compared, controlled_by, item, with_pod
 
 
 def secret(password):
@@ -17,7 +17,7 @@ def test_no_change_is_one_line():
 
 
 def test_the_text_and_the_json_have_every_change():
-    report = compared(secret("old one") | pod("a"), secret("new one"))
+    report = compared(secret("old one") | with_pod("a"), secret("new one"))
     report.not_imitated = ["Nothing ran."]
     assert str(report).splitlines() == [
         "Objects:",
@@ -45,15 +45,15 @@ def test_the_text_and_the_json_have_every_change():
 def test_only_ten_pods_are_named(count, end):
     before = {}
     for name in "0123456789x"[:count]:
-        before |= pod(name, controlled_by(kinds.JOB))
+        before |= with_pod(name, metadata=controlled_by(kinds.JOB))
     assert f"{count} pods deleted (0, 1, 2, 3, 4, 5, 6, 7, 8, {end}\n" in str(compared(before, {}))
 
 
 def test_old_and_new_secrets_are_hidden_in_objects_pods_and_warnings():
     condition = {"type": "PodScheduled", "status": "False", "message": "no node has new-password"}
-    before = secret("old-password") | pod("a", hostname="old-password")
+    before = secret("old-password") | with_pod("a", hostname="old-password")
     after = secret("new-password")
-    after |= pod("a", {"uid": "2"}, {"conditions": [condition]}, hostname="new-password")
+    after |= with_pod("a", uid="2", conditions=[condition], hostname="new-password")
     report = compared(before, after)
     assert 'because spec.hostname: "(hidden)" -> "(hidden)"' in str(report)
     assert "Warnings:\n  Pod default/a: 1 pod cannot be scheduled: no node has (hid" in str(report)

@@ -1,5 +1,6 @@
 """A small cluster's topology, and the objects that policies are about."""
 
+from functools import partial
 from ipaddress import IPv4Network
 
 from podling.firewall.address_sets import AddressSet
@@ -21,13 +22,13 @@ TOPOLOGY = Topology(
 )
 
 
-def pod(name, address, namespace="default", labels=None, ports=(), **spec):
-    """`ports` has names, numbers and protocols."""
-    declared = [dict(zip(("name", "containerPort", "protocol"), one, strict=True)) for one in ports]
-    labels = {"name": name} if labels is None else labels
-    main = {"name": "main", "image": "any", "ports": declared}
-    made = manifests.pod(name, main, metadata={"namespace": namespace, "labels": labels}, **spec)
-    return made | {"status": {"podIP": address, "phase": "Running"}}
+pod = partial(
+    manifests.pod,
+    namespace="default",
+    labels=lambda name: {"name": name},
+    image="any",
+    phase="Running",
+)
 
 
 def named(name):

@@ -63,9 +63,16 @@ def random_cluster(rng):
     pods = {}
     for number in range(6):
         address, ports = f"10.44.{65 + number % 2}.{2 + number // 2}", rng.choice(PORTS)
-        declared = [("web", ports, rng.choice(PROTOCOLS))][: rng.randint(0, 1)]
+        port = {"name": "web", "containerPort": ports, "protocol": rng.choice(PROTOCOLS)}
+        declared = [port][: rng.randint(0, 1)]
         namespace = rng.choice(list(namespaces))
-        pods[address] = pod(f"p{number}", address, namespace, random_labels(rng), declared)
+        pods[address] = pod(
+            f"p{number}",
+            podIP=address,
+            namespace=namespace,
+            labels=random_labels(rng),
+            ports=declared,
+        )
     policies = []
     for number in range(rng.randint(1, 4)):
         rules = {
@@ -206,7 +213,7 @@ def allows(compiled, source, destination):
 
 
 def test_nodes_may_call_an_isolated_pod_but_not_be_called_by_it():
-    pods = [pod("a", "10.44.65.2")]
+    pods = [pod("a", podIP="10.44.65.2")]
     compiled = world([policy("deny", {}, ingress=[], egress=[])], pods, {"default": {}})
     for node in ("10.44.66.1", "10.44.253.1", "10.44.254.2", "127.0.0.1"):
         assert allows(compiled, node, "10.44.65.2")
@@ -214,7 +221,7 @@ def test_nodes_may_call_an_isolated_pod_but_not_be_called_by_it():
 
 
 def test_an_address_that_no_known_pod_has_is_closed():
-    compiled = world([policy("other", named("b"), ingress=[])], [pod("a", "10.44.65.2")], {})
+    compiled = world([policy("other", named("b"), ingress=[])], [pod("a", podIP="10.44.65.2")], {})
     assert not allows(compiled, "10.44.65.2", "10.44.65.3")
     assert not allows(compiled, "10.44.65.3", "10.44.65.2")
     assert not allows(compiled, "10.44.65.3", "192.0.2.1")
@@ -223,7 +230,7 @@ def test_an_address_that_no_known_pod_has_is_closed():
 def test_a_namespace_whose_labels_are_not_known_yet_matches_no_selector():
     others = {"matchExpressions": [{"key": "untrusted", "operator": "DoesNotExist"}]}
     policies = [policy("a", {}, ingress=[{"from": [{"namespaceSelector": others}]}])]
-    pods = [pod("a", "10.44.65.2"), pod("b", "10.44.65.3", "new")]
+    pods = [pod("a", podIP="10.44.65.2"), pod("b", podIP="10.44.65.3", namespace="new")]
     assert not allows(world(policies, pods, {}), "10.44.65.3", "10.44.65.2")
     assert allows(world(policies, pods, {"new": {}}), "10.44.65.3", "10.44.65.2")
 
@@ -232,14 +239,18 @@ def test_a_peer_that_cannot_be_parsed_allows_nothing_and_the_policy_still_isolat
     policies = [
         policy("a", named("a"), ingress=[{"from": [{"ipBlock": {"cidr": "010.44.0.0/16"}}]}])
     ]
-    pods = [pod("a", "10.44.65.2"), pod("b", "10.44.65.3")]
+    pods = [pod("a", podIP="10.44.65.2"), pod("b", podIP="10.44.65.3")]
     assert not allows(world(policies, pods, {}), "10.44.65.3", "10.44.65.2")
 
 
 def test_a_policy_beyond_its_namespaces_limit_allows_nothing_and_harms_no_other():
     many = [{"ports": [{"port": port} for port in range(1, ENTRIES_MAX + 2)]}]
     policies = [policy("large", {}, ingress=many), policy("small", {}, "other", ingress=[{}])]
-    found = world(policies, [pod("a", "10.44.64.2"), pod("b", "10.44.64.3", "other")], {})
+    found = world(
+        policies,
+        [pod("a", podIP="10.44.64.2"), pod("b", podIP="10.44.64.3", namespace="other")],
+        {},
+    )
     a, b = parse("10.44.64.2"), parse("10.44.64.3")
     assert found.oversized == ["default/large"]
     assert [found.rules.allows(Call(*ends, "TCP", 80)) for ends in ((a, b), (b, a))] == [

@@ -48,7 +48,7 @@ async def node(api, tmp_path):
     directory = PodDirectory(informers)
     enforcer = Enforcer(EnforcerContext(LOOPBACK, informers, directory, events, packets))
     await api.store(kinds.NETWORK_POLICY, policy("closed", named("a"), egress=[]))
-    await api.store(kinds.POD, pod("b", B))
+    await api.store(kinds.POD, pod("b", podIP=B))
     recorded, in_force = informers.informer(kinds.EVENT), asyncio.Event()
     async with AsyncExitStack() as stack:
         for component in (informers, events):
@@ -69,19 +69,19 @@ async def node(api, tmp_path):
 
 
 async def test_a_new_pod_is_filtered_at_once_and_admitted_when_its_address_is_published(api, node):
-    admitting = node.tasks.spawn(node.enforcer.admit(pod("a", ""), A), name="admit")
+    admitting = node.tasks.spawn(node.enforcer.admit(pod("a", podIP=""), A), name="admit")
     await until(lambda: parse(A) not in node.shim.current().unknown, "the rules")
     assert not node.shim.current().allows(Call(parse(A), parse(B), "TCP", 80))
     assert node.enforcer.allows(B, (A, 80), "TCP")
-    await api.store(kinds.POD, pod("a", A))
+    await api.store(kinds.POD, pod("a", podIP=A))
     await admitting
 
 
 async def test_no_pod_is_admitted_while_the_rules_cannot_be_written(api, node):
     node.state.rename(away := node.state.with_name("away"))
-    await api.store(kinds.POD, pod("a", A))
+    await api.store(kinds.POD, pod("a", podIP=A))
     await until(lambda: "NetworkPolicyFailed" in node.reasons(), "the Event")
-    admitting = node.tasks.spawn(node.enforcer.admit(pod("a", A), A), name="admit")
+    admitting = node.tasks.spawn(node.enforcer.admit(pod("a", podIP=A), A), name="admit")
     assert not node.enforcer.allows(A, (B, 80), "TCP")
     await until(lambda: "NetworkPolicyDenied" in node.reasons(), "the other Event")
     assert not admitting.done()
@@ -104,6 +104,6 @@ async def test_the_proxies_know_a_pod_of_another_node_as_soon_as_the_directory_d
     with node.directory.following(
         lambda: verdicts.append(node.enforcer.allows(new, (B, 80), "TCP"))
     ):
-        await api.store(kinds.POD, pod("new", new))
+        await api.store(kinds.POD, pod("new", podIP=new))
         await until(lambda: verdicts, "the pod")
     assert verdicts == [True]

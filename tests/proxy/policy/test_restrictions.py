@@ -50,9 +50,13 @@ def test_the_ports_behind_a_service_are_closed_to_other_pods_and_to_the_ingress(
     web = pod_restrictions.read_service(service(selector={"name": "web"}, ports=ports))
     namespace = {"metadata": {"annotations": {"mesh.podling.io/allowed-callers": "shop"}}}
     pods = [
-        pod("web", "10.44.64.2", ports=[("http", 8080, "TCP")]),
-        pod("shop", "10.44.64.3", serviceAccountName="shop"),
-        pod("other", "10.44.64.4", serviceAccountName="other"),
+        pod(
+            "web",
+            podIP="10.44.64.2",
+            ports=[{"name": "http", "containerPort": 8080, "protocol": "TCP"}],
+        ),
+        pod("shop", podIP="10.44.64.3", serviceAccountName="shop"),
+        pod("other", podIP="10.44.64.4", serviceAccountName="other"),
     ]
     restricted = pod_restrictions.restrictions([web], lambda _: namespace)
     world = World(TOPOLOGY, [], map(read_pod, pods), {}, restricted)

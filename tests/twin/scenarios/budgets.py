@@ -93,7 +93,7 @@ def budget_outlives_its_workload():
 
 @scenario()
 def budget_misses_a_relabelled_pod():
-    yield create(pod("one"), pod("two"), pod("done", "exit:0"))
+    yield create(pod("one"), pod("two"), pod("done", image="exit:0"))
     yield create(budget(minAvailable=1))
     yield relabel("Pod/one", app="other")
     yield evict("two")

@@ -138,8 +138,8 @@ def replica_set_picks_whom_to_delete():
     yield create(
         meta(pod("dear"), annotations={cost: "9"}),
         meta(pod("cheap"), annotations={cost: "-9"}),
-        pod("unready", "unready:1"),
-        pod("pending", "missing:1"),
+        pod("unready", image="unready:1"),
+        pod("pending", image="missing:1"),
         pod("nowhere", schedulerName="nobody"),
     )
     yield create(replica_set(5))
@@ -167,7 +167,7 @@ def deployment_keeps_its_conditions_in_order():
 
 @scenario()
 def replication_controller_keeps_its_pods():
-    yield create(pod("stray", "unready:1"))
+    yield create(pod("stray", image="unready:1"))
     yield create(replication_controller(3, minReadySeconds=300))
     yield scale("ReplicationController/web", 2)
     yield become("exit:1", count=1)
@@ -183,7 +183,7 @@ def replication_controller_refused_by_quota():
 
 @scenario()
 def replica_set_leaves_finished_pods_alone():
-    yield create(pod("done", "exit:0"), pod("one"))
+    yield create(pod("done", image="exit:0"), pod("one"))
     yield create(replica_set(1))
     yield become("exit:1")
     yield relabel("Pod/one", app="other")

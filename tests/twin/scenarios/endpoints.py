@@ -29,7 +29,11 @@ from tests.twin.steps import (
 @scenario()
 def endpoints_follow_pods():
     yield create(meta(service(), labels={"team": "a"}))
-    yield create(pod("one"), pod("two", "unready:1"), pod("done", "exit:0", restartPolicy="Never"))
+    yield create(
+        pod("one"),
+        pod("two", image="unready:1"),
+        pod("done", image="exit:0", restartPolicy="Never"),
+    )
     yield linger(), delete("Pod/one")
     yield linger(False), relabel("Pod/two", app="other")
     yield delete("Service/web")
@@ -118,7 +122,7 @@ def endpoints_of_a_service_that_is_being_deleted():
 
 @scenario()
 def endpoints_keep_a_pod_that_ends_unready():
-    yield create(pod("one", "unready:1"), pod("two"))
+    yield create(pod("one", image="unready:1"), pod("two"))
     yield create(service())
     yield become("exit:1", "one")
     yield relabel("Pod/two", more="x")

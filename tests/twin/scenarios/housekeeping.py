@@ -192,9 +192,9 @@ def pod_without_a_node_is_deleted():
 @scenario()
 def evictions_of_pods_in_every_state():
     pods = (
-        pod("done", "exit:0"),
-        pod("pending", "missing:1"),
-        pod("unready", "unready:1"),
+        pod("done", image="exit:0"),
+        pod("pending", image="missing:1"),
+        pod("unready", image="unready:1"),
         pod("ready"),
     )
     yield create(*(meta(each, finalizers=HOLD) for each in pods))
@@ -239,7 +239,7 @@ def node_is_out_of_service():
 def taint_meets_pods_in_every_state():
     patient = taint("NoExecute", tolerationSeconds=600)
     yield create(
-        pod("done", "exit:0"),
+        pod("done", image="exit:0"),
         pod("ending"),
         pod("patient", tolerations=[patient]),
         pod("twice", tolerations=[{"operator": "Exists"}, patient | {"tolerationSeconds": 0}]),
@@ -269,7 +269,7 @@ def foreground_deletions_that_never_end():
 @scenario(nodes=nodes("a"))
 def node_that_has_never_reported():
     yield create(thing("Node", "node-z"))
-    yield create(pod("one", cpu="9"))
+    yield create(pod("one", requests={"cpu": "9"}))
 
 
 @scenario()
@@ -299,7 +299,7 @@ def node_falls_silent():
     yield create(
         service(),
         pod("ready", nodeName="node-a"),
-        pod("unready", "unready:1", nodeName="node-a"),
+        pod("unready", image="unready:1", nodeName="node-a"),
         pod("impatient", nodeName="node-a", tolerations=[brief]),
     )
     yield silence("node-a"), wait(6)

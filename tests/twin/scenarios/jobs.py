@@ -241,7 +241,7 @@ def job_with_too_many_failed_indexes():
 
 @scenario()
 def job_adopts_pods():
-    yield create(pod("done", "exit:0"), pod("also", "exit:0"), pod("running"))
+    yield create(pod("done", image="exit:0"), pod("also", image="exit:0"), pod("running"))
     yield create(job(manualSelector=True, selector=SELECTOR, completions=1))
 
 

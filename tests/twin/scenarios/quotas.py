@@ -27,7 +27,12 @@ from tests.twin.steps import (
 @scenario()
 def quota_of_compute():
     yield create(quota({"requests.cpu": "1", "pods": "5", "count/pods": "5"}))
-    yield create(pod("one", cpu="600m"), pod("two", cpu="0.5"), pod("bare"), may_fail=True)
+    yield create(
+        pod("one", requests={"cpu": "600m"}),
+        pod("two", requests={"cpu": "0.5"}),
+        pod("bare"),
+        may_fail=True,
+    )
     yield become("exit:0")
     yield delete("Pod/one")
 
@@ -48,7 +53,7 @@ def quota_with_a_limit_range():
     yield create(thing("LimitRange", spec={"limits": [limit]}))
     yield create(pod("one", initContainers=[sidecar, {"name": "init", "image": "ready:1"}]))
     yield create(quota({"limits.cpu": "300m", "requests.memory": "4Gi"}))
-    yield create(pod("two"), pod("big", cpu="2"), may_fail=True)
+    yield create(pod("two"), pod("big", requests={"cpu": "2"}), may_fail=True)
 
 
 @scenario()
@@ -61,7 +66,10 @@ def quotas_with_scopes():
         quota({"cpu": "1"}, scopeSelector={"matchExpressions": [high]}),
     )
     yield create(
-        pod("one"), pod("two", cpu="1", priorityClassName="$NS-high"), pod("three"), may_fail=True
+        pod("one"),
+        pod("two", requests={"cpu": "1"}, priorityClassName="$NS-high"),
+        pod("three"),
+        may_fail=True,
     )
     yield change("Pod/one", activeDeadlineSeconds=900)
     yield linger(), delete("Pod/two")
@@ -137,5 +145,5 @@ def service_drops_a_node_port():
 @scenario()
 def quota_misses_a_shrunk_pending_pod():
     yield create(quota({"cpu": "999"}))
-    yield create(pod("one", cpu="900"))
+    yield create(pod("one", requests={"cpu": "900"}))
     yield change("Pod/one/resize", **pod_spec(cpu="800"))

@@ -88,18 +88,24 @@ def taint_evicts():
 @scenario(nodes=nodes("a"))
 def preemption_takes_the_lowest():
     yield create(priority("middle", 10), priority("high", 100))
-    yield create(pod("low", cpu="2"), pod("middle", cpu="2", priorityClassName="$NS-middle"))
-    yield linger(), create(pod("high", cpu="2", priorityClassName="$NS-high"))
+    yield create(
+        pod("low", requests={"cpu": "2"}),
+        pod("middle", requests={"cpu": "2"}, priorityClassName="$NS-middle"),
+    )
+    yield linger(), create(pod("high", requests={"cpu": "2"}, priorityClassName="$NS-high"))
     yield linger(False)
 
 
 @scenario(nodes=nodes("a"))
 def preemption_that_cannot_help():
     yield create(priority("polite", 100, preemptionPolicy="Never"), priority("high", 50))
-    yield create(pod("low", cpu="1"), pod("peer", cpu="3", priorityClassName="$NS-high"))
     yield create(
-        pod("polite", cpu="1", priorityClassName="$NS-polite"),
-        pod("large", cpu="2", priorityClassName="$NS-high"),
+        pod("low", requests={"cpu": "1"}),
+        pod("peer", requests={"cpu": "3"}, priorityClassName="$NS-high"),
+    )
+    yield create(
+        pod("polite", requests={"cpu": "1"}, priorityClassName="$NS-polite"),
+        pod("large", requests={"cpu": "2"}, priorityClassName="$NS-high"),
     )
 
 
@@ -107,8 +113,10 @@ def preemption_that_cannot_help():
 def preferences_choose_the_node():
     fond = preferred("nodeAffinity", {"weight": 10, "preference": term(HOST, "node-b")})
     near = preferred("podAffinity", {"weight": 10, "podAffinityTerm": beside()})
-    yield create(pod("fond", cpu="2", affinity=fond))
-    yield create(pod("plain", labels={}, cpu="100m"), pod("near", labels={}, affinity=near))
+    yield create(pod("fond", requests={"cpu": "2"}, affinity=fond))
+    yield create(
+        pod("plain", labels={}, requests={"cpu": "100m"}), pod("near", labels={}, affinity=near)
+    )
 
 
 @scenario(nodes=[])
@@ -135,7 +143,7 @@ def pods_that_name_their_node():
         return required("nodeAffinity", {"nodeSelectorTerms": [{"matchFields": fields}]})
 
     yield create(
-        pod("large", cpu="100", affinity=on("node-a")),
+        pod("large", requests={"cpu": "100"}, affinity=on("node-a")),
         pod("absent", affinity=on("absent")),
         pod("torn", affinity=on("node-a", "node-b")),
     )
@@ -144,7 +152,7 @@ def pods_that_name_their_node():
 @scenario(nodes=nodes("abc"))
 def messages_are_refreshed_only_by_hints():
     yield create(
-        pod("large", cpu="9"),
+        pod("large", requests={"cpu": "9"}),
         pod("picky", nodeSelector={"disk": "fast"}),
         pod("small", nodeName="node-a"),
         pod("lonely", affinity=required("podAffinity", [beside(labels={"app": "db"})])),
@@ -159,7 +167,8 @@ def messages_are_refreshed_only_by_hints():
 @scenario(nodes=nodes("ab"), placement=True)
 def only_replicas_and_pods_of_services_are_spread():
     yield create(
-        pod("ballast", labels={}, cpu="1", nodeName="node-b"), pod("first", nodeName="node-a")
+        pod("ballast", labels={}, requests={"cpu": "1"}, nodeName="node-b"),
+        pod("first", nodeName="node-a"),
     )
     yield create(pod("second"))
     yield create(service())
@@ -196,13 +205,22 @@ def anti_affinity_works_both_ways():
 def preemption_respects_a_budget_and_is_outbid():
     yield create(priority("middle", 10), priority("high", 100), priority("top", 200))
     yield create(
-        pod("guarded", cpu="3", nodeName="node-a"),
-        pod("free", labels={}, cpu="3", nodeName="node-b", priorityClassName="$NS-middle"),
+        pod("guarded", requests={"cpu": "3"}, nodeName="node-a"),
+        pod(
+            "free",
+            labels={},
+            requests={"cpu": "3"},
+            nodeName="node-b",
+            priorityClassName="$NS-middle",
+        ),
     )
     yield create(budget(minAvailable=1))
-    yield linger(), create(pod("high", labels={}, cpu="3", priorityClassName="$NS-high"))
-    yield create(pod("small", labels={}, cpu="1", nodeSelector={HOST: "node-b"}))
-    yield create(pod("top", labels={}, cpu="3", priorityClassName="$NS-top"))
+    yield (
+        linger(),
+        create(pod("high", labels={}, requests={"cpu": "3"}, priorityClassName="$NS-high")),
+    )
+    yield create(pod("small", labels={}, requests={"cpu": "1"}, nodeSelector={HOST: "node-b"}))
+    yield create(pod("top", labels={}, requests={"cpu": "3"}, priorityClassName="$NS-top"))
     yield linger(False)
 
 
@@ -270,7 +288,7 @@ def affinity_by_namespace_selector():
 
 @scenario(nodes=nodes("a"))
 def same_verdict_keeps_its_generation():
-    yield create(pod("small"), pod("large", cpu="99"))
+    yield create(pod("small"), pod("large", requests={"cpu": "99"}))
     yield change("Pod/large", activeDeadlineSeconds=999)
     yield delete("Pod/small")
 
@@ -282,7 +300,10 @@ def runtime_class_adds_overhead():
         "scheduling": {"nodeSelector": {HOST: "node-c"}},
     }
     yield create(thing("RuntimeClass", "$NS", handler="runc", **fields))
-    yield create(pod("one", runtimeClassName="$NS"), pod("large", cpu="64", runtimeClassName="$NS"))
+    yield create(
+        pod("one", runtimeClassName="$NS"),
+        pod("large", requests={"cpu": "64"}, runtimeClassName="$NS"),
+    )
 
 
 @scenario(nodes=nodes("a"))

@@ -92,7 +92,7 @@ def claim_gets_a_later_default_class():
 @scenario()
 def claim_of_a_finished_pod_is_deleted():
     yield create(volume("one"), claim(volumeName="$NS-one"))
-    yield create(pod("one", "exit:0", volumes=uses(), restartPolicy="Never"))
+    yield create(pod("one", image="exit:0", volumes=uses(), restartPolicy="Never"))
     yield delete("PersistentVolumeClaim/data")
     yield delete("Pod/one")
 
@@ -195,7 +195,7 @@ def volume_is_attached_and_moves():
 def attachments_of_an_idle_pod_and_of_a_removed_node():
     attached = patch("VolumeAttachment/*/status", status={"attached": True})
     yield create(volume("one", csi=csi()), claim(volumeName="$NS-one"))
-    yield create(pod("one", "missing:1", volumes=uses(), nodeName="node-a"))
+    yield create(pod("one", image="missing:1", volumes=uses(), nodeName="node-a"))
     yield attached, wait(2)
     yield linger(), delete("Pod/one"), wait(2)
     yield create(pod("two", volumes=uses(), nodeName="node-b"))

@@ -1,3 +1,4 @@
+from functools import partial
 from typing import Any
 
 import pytest
@@ -12,17 +13,13 @@ from podling.controlplane.apiserver.authorization.pod_references import (
     references,
 )
 from podling.kube.objects.meta import MIRROR, Object
+from tests import manifests
 from tests.controlplane.apiserver.authorization.attributes import attributes_of, user
 
 NODE = user("system:node:n1", "system:nodes")
 
 
-def pod(name: str, node: str, namespace: str = "web", **spec: Any) -> Object:
-    return {
-        "kind": "Pod",
-        "metadata": {"name": name, "namespace": namespace},
-        "spec": {"nodeName": node, **spec},
-    }
+pod = partial(manifests.pod, namespace="web")
 
 
 def volume(name: str, claim: str, **source: Any) -> Object:
@@ -62,10 +59,10 @@ EVERY_REFERENCE: dict[str, Any] = {
 GRAPH = NodeGraph()
 GRAPH.load(
     [
-        pod("mine", "n1", **EVERY_REFERENCE)
+        pod("mine", nodeName="n1", **EVERY_REFERENCE)
         | {"status": {"resourceClaimStatuses": [{"name": "made", "resourceClaimName": "d-1"}]}},
-        pod("others", "n2", volumes=[{"secret": {"secretName": "others"}}]),
-        pod("waiting", "", volumes=[{"secret": {"secretName": "waiting"}}]),
+        pod("others", nodeName="n2", volumes=[{"secret": {"secretName": "others"}}]),
+        pod("waiting", nodeName="", volumes=[{"secret": {"secretName": "waiting"}}]),
         volume(
             "pv",
             "web/claim",
@@ -213,16 +210,16 @@ def test_access_follows_the_pods() -> None:
     def may(text: str = "get secrets web/s") -> bool:
         return authorizer.authorize(attributes_of(NODE, text)).allowed
 
-    graph.put(pod("a", "", **secret))
+    graph.put(pod("a", nodeName="", **secret))
     assert not may()
-    graph.put(pod("a", "n1", **secret))
-    graph.put(pod("b", "n1", **secret))
-    graph.remove(pod("a", "n1"))
+    graph.put(pod("a", nodeName="n1", **secret))
+    graph.put(pod("b", nodeName="n1", **secret))
+    graph.remove(pod("a", nodeName="n1"))
     assert may()
-    graph.put(pod("b", "n1"))
+    graph.put(pod("b", nodeName="n1"))
     assert not may()
     graph.put(volume("pv", "web/c", iscsi={"secretRef": {"name": "s"}}))
-    graph.put(pod("b", "n1", volumes=[{"persistentVolumeClaim": {"claimName": "c"}}]))
+    graph.put(pod("b", nodeName="n1", volumes=[{"persistentVolumeClaim": {"claimName": "c"}}]))
     assert may() and may("get persistentvolumes pv")
     graph.put(volume("pv", "web/other"))
     assert not may() and not may("get persistentvolumes pv")
@@ -232,7 +229,7 @@ def test_access_follows_the_pods() -> None:
 
 def test_mirror_pods_give_no_access() -> None:
     graph = NodeGraph()
-    mirror = pod("static", "n1", volumes=[{"secret": {"secretName": "s"}}])
+    mirror = pod("static", nodeName="n1", volumes=[{"secret": {"secretName": "s"}}])
     mirror["metadata"]["annotations"] = {MIRROR: "hash"}
     graph.put(mirror)
     authorizer = NodeAuthorizer(graph)
@@ -248,7 +245,7 @@ VOLUMES = st.lists(
 )
 OBJECT = st.one_of(
     st.builds(
-        lambda name, node, volumes: pod(name, node, volumes=volumes),
+        lambda name, node, volumes: pod(name, nodeName=node, volumes=volumes),
         st.sampled_from("ab"),
         st.sampled_from(["", "n1", "n2"]),
         VOLUMES,
@@ -339,8 +336,8 @@ def verbs_on(graph: NodeGraph, target: str, selector: str = "") -> str:
 def test_a_node_has_exactly_these_verbs(target: str, verbs: str) -> None:
     graph = NodeGraph()
     graph.load(of_node(kind, node) for kind in OF_A_NODE for node in ("n1", "n2"))
-    graph.put(pod("mine", "n1", **EVERY_REFERENCE))
-    graph.put(pod("others", "n2"))
+    graph.put(pod("mine", nodeName="n1", **EVERY_REFERENCE))
+    graph.put(pod("others", nodeName="n2"))
     assert verbs_on(graph, target) == verbs
 
 
@@ -367,7 +364,7 @@ def test_access_ends_with_an_object_that_names_the_node(kind: str) -> None:
 
 def test_a_volume_that_names_another_secret_gives_up_the_first() -> None:
     graph = NodeGraph()
-    graph.put(pod("a", "n1", volumes=[{"persistentVolumeClaim": {"claimName": "c"}}]))
+    graph.put(pod("a", nodeName="n1", volumes=[{"persistentVolumeClaim": {"claimName": "c"}}]))
     graph.put({"kind": "PersistentVolume", "metadata": {"name": "unbound"}, "spec": {}})
     for name in "old", "new":
         graph.put(volume("pv", "web/c", azureFile={"secretNamespace": "vault", "secretName": name}))
@@ -377,7 +374,7 @@ def test_a_volume_that_names_another_secret_gives_up_the_first() -> None:
 
 def test_each_reference_of_a_pod_is_found() -> None:
     made = {"resourceClaimStatuses": [{"name": "made", "resourceClaimName": "d-1"}]}
-    found = references(pod("mine", "n1", **EVERY_REFERENCE) | {"status": made})
+    found = references(pod("mine", nodeName="n1", **EVERY_REFERENCE) | {"status": made})
     names = {
         "serviceaccounts": "account",
         "secrets": "pull env env-from debug volume projected publish rbd",
@@ -411,4 +408,4 @@ def test_each_reference_of_a_pod_is_found() -> None:
     ],
 )
 def test_whatever_a_mirror_pod_may_not_refer_to_is_named(spec: Object, kind: str) -> None:
-    assert first_api_object(pod("static", "n1", **spec)).partition(" ")[0] == kind
+    assert first_api_object(pod("static", nodeName="n1", **spec)).partition(" ")[0] == kind

@@ -1,8 +1,10 @@
 """Requests for the rows of the table of versions, and what is compared of their responses."""
 
+from functools import partial
 from typing import NamedTuple
 
 from podling.kube import kinds, schema_table
+from tests import manifests
 
 NOW = "2026-01-01T00:00:00Z"
 LABELS = {"app": "a"}
@@ -30,10 +32,7 @@ def pod_spec(container=None, **spec):
     return {"containers": [{"name": "a", "image": "a:1", **(container or {})}], **spec}
 
 
-def pod(container=None, **spec):
-    return new("v1", "Pod", spec=pod_spec(container, **spec)) | {
-        "metadata": {"name": "a", "labels": LABELS}
-    }
+pod = partial(manifests.pod, "a", labels=LABELS, container_name="a", image="a:1")
 
 
 def workload(kind, **spec):
@@ -125,7 +124,7 @@ def status(row, obj, **fields):
 def container_status(row, **fields):
     state = {"name": "a", "image": "a:1", "imageID": "", "ready": False, "restartCount": 0}
     patch = {"status": {"containerStatuses": [state | fields]}}
-    obj = pod({"resources": {"limits": {"example.com/a": "1"}}})
+    obj = pod(container={"resources": {"limits": {"example.com/a": "1"}}})
     return Case(row, obj, f"status.containerStatuses.0.{next(iter(fields))}", patch, "status")
 
 
@@ -187,13 +186,13 @@ CASES = [
         spec={"trustBundle": ""})),
     Case("ClusterTrustBundleProjection", projected(clusterTrustBundle={"name": "a", "path": "a"}),
         VOLUMES),
-    Case("ContainerRestartRules", pod({"restartPolicy": "Never"})),
-    Case("ContainerRestartRules", pod({"restartPolicyRules": [RESTART]}), FIRST),
+    Case("ContainerRestartRules", pod(container={"restartPolicy": "Never"})),
+    Case("ContainerRestartRules", pod(container={"restartPolicyRules": [RESTART]}), FIRST),
     Case("ContainerRestartRules", pod(initContainers=[
         {"name": "b", "image": "a:1", "restartPolicy": "Never"}])),
-    Case("RestartAllContainersOnContainerExits", pod({"restartPolicy": "Never",
+    Case("RestartAllContainersOnContainerExits", pod(container={"restartPolicy": "Never",
         "restartPolicyRules": [RESTART | {"action": "RestartAllContainers"}]})),
-    Case("ContainerStopSignals", pod({"lifecycle": {"stopSignal": "SIGINT"}}, os={"name": "linux"}),
+    Case("ContainerStopSignals", pod(lifecycle={"stopSignal": "SIGINT"}, os={"name": "linux"}),
         f"{FIRST}.lifecycle"),
     status("CRDObservedGenerationTracking", definition(), observedGeneration=1),
     Case("CSIServiceAccountTokenSecrets", driver(tokenRequests=[{"audience": "a"}],
@@ -219,23 +218,23 @@ CASES = [
     Case("DRAPrioritizedList", devices(firstAvailable=[CLASS | {"name": "b"}]), REQUEST),
     status("DRAResourceClaimDeviceStatus", devices(exactly=CLASS),
         devices=[{"driver": "a.example.com", "pool": "a", "device": "a"}]),
-    Case("DynamicResourceAllocation", pod({"resources": {"claims": [{"name": "a"}]}},
+    Case("DynamicResourceAllocation", pod(container={"resources": {"claims": [{"name": "a"}]}},
         resourceClaims=[{"name": "a", "resourceClaimName": "a"}]), f"{FIRST}.resources"),
-    Case("EnvFiles", pod({"env": [{"name": "A", "valueFrom": {
-        "fileKeyRef": {"volumeName": "v", "path": "a", "key": "A"}}}]}, volumes=SCRATCH), FIRST),
+    Case("EnvFiles", pod(env=[{"name": "A", "valueFrom": {
+        "fileKeyRef": {"volumeName": "v", "path": "a", "key": "A"}}}], volumes=SCRATCH), FIRST),
     Case("HostnameOverride", pod(hostnameOverride="a"), "spec.hostnameOverride"),
     Case("HPAConfigurableTolerance", scaler(behavior={"scaleUp": {"tolerance": "50m"}}),
         "spec.behavior.scaleUp.tolerance"),
     Case("HPAGeneration", scaler(), "metadata.generation"),
     Case("HPAScaleToZero", scaler(minReplicas=0,
         metrics=[{"type": "External", "external": EXTERNAL}])),
-    Case("ImageVolume", pod({"volumeMounts": [{"name": "v", "mountPath": "/v"}]},
+    Case("ImageVolume", pod(volumeMounts=[{"name": "v", "mountPath": "/v"}],
         volumes=[{"name": "v", "image": {"reference": "a:1"}}]), VOLUMES),
     resize("InPlacePodLevelResourcesVerticalScaling",
-        pod(LIMITED, resources={"limits": {"memory": "1Gi"}}), "10Mi"),
-    resize("InPlacePodVerticalScaling", pod(LIMITED), "10Mi"),
-    resize("resizing to a lower memory limit", pod(LIMITED), "8Mi"),
-    Case("InPlacePodVerticalScaling", pod({"resizePolicy": [
+        pod(container=LIMITED, resources={"limits": {"memory": "1Gi"}}), "10Mi"),
+    resize("InPlacePodVerticalScaling", pod(container=LIMITED), "10Mi"),
+    resize("resizing to a lower memory limit", pod(container=LIMITED), "8Mi"),
+    Case("InPlacePodVerticalScaling", pod(container={"resizePolicy": [
         {"resourceName": "cpu", "restartPolicy": "NotRequired"}]}), f"{FIRST}.resizePolicy"),
     container_status("InPlacePodVerticalScaling", resources={"limits": CPU}),
     Case("JobManagedBy", job(managedBy="example.com/a"), "spec.managedBy"),
@@ -265,23 +264,25 @@ CASES = [
         "keyType": "ED25519", "credentialBundlePath": "a"}), VOLUMES),
     Case("PodLevelResources", pod(resources={"limits": CPU}), "spec.resources"),
     Case("PodLevelResourcesFixDefaulting",
-        pod({"resources": {"limits": CPU}}, resources={"requests": CPU}), "spec.resources"),
+        pod(container={"resources": {"limits": CPU}}, resources={"requests": CPU}),
+        "spec.resources"),
     Case("PodLifecycleSleepActionAllowZero",
-        pod({"lifecycle": {"preStop": {"sleep": {"seconds": 0}}}})),
+        pod(lifecycle={"preStop": {"sleep": {"seconds": 0}}})),
     status("PodObservedGenerationTracking", pod(), observedGeneration=1),
     Case("PodTopologyLabelsAdmission", pod(nodeName="zoned"), "metadata.labels"),
     Case("PreferSameTrafficDistribution", service(trafficDistribution="PreferSameNode"),
         "spec.trafficDistribution"),
-    Case("ProcMountType", pod({"securityContext": {"procMount": "Unmasked"}}, hostUsers=False),
+    Case("ProcMountType",
+        pod(container={"securityContext": {"procMount": "Unmasked"}}, hostUsers=False),
         f"{FIRST}.securityContext"),
     status("RecoverVolumeExpansionFailure", claim(), allocatedResources={"storage": "1Gi"}),
-    Case("RecursiveReadOnlyMounts", pod({"volumeMounts": [{"name": "v", "mountPath": "/v",
-        "readOnly": True, "recursiveReadOnly": "Enabled"}]}, volumes=SCRATCH), FIRST),
+    Case("RecursiveReadOnlyMounts", pod(volumeMounts=[{"name": "v", "mountPath": "/v",
+        "readOnly": True, "recursiveReadOnly": "Enabled"}], volumes=SCRATCH), FIRST),
     Case("RelaxedDNSSearchValidation", pod(dnsConfig={"searches": ["_a.example.com"]})),
     Case("RelaxedDNSSearchValidation", pod(dnsConfig={"searches": ["."]})),
-    Case("RelaxedEnvironmentVariableValidation", pod({"env": [{"name": "1a b"}]})),
+    Case("RelaxedEnvironmentVariableValidation", pod(env=[{"name": "1a b"}])),
     Case("RelaxedEnvironmentVariableValidation",
-        pod({"envFrom": [{"prefix": "1", "secretRef": {"name": "a"}}]})),
+        pod(container={"envFrom": [{"prefix": "1", "secretRef": {"name": "a"}}]})),
     Case("RelaxedServiceNameValidation", service("1a")),
     Case("RelaxedServiceNameValidation", new("networking.k8s.io/v1", "Ingress",
         spec={"defaultBackend": {"service": {"name": "1a", "port": {"number": 80}}}})),
@@ -379,7 +380,7 @@ async def _baseline(ask):
     pods = (
         pod(securityContext={"seLinuxOptions": {"type": "container_engine_t"}}),
         pod(securityContext={"sysctls": [{"name": "net.ipv4.tcp_rmem", "value": "1"}]}),
-        pod({"livenessProbe": {"tcpSocket": {"host": "example.com", "port": 80}}}),
+        pod(livenessProbe={"tcpSocket": {"host": "example.com", "port": 80}}),
     )
     url = "/api/v1/namespaces/base/pods?dryRun=All"
     return [(await ask("POST", url, each))[0] for each in pods]

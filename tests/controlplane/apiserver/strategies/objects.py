@@ -1,5 +1,7 @@
 """One valid object per kind, as a client would send it."""
 
+from functools import partial
+
 from podling.kube.objects.meta import Object
 from tests import manifests
 
@@ -8,8 +10,7 @@ def container(**fields: object) -> Object:
     return {"name": "main", "image": "web:1", **fields}
 
 
-def pod(**spec: object) -> Object:
-    return manifests.pod("p", container(), metadata={"namespace": "default"}, **spec)
+pod = partial(manifests.pod, namespace="default", image="web:1")
 
 
 def deployment(**spec: object) -> Object:

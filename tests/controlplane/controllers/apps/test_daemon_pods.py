@@ -34,7 +34,7 @@ def daemon_set(pod_spec: Object | None = None, **rolling: Any) -> Object:
 
 def daemon(name: str, on: str, revision: str = "new", **fields: Any) -> Object:
     labels = {"app": "web", POD_HASH_LABEL: revision, daemon_pods.GENERATION_LABEL: "1"}
-    return pod(name, node=on, labels=labels, **fields)
+    return pod(name, nodeName=on, labels=labels, **fields)
 
 
 @pytest.mark.parametrize(

@@ -45,7 +45,7 @@ def test_a_replica_set_that_goes_does_nothing() -> None:
 @pytest.mark.parametrize(
     ("rank_for_deletion", "kept"),
     [
-        (pod(node=""), pod()),
+        (pod(nodeName=""), pod()),
         (pod(phase="Pending"), pod(ready=False)),
         (pod(ready=False), pod()),
         (pod(ready_at=NOW - 5), pod(ready_at=NOW - 500)),
@@ -61,7 +61,7 @@ def test_the_least_useful_pod_goes_first(rank_for_deletion: Object, kept: Object
 
 
 def test_a_crowded_node_gives_up_first() -> None:
-    alone, together = pod("a", node="n-1"), [pod("b", node="n-2"), pod("c", node="n-2")]
+    alone, together = pod("a", nodeName="n-1"), [pod("b", nodeName="n-2"), pod("c", nodeName="n-2")]
     chosen = pod_ranking.rank_for_deletion([alone, *together], [alone, *together], 2, NOW)
     assert alone not in chosen
 

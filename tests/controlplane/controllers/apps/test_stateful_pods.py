@@ -10,7 +10,8 @@ from podling.controlplane.controllers.apps.stateful_pods import Templates
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
-from tests.controlplane.controllers.objects import metadata, owner_reference, pod, template
+from tests.controlplane.controllers.objects import metadata, pod, template
+from tests.manifests import owner_reference
 
 NOW = 10_000.0
 

@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Any
 
 import orjson
@@ -23,6 +24,7 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
+from tests import manifests
 from tests.controlplane.apiserver.api import FakeLog, FakeNodeLogs
 from tests.controlplane.controllers.autoscaling.objects import FAST, autoscaler, deployment
 from tests.controlplane.controllers.world import World, running
@@ -31,15 +33,11 @@ NOW = 10_000.0
 TOLERANCES = Tolerances(0.1, 0.1)
 
 
-def pod(name: str, phase: str = "Running", ready_for: float = 5000) -> Object:
-    ready = {
-        "type": "Ready",
-        "status": "True",
-        "lastTransitionTime": timestamps.format_time(NOW - ready_for),
-    }
-    status = {"phase": phase, "conditions": [ready]}
-    status["startTime"] = timestamps.format_time(NOW - ready_for)
-    return {"metadata": {"name": name}, "spec": {}, "status": status}
+def started(seconds_ago: float) -> Object:
+    return {"startTime": timestamps.format_time(NOW - seconds_ago), "ready_at": NOW - seconds_ago}
+
+
+pod = partial(manifests.pod, phase="Running", ready=True, **started(5000))
 
 
 def wanted(
@@ -75,10 +73,10 @@ def test_replicas_follow_usage_outside_the_tolerance() -> None:
         ({"a": 600, "b": 600}, pod("c"), 3),
         ({"a": 100, "b": 100}, pod("c"), 3),
         # What starts counts as using nothing, and never makes for more pods.
-        ({"a": 900, "b": 900}, pod("c", "Pending"), 4),
-        ({"a": 900, "b": 900, "c": 1000}, pod("c", ready_for=5), 4),
-        ({"a": 100, "b": 100}, pod("c", "Pending"), 1),
-        ({"a": 900, "b": 900}, pod("c", "Failed"), 4),
+        ({"a": 900, "b": 900}, pod("c", phase="Pending"), 4),
+        ({"a": 900, "b": 900, "c": 1000}, pod("c", **started(5)), 4),
+        ({"a": 100, "b": 100}, pod("c", phase="Pending"), 1),
+        ({"a": 900, "b": 900}, pod("c", phase="Failed"), 4),
     ],
 )
 def test_pods_that_say_nothing_count_cautiously(
@@ -95,7 +93,7 @@ def test_an_average_value_is_a_target_too() -> None:
 
 def test_without_ready_pods_there_is_no_answer() -> None:
     with pytest.raises(MetricError, match="pods might be unready"):
-        wanted({}, pod("a", "Pending"))
+        wanted({}, pod("a", phase="Pending"))
 
 
 def behaving(up: Object | None = None, down: Object | None = None, **spec: Any) -> Object:

@@ -9,8 +9,9 @@ from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.custom_resources.definitions import definition
-from tests.controlplane.controllers.objects import deployment, owner_reference
+from tests.controlplane.controllers.objects import deployment
 from tests.controlplane.controllers.world import World, running
+from tests.manifests import owner_reference
 
 
 def config_map(name: str, **metadata: object) -> Object:

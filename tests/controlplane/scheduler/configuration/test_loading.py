@@ -10,6 +10,7 @@ from podling.controlplane.scheduler.decide import Placement, decide
 from podling.controlplane.scheduler.profiles import Listers, Profile
 from podling.controlplane.scheduler.snapshot import Snapshot
 from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile
+from tests.manifests import an_owner
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 PEAK = "[{utilization: 0, score: 0}, {utilization: 50, score: 10}, {utilization: 100, score: 0}]"
@@ -61,7 +62,7 @@ def test_a_profile_decides_where_a_pod_goes(fields: str, node: str) -> None:
         a_node("full", [a_pod("b", requests=cores(3))]),
         a_node("cordoned", cpu="40", memory="80Gi", unschedulable=True),
     )
-    pod = a_pod(requests=cores(1), owner="web")
+    pod = a_pod(requests=cores(1), owner=an_owner("ReplicaSet", "web"))
     verdict = decide(pod, Snapshot.of(nodes), profile(fields), Random(1))
     assert isinstance(verdict, Placement)
     assert verdict.node_name == node

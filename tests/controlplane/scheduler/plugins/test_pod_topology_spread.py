@@ -9,6 +9,7 @@ from podling.controlplane.scheduler.plugins.pod_topology_spread import (
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
 from tests.controlplane.scheduler.objects import a_node, a_pod, points, verdicts
+from tests.manifests import an_owner
 
 
 def verdict(pod: PodInfo, node: NodeInfo, *others: NodeInfo) -> list[str]:
@@ -82,7 +83,7 @@ def test_zones_with_fewer_matching_pods_are_preferred() -> None:
 
 
 def test_a_pod_without_constraints_keeps_apart_from_those_of_its_owner() -> None:
-    mine = [a_pod(str(number), owner="x") for number in range(3)]
+    mine = [a_pod(str(number), owner=an_owner("ReplicaSet", "x")) for number in range(3)]
     zone = "topology.kubernetes.io/zone"
     nodes = (
         a_node("n1", mine[:2], labels={zone: "a"}),
@@ -90,12 +91,12 @@ def test_a_pod_without_constraints_keeps_apart_from_those_of_its_owner() -> None
         a_node("n3", [a_pod("other")], labels={zone: "a"}),
         a_node("n4", labels={zone: "b"}),
     )
-    found = points(PodTopologySpread(), a_pod(owner="x"), *nodes)
+    found = points(PodTopologySpread(), a_pod(owner=an_owner("ReplicaSet", "x")), *nodes)
     assert found is not None
     assert found == sorted(found)
     assert len(set(found)) == 4
     assert points(PodTopologySpread(), a_pod(), *nodes) is None
-    assert points(PodTopologySpread(), a_pod(owner="y"), *nodes) is None
+    assert points(PodTopologySpread(), a_pod(owner=an_owner("ReplicaSet", "y")), *nodes) is None
 
 
 def test_an_empty_selector_counts_no_pods() -> None:

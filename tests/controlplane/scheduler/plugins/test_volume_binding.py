@@ -12,6 +12,7 @@ from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, a_node, a_pod, node, pod
 from tests.controlplane.scheduler.rig import bound, make, refused, scheduling_with
+from tests.manifests import an_owner
 from tests.waiting import until
 
 STATIC = {**DELAYED, "metadata": {"name": "static"}, "provisioner": volumes.NO_PROVISIONER}
@@ -125,7 +126,9 @@ async def complete(client: Client, volume: str) -> None:
 async def test_pods_that_share_a_claim_follow_its_volume(client: Client) -> None:
     await make(client, STATIC, a_claim("static"), node("n1"), node("n2"))
     await provide(client, a_volume("n1", "n1"), a_volume("n2", "n2"))
-    await make(client, *(pod(name, volumes=DATA, owner="web") for name in "ab"))
+    await make(
+        client, *(pod(name, volumes=DATA, owner=an_owner("ReplicaSet", "web")) for name in "ab")
+    )
     async with scheduling_with(client):
         [chosen] = await holders(client)
         await complete(client, chosen)

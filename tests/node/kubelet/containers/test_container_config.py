@@ -50,7 +50,7 @@ def test_a_container_is_told_its_command_environment_and_log() -> None:
     )
     values = {"POD_IP": "127.9.64.2", "X": "1"}
     mount = cri.Mount(container_path="/data", host_path="/host")
-    config = container_config.container(pod(spec), spec, 3, values, [mount])
+    config = container_config.container(pod(container=spec), spec, 3, values, [mount])
     assert list(config.command) == [b"serve", b"--bind=127.9.64.2"]
     assert list(config.args) == [b"1", b"$(X)"]
     assert config.working_dir == "/tmp"

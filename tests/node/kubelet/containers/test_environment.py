@@ -21,7 +21,9 @@ FACTS = PodFacts(("127.9.64.2",), ("127.9.64.1",), {"cpu": "4", "memory": "8Gi"}
 
 def build(spec: Object, of: Object | None = None, **services: str) -> dict[str, str]:
     sources = Sources({("ConfigMap", "settings"): CONFIG_MAP, ("Secret", "login"): SECRET})
-    return environment.build(of or pod(spec), spec, EnvironmentInputs(sources, services, FACTS))
+    return environment.build(
+        of or pod(container=spec), spec, EnvironmentInputs(sources, services, FACTS)
+    )
 
 
 def value_of(source: Object, **spec: Any) -> str:
@@ -129,4 +131,4 @@ def test_what_is_optional_may_be_missing() -> None:
 def test_a_container_without_a_limit_is_told_its_pods() -> None:
     source = {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}
     spec = container_spec(env=[{"name": "X", "valueFrom": source}])
-    assert build(spec, pod(spec, resources={"limits": {"memory": "128Mi"}}))["X"] == "128"
+    assert build(spec, pod(container=spec, resources={"limits": {"memory": "128Mi"}}))["X"] == "128"

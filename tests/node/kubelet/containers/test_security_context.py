@@ -18,6 +18,6 @@ from tests.node.kubelet.builders import container_spec, pod
 )
 def test_run_as_non_root_takes_an_image_with_a_user_id(image: cri.Image, problem: str) -> None:
     spec = container_spec(securityContext={"runAsNonRoot": True})
-    found = security_context.breaks_non_root(pod(spec), spec, image)
+    found = security_context.breaks_non_root(pod(container=spec), spec, image)
     assert problem in found
     assert bool(found) == bool(problem)

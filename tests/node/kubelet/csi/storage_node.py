@@ -7,7 +7,7 @@ from podling.kube.objects import csi_volumes, volumes
 from podling.kube.objects.errors import NotFound
 from podling.node.kubelet.csi.context import CsiTimings
 from tests.csi.driver import Driver
-from tests.node.kubelet.builders import container_spec, pod
+from tests.node.kubelet.builders import pod
 from tests.node.kubelet.node_harness import NODE
 
 DRIVER = "disk.example.com"
@@ -89,7 +89,7 @@ class StorageNode:
         source = source or {"persistentVolumeClaim": {"claimName": "data"}}
         use = use or {"volumeMounts": [{"name": "v", "mountPath": "/data"}]}
         volume = {"name": "v", **source}
-        return await self.create(pod(container_spec(**use), name=name, volumes=[volume], **spec))
+        return await self.create(pod(name=name, container=use, volumes=[volume], **spec))
 
     async def run(self, name="web", source=None, **spec):
         await self.create_pod(name, source, **spec)

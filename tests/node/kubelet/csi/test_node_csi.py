@@ -41,7 +41,7 @@ class Mishaps:
         volumes = [{"name": name, **sources[name]} for name in names]
         self.pods.append(f"pod-{self._created}")
         spec = container_spec(volumeMounts=mounts)
-        await self._node.create(pod(spec, name=self.pods[-1], volumes=volumes))
+        await self._node.create(pod(name=self.pods[-1], container=spec, volumes=volumes))
 
     async def _delete(self):
         if self.pods:

@@ -7,7 +7,7 @@ import pytest
 from podling.node.kubelet.csi import specs
 from podling.node.kubelet.csi.driver_info import Capability, DriverInfo
 from podling.node.kubelet.csi.requests import Mode, Requests
-from tests.node.kubelet.builders import UID, container_spec, pod
+from tests.node.kubelet.builders import UID, pod
 
 CLAIM = {"name": "v", "persistentVolumeClaim": {"claimName": "data"}}
 ROOT = "/var/lib/kubelet"
@@ -116,7 +116,7 @@ def test_a_volume_is_refused_in_a_mode_that_its_driver_or_its_container_does_not
     only_inline = {"spec": {"volumeLifecycleModes": ["Ephemeral"]}}
     assert specs.refusal(inline, pod(), only_inline) == ""
     assert "Persistent" in specs.refusal(spec_of(volume()), pod(), only_inline)
-    mounting = pod(container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}]))
+    mounting = pod(volumeMounts=[{"name": "v", "mountPath": "/v"}])
     assert "volumeMode Block" in specs.refusal(spec_of(volume(volumeMode="Block")), mounting, None)
 
 

@@ -35,7 +35,7 @@ async def test_pressure_evicts_who_uses_the_resource_and_keeps_new_pods_out(
     real: Node, signal: str, kind: str, script: str
 ) -> None:
     for name, command in (("modest", "exec sleep 600"), ("greedy", script)):
-        await real.create(pod(shell(command), name=name))
+        await real.create(pod(name=name, container=shell(command)))
         await real.until_running(name)
     await restart(real, {signal: "1Ei"})
     assert "The node was low on resource" in await message(real, "greedy")
@@ -44,7 +44,7 @@ async def test_pressure_evicts_who_uses_the_resource_and_keeps_new_pods_out(
         return condition(await real.client.get(kinds.NODE, NODE), kind) == "True"
 
     await real.until(reported, kind)
-    await real.create(pod(shell("true"), name="late"))
+    await real.create(pod(name="late", container=shell("true")))
     assert f"The node had condition: [{kind}]" in await message(real, "late")
     await real.until_running("modest")
 
@@ -57,12 +57,14 @@ async def test_storage_limits_are_enforced(real: Node) -> None:
         ("log", "1Mi", "&2"),
     ):
         resources = {"limits": {"ephemeral-storage": limit}}
-        await real.create(pod(shell(WRITE.format(to), resources=resources), name=name))
+        await real.create(pod(name=name, container=shell(WRITE.format(to), resources=resources)))
     for name in ("files", "log"):
         assert "exceeds the total limit of containers 1Mi" in await message(real, name)
     if real.mounts_files:
         spec = shell(WRITE.format("/mnt/file"), volumeMounts=[{"name": "v", "mountPath": "/mnt"}])
-        await real.create(pod(spec, volumes=[{"name": "v", "emptyDir": {"sizeLimit": "1Mi"}}]))
+        await real.create(
+            pod(container=spec, volumes=[{"name": "v", "emptyDir": {"sizeLimit": "1Mi"}}])
+        )
         assert (
             await message(real, "web") == 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". '
         )

@@ -19,7 +19,7 @@ def test_pods_over_their_request_go_first_and_of_those_the_unimportant() -> None
     pods, stats, order = [], {}, {}
     for uid, (priority, request, used) in PODS.items():
         spec = container_spec(resources={"requests": {"memory": f"{request}Mi"}})
-        pods.append(pod(spec, priority=priority) | {"metadata": {"uid": uid}})
+        pods.append(pod(container=spec, priority=priority) | {"metadata": {"uid": uid}})
         memory = {"workingSetBytes": used * MIB}
         stats[uid] = {"memory": memory, "containers": [{"name": "app", "memory": memory}]}
     while found := victims.for_shortage(Shortage("memory", "100Mi", MIB, 0), pods, stats):

@@ -22,7 +22,7 @@ def requesting(**requests: str) -> Object:
 
 
 def with_port(number: int, **more: str) -> Object:
-    return pod(container_spec(ports=[{"containerPort": 80, "hostPort": number, **more}]))
+    return pod(ports=[{"containerPort": 80, "hostPort": number, **more}])
 
 
 def wanting(key: str, operator: str, *values: str, of: str = "matchExpressions") -> Object:
@@ -48,11 +48,11 @@ def reserved(others: list[Object]) -> admission.Reservations:
 @pytest.mark.parametrize(
     ("wanted", "others", "reason", "message"),
     [
-        (pod(requesting(cpu="600m")), [pod(requesting(cpu="500m"))], "OutOfcpu",
+        (pod(container=requesting(cpu="600m")), [pod(container=requesting(cpu="500m"))], "OutOfcpu",
          FULL + "cpu, requested: 600, used: 500, capacity: 1000"),
-        (pod(requesting(memory="2Gi")), [], "OutOfmemory",
+        (pod(container=requesting(memory="2Gi")), [], "OutOfmemory",
          FULL + "memory, requested: 2147483648, used: 0, capacity: 1073741824"),
-        (pod(container_spec(resources={"limits": {"cpu": "2"}})), [], "OutOfcpu",
+        (pod(container={"resources": {"limits": {"cpu": "2"}}}), [], "OutOfcpu",
          FULL + "cpu, requested: 2000, used: 0, capacity: 1000"),
         (pod(initContainers=[requesting(cpu="2")]), [], "OutOfcpu",
          FULL + "cpu, requested: 2000, used: 0, capacity: 1000"),
@@ -77,9 +77,9 @@ def test_a_pod_that_does_not_fit_is_refused_in_the_words_of_the_upstream_kubelet
 @pytest.mark.parametrize(
     ("wanted", "others"),
     [
-        (pod(requesting(cpu="500m")), [pod(requesting(cpu="500m"))]),
-        (pod(requesting(**{"example.com/gpu": "1"})), []),
-        (pod(requesting(cpu="500m"), initContainers=[requesting(cpu="1")]), []),
+        (pod(container=requesting(cpu="500m")), [pod(container=requesting(cpu="500m"))]),
+        (pod(container=requesting(**{"example.com/gpu": "1"})), []),
+        (pod(container=requesting(cpu="500m"), initContainers=[requesting(cpu="1")]), []),
         (pod(nodeSelector={"zone": "a"}), []),
         (wanting("cores", "Gt", "3"), []),
         (wanting("metadata.name", "In", "node-1", of="matchFields"), []),

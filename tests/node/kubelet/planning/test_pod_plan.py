@@ -46,7 +46,7 @@ def test_a_sandbox_that_failed_is_tried_again_after_its_hold() -> None:
 
 
 def test_with_a_sandbox_all_containers_start_in_order() -> None:
-    both = pod(container_spec("app"), container_spec("log"))
+    both = pod(containers=[container_spec("app"), container_spec("log")])
     assert plan(view(both, sandbox()), NOW) == PodPlan(start=[Start("app", 0), Start("log", 0)])
 
 
@@ -76,7 +76,7 @@ def test_a_crash_loop_waits_out_its_delay() -> None:
 
 
 def test_a_pod_that_never_restarts_is_over_when_all_ended() -> None:
-    never = pod(container_spec("a"), container_spec("b"), restartPolicy="Never")
+    never = pod(containers=[container_spec("a"), container_spec("b")], restartPolicy="Never")
     halfway = plan(view(never, sandbox(), exited("a", code=1), running("b")), NOW)
     assert halfway == PodPlan()
     ended = plan(view(never, sandbox(), exited("a", code=1), exited("b")), NOW)
@@ -86,7 +86,7 @@ def test_a_pod_that_never_restarts_is_over_when_all_ended() -> None:
 
 
 def test_on_failure_restarts_only_what_failed() -> None:
-    job = pod(container_spec("a"), container_spec("b"), restartPolicy="OnFailure")
+    job = pod(containers=[container_spec("a"), container_spec("b")], restartPolicy="OnFailure")
     result = plan(view(job, sandbox(), exited("a", code=0), exited("b", code=1)), NOW)
     assert result.start == [Start("b", 1, restart=True)]
 
@@ -140,7 +140,9 @@ def test_a_condemned_container_is_killed_once_and_restarted_when_it_has_ended() 
 
 def test_a_probe_may_have_a_grace_period_of_its_own() -> None:
     spec = container_spec(livenessProbe={"terminationGracePeriodSeconds": 3})
-    sick = view(pod(spec), sandbox(), running(), health={"app-0": Health(failed="liveness")})
+    sick = view(
+        pod(container=spec), sandbox(), running(), health={"app-0": Health(failed="liveness")}
+    )
     assert plan(sick, NOW).kill[0].grace == 3
 
 
@@ -233,7 +235,9 @@ def test_a_container_that_was_removed_before_it_ever_ran_is_not_lost() -> None:
 def test_restarting_all_includes_a_container_that_was_being_started_meanwhile() -> None:
     rule = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}
     first = container_spec(restartPolicy="Never", restartPolicyRules=[rule])
-    three = pod(first, container_spec("late"), initContainers=[container_spec("setup")])
+    three = pod(
+        containers=[first, container_spec("late")], initContainers=[container_spec("setup")]
+    )
     before = sandbox(), exited("setup"), exited(code=42)
     result = plan(view(three, *before, running("late", created_at=NOW - 4)), NOW)
     assert ([kill.name for kill in result.kill], result.start) == (["late"], [])

@@ -103,7 +103,7 @@ def test_the_phase_follows_the_containers(
 
 
 def test_one_of_two_containers_still_to_come_keeps_the_pod_pending() -> None:
-    two = pod(container_spec("a"), container_spec("b"))
+    two = pod(containers=[container_spec("a"), container_spec("b")])
     assert status_of(view(two, sandbox(), running("a")))["phase"] == "Pending"
 
 
@@ -211,7 +211,7 @@ def test_a_container_s_status_says_how_its_volumes_are_mounted() -> None:
         {"name": "v", "mountPath": "/b", "readOnly": True},
         {"name": "v", "mountPath": "/c", "readOnly": True, "recursiveReadOnly": "IfPossible"},
     ]
-    of = pod(container_spec(volumeMounts=mounts))
+    of = pod(volumeMounts=mounts)
     status = status_of(view(of, sandbox(), running(recursive_read_only=("/c",))))
     assert status["containerStatuses"][0]["volumeMounts"] == [
         {"name": "v", "mountPath": "/a"},

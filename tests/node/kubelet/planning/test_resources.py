@@ -24,12 +24,12 @@ def test_a_container(
     requests: Object, limits: Object, linux: LinuxResources, oom_score: int
 ) -> None:
     spec = container_spec(resources={"requests": requests, "limits": limits})
-    assert resources.of_container(pod(spec), spec) == linux
-    assert resources.oom_score_adj(pod(spec), spec, 4 * GIB) == oom_score
+    assert resources.of_container(pod(container=spec), spec) == linux
+    assert resources.oom_score_adj(pod(container=spec), spec, 4 * GIB) == oom_score
 
 
 def test_a_pod_weighs_as_its_containers_and_lends_them_its_limits() -> None:
     specs = [container_spec(name, resources={"requests": {"cpu": "1"}}) for name in "ab"]
-    whole = pod(*specs, resources={"limits": {"memory": "1Gi"}})
+    whole = pod(containers=[*specs], resources={"limits": {"memory": "1Gi"}})
     assert resources.of_pod(whole) == LinuxResources(2048, 0, GIB)
     assert resources.of_container(whole, specs[0]) == LinuxResources(1024, 0, GIB)

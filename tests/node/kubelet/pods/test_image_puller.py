@@ -25,12 +25,14 @@ async def test_a_private_image_is_pulled_with_the_secret_that_fits(real: Node) -
             await real.client.create(kinds.SECRET, secret, "default")
         spec = container_spec(image=name, imagePullPolicy="Always")
         secrets = [{"name": each} for each in ("absent", "guess", "secret")]
-        await real.create(pod(spec, restartPolicy="Never", imagePullSecrets=secrets))
+        await real.create(pod(container=spec, restartPolicy="Never", imagePullSecrets=secrets))
         await real.until_pod(phase_is("Succeeded"), "the image to run")
-        await real.create(pod(spec, name="other", imagePullSecrets=secrets[:2]))
+        await real.create(pod(name="other", container=spec, imagePullSecrets=secrets[:2]))
         await real.until_pod(lambda p: "pull access denied" in str(p), "a refusal", "other")
         cached = spec | {"imagePullPolicy": "Never"}
-        await real.create(pod(cached, name="stranger"))
+        await real.create(pod(name="stranger", container=cached))
         await real.until_pod(lambda p: "ErrImageNeverPull" in str(p), "a refusal", "stranger")
-        await real.create(pod(cached, name="own", restartPolicy="Never", imagePullSecrets=secrets))
+        await real.create(
+            pod(name="own", container=cached, restartPolicy="Never", imagePullSecrets=secrets)
+        )
         await real.until_pod(phase_is("Succeeded"), "the cached image to run", "own")

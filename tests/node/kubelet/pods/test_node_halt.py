@@ -18,7 +18,9 @@ async def start_database(node: Node):
     node.runtime.stubborn.add("app")
     sidecar = container_spec("proxy", restartPolicy="Always")
     main = container_spec(lifecycle=HOOK)
-    await node.create(pod(main, initContainers=[sidecar], terminationGracePeriodSeconds=600))
+    await node.create(
+        pod(container=main, initContainers=[sidecar], terminationGracePeriodSeconds=600)
+    )
     await node.until_ready()
     return commands
 
@@ -93,7 +95,7 @@ async def test_a_csi_driver_stops_after_the_pods_that_use_its_volumes(ready_node
     mount = {"name": "v", "mountPath": "/pods", "mountPropagation": "Bidirectional"}
     plugin = container_spec("plugin", volumeMounts=[mount], securityContext={"privileged": True})
     volume = {"name": "v", "hostPath": {"path": str(node.directory / "host")}}
-    await node.create(pod(plugin, name="driver", volumes=[volume]))
+    await node.create(pod(name="driver", container=plugin, volumes=[volume]))
     await node.until_running("driver")
     async with node.kubelet.halt.held(Halt()):
         await node.until(lambda: node.runtime.calls["StopContainer"], "SIGTERM")

@@ -31,7 +31,7 @@ async def small(certificates: Certificates) -> AsyncIterator[Node]:
     """It runs the pod `web`."""
     async with node(certificates, capacity={"cpu": "2"}) as made:
         await made.ready()
-        await made.create(pod(app(sized()), restartPolicy="OnFailure"))
+        await made.create(pod(container=app(sized()), restartPolicy="OnFailure"))
         await made.until_ready()
         yield made
 
@@ -76,7 +76,7 @@ async def test_only_a_resource_whose_policy_says_so_restarts_the_container(small
 
 
 async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(small: Node) -> None:
-    await small.create(pod(app(sized("1")), name="other"))
+    await small.create(pod(name="other", container=app(sized("1"))))
     await small.until_running("other")
     await small.stop_kubelet()
     await resize(small, sized("2"))
@@ -94,8 +94,8 @@ async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(smal
 
 @pytest.mark.slow
 async def test_room_goes_to_the_deferred_resize_of_the_higher_priority(small: Node) -> None:
-    await small.create(pod(app(sized("1")), name="other"))
-    await small.create(pod(app(sized()), name="urgent", priority=1))
+    await small.create(pod(name="other", container=app(sized("1"))))
+    await small.create(pod(name="urgent", container=app(sized()), priority=1))
     for name in ("other", "urgent"):
         await small.until_running(name)
     await resize(small, sized("1500m"))

@@ -35,7 +35,7 @@ async def test_a_static_pod_follows_its_file_and_not_its_mirror(
     await node.until_ready(NAME)
     assert (node.runtime.calls["StartContainer"], node.runtime.calls["StopContainer"]) == (1, 0)
 
-    file.write_text(yaml.safe_dump(pod(container_spec("new"))))
+    file.write_text(yaml.safe_dump(pod(container=container_spec("new"))))
     await node.until_pod(lambda p: p["spec"]["containers"][0]["name"] == "new", "the change", NAME)
     await node.until_ready(NAME)
     assert node.runtime.running(NAME) == ["new"]
@@ -51,7 +51,7 @@ async def test_a_static_pod_follows_its_file_and_not_its_mirror(
         ({"kind": "Deployment"}, "not a Pod"),
         ({"kind": "Pod"}, "spec.containers: Required"),
         (pod(hostNetwork="yes"), "hostNetwork"),
-        (pod(container_spec("../up")), "invalid name"),
+        (pod(container=container_spec("../up")), "invalid name"),
         (pod(volumes=[{"name": "v", "secret": {"secretName": "s"}}]), "may not reference"),
     ],
 )

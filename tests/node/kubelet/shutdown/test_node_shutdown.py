@@ -68,7 +68,9 @@ async def test_a_shutdown_waits_for_ordinary_pods_and_then_for_critical_ones(
 ) -> None:
     node, loop, static = idle_node, asyncio.get_running_loop(), f"vital-{NODE}"
     node.changes = {"static_pod_path": tmp_path, "shutdown": ShutdownPolicy(600, 100)}
-    (tmp_path / "vital").write_text(json.dumps(pod(container_spec("vital"), name="vital")))
+    (tmp_path / "vital").write_text(
+        json.dumps(pod(name="vital", container=container_spec("vital")))
+    )
     node.runtime.stubborn.add("app")
     await node.ready()
     await node.create(pod(terminationGracePeriodSeconds=600))

@@ -37,7 +37,7 @@ async def scrape(node: Node, path: str) -> dict[str, float]:
 
 async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) -> None:
     script = "head -c 2M /dev/urandom >file; dd if=/dev/urandom bs=30M count=1 | sleep 600"
-    await real.create(pod(shell(script, resources={"limits": {"memory": "64Mi"}})))
+    await real.create(pod(container=shell(script, resources={"limits": {"memory": "64Mi"}})))
 
     async def filled() -> bool:
         return (await scrape(real, "/metrics/cadvisor")).get(WORKING_SET, 0) > 30 * MIB
@@ -67,7 +67,7 @@ async def test_a_claim_has_the_figures_of_its_file_system(real: Node, tmp_path: 
     container = shell("sleep 600", volumeMounts=[{"name": "v", "mountPath": str(tmp_path)}])
     volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
     for name in ("web", "other"):
-        await real.create(pod(container, name=name, volumes=volumes))
+        await real.create(pod(name=name, container=container, volumes=volumes))
         await real.until_running(name)
     stats, total = json.loads(await get(real, "/stats/summary")), shutil.disk_usage(tmp_path).total
     (volume,) = stats["pods"][0]["volume"]

@@ -26,4 +26,4 @@ def volumes(root: Path) -> Volumes:
 
 def with_volume(mount: Object | None = None, **volume: Any) -> Object:
     spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v", **(mount or {})}])
-    return pod(spec, volumes=[{"name": "v", **volume}])
+    return pod(container=spec, volumes=[{"name": "v", **volume}])

@@ -23,7 +23,7 @@ from podling.node.kubelet.containers.references import (
 )
 from podling.node.kubelet.volumes.pod_certificates import PodCertificates
 from podling.simulate.api_server import MemoryApiServer
-from tests.node.kubelet.builders import UID, container_spec, pod
+from tests.node.kubelet.builders import UID, pod
 
 SIGNER = "example.com/signer"
 DAY = 24 * 3600.0
@@ -45,7 +45,7 @@ class World:
 
     async def read(self, **source: Any) -> Credentials:
         volume = {"name": "v", "projected": {"sources": [{"podCertificate": SOURCE | source}]}}
-        (found,) = (await self.certificates.read(pod(container_spec(), volumes=[volume]))).values()
+        (found,) = (await self.certificates.read(pod(volumes=[volume]))).values()
         return found
 
     async def requests(self) -> list[Object]:

@@ -13,7 +13,7 @@ from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.containers.references import TokenReference
 from podling.node.kubelet.volumes.pod_tokens import PodTokens
-from tests.node.kubelet.builders import UID, container_spec, pod
+from tests.node.kubelet.builders import UID, pod
 
 HOUR = 3600
 MINE, VAULT = TokenReference("", HOUR), TokenReference("vault", 600)
@@ -69,7 +69,7 @@ def showing(*references: TokenReference, **more: Any) -> Object:
         for r in references
     ]
     volume = {"name": "v", "projected": {"sources": sources}}
-    return pod(container_spec(), volumes=[volume], **more)
+    return pod(volumes=[volume], **more)
 
 
 async def test_a_token_is_requested_for_this_pod_alone(issuer: Issuer, tokens: PodTokens) -> None:
@@ -118,5 +118,5 @@ async def test_a_clock_that_is_ahead_does_not_ask_without_end(issuer: Issuer) ->
 
 
 async def test_a_pod_without_tokens_asks_for_none(issuer: Issuer, tokens: PodTokens) -> None:
-    assert await tokens.read(pod(container_spec())) == {}
+    assert await tokens.read(pod()) == {}
     assert (issuer.requests, tokens.renewal) == ([], float("inf"))

@@ -59,7 +59,7 @@ async def require(node: Node, feature: str) -> None:
         pytest.skip(f"this node lacks {feature}")
 
 
-async def pod(node: Node, level: str = "", sysctls: Any = None, **namespaces: int) -> str:
+async def new_sandbox(node: Node, level: str = "", sysctls: Any = None, **namespaces: int) -> str:
     linux = {"security_context": {"namespace_options": OWN_PIDS | namespaces}, "sysctls": sysctls}
     return await node.sandbox(f"pod-{next(NUMBERS)}", level, linux=linux)
 
@@ -96,7 +96,7 @@ async def sleeper(node: Node, sandbox: str, script: str) -> tuple[str, str]:
 @pytest.mark.slow
 async def test_the_nodes_files_are_copy_on_write(node: Node) -> None:
     paths = [f"{top}/{node.folder.name}" for top in ("", "/etc", "/var/log", "/tmp", "/run")]
-    listed, sandbox = " ".join(paths), await pod(node)
+    listed, sandbox = " ".join(paths), await new_sandbox(node)
     script = f"ls {node.folder}; test -s /etc/passwd && touch {listed} ~/a && pwd"
     assert await output(node, sandbox, script) == "/pod"
     assert not any(map(os.path.exists, paths))
@@ -111,7 +111,9 @@ async def test_volumes_are_at_their_paths_in_a_read_only_root(node: Node) -> Non
     mounts = [{"host_path": str(volume), "container_path": path} for path in targets]
     mounts.append({"host_path": str(volume), "container_path": "/data/ro", "readonly": True})
     script = f"for d in {' '.join(targets)} /data/ro / /etc /run ~; do echo x >> $d/x; done"
-    said = await output(node, await pod(node), script, {"readonly_rootfs": True}, mounts=mounts)
+    said = await output(
+        node, await new_sandbox(node), script, {"readonly_rootfs": True}, mounts=mounts
+    )
     assert said.count("Read-only file system") == 5, said
     assert (volume / "x").read_text() == "x\n" * 4
 
@@ -137,7 +139,7 @@ async def test_the_security_context_holds_for_containers_and_their_commands(
     node: Node, feature: str, security: Any, script: str, expected: str
 ) -> None:
     await require(node, feature)
-    sandbox = await pod(node)
+    sandbox = await new_sandbox(node)
     assert await output(node, sandbox, script, security) == expected
     assert await execute(node, await start(node, sandbox, "sleep 60", security), script) == expected
 
@@ -149,7 +151,9 @@ async def test_a_localhost_seccomp_profile_is_applied(node: Node, level: str) ->
     path = node.folder / "profile.json"
     path.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}))
     security = {"seccomp": {"profile_type": "Localhost", "localhost_ref": str(path)}}
-    assert "No space left" in await output(node, await pod(node, level), "mkdir a", security)
+    assert "No space left" in await output(
+        node, await new_sandbox(node, level), "mkdir a", security
+    )
 
 
 @pytest.mark.parametrize(
@@ -168,7 +172,7 @@ async def test_what_cannot_be_done_is_refused(
     node: Node, level: str, values: Any, message: str
 ) -> None:
     with pytest.raises(grpc.aio.AioRpcError, match=message):
-        await start(node, await pod(node, level), "true", **values)
+        await start(node, await new_sandbox(node, level), "true", **values)
 
 
 @pytest.mark.parametrize(
@@ -183,7 +187,7 @@ async def test_namespaces_are_shared_as_requested_and_daemons_end(
     node: Node, namespaces: Any, with_pod: set[str], with_node: set[str]
 ) -> None:
     paths = [f"/proc/self/ns/{name}" for name in ("ipc", "uts", "pid", "mnt")]
-    script, sandbox = f"readlink {' '.join(paths)}", await pod(node, **namespaces)
+    script, sandbox = f"readlink {' '.join(paths)}", await new_sandbox(node, **namespaces)
     first, daemon = await sleeper(node, sandbox, "(env -i setsid {} &); exec sleep 60")
     own = set((await execute(node, first, script)).split())
     second = (await output(node, sandbox, script)).split()
@@ -197,7 +201,7 @@ async def test_namespaces_are_shared_as_requested_and_daemons_end(
 
 async def test_an_init_that_waits_for_its_signal_gets_it(node: Node) -> None:
     waits = "from signal import *; pthread_sigmask(0, [15]); open('a', 'w'); exit(sigwait([15]))"
-    container = await start(node, await pod(node), f'exec python3 -c "{waits}"')
+    container = await start(node, await new_sandbox(node), f'exec python3 -c "{waits}"')
     await execute(node, container, "until test -e a && grep -q '(sleep' /proc/1/status; do :; done")
     await node.cri.StopContainer(cri.StopContainerRequest(container_id=container, timeout=30))
     assert (await node.status(container)).exit_code == 15
@@ -209,14 +213,14 @@ async def test_a_signal_is_not_lost_while_it_is_blocked(node: Node) -> None:
 pthread_sigmask(SIG_BLOCK, [15]); open('a', 'w')
 while not sigpending(): pass
 pthread_sigmask(SIG_UNBLOCK, [15]); pause()"""
-    container = await start(node, await pod(node), f'exec python3 -c "{program}"')
+    container = await start(node, await new_sandbox(node), f'exec python3 -c "{program}"')
     await execute(node, container, "until test -e a; do :; done")
     await node.cri.StopContainer(cri.StopContainerRequest(container_id=container, timeout=20))
     assert (await node.status(container)).exit_code == 128 + signal.SIGTERM
 
 
 async def test_the_terminal_of_a_command_is_the_containers(node: Node) -> None:
-    container = await start(node, await pod(node), "sleep 60")
+    container = await start(node, await new_sandbox(node), "sleep 60")
     request = cri.ExecRequest(container_id=container, cmd=["tty"], stdout=True, tty=True)
     async with connected((await node.cri.Exec(request)).url) as session:
         await session.status()
@@ -224,21 +228,21 @@ async def test_the_terminal_of_a_command_is_the_containers(node: Node) -> None:
 
 
 async def test_shared_memory_is_the_pods_and_outlives_containers(node: Node) -> None:
-    sandbox = await pod(node)
+    sandbox = await new_sandbox(node)
     await output(node, sandbox, "touch /dev/shm/a")
     assert await output(node, sandbox, "ls /dev/shm") == "a"
-    assert await output(node, await pod(node), "ls /dev/shm") == ""
+    assert await output(node, await new_sandbox(node), "ls /dev/shm") == ""
 
 
 async def test_a_debug_container_sees_its_target(node: Node) -> None:
-    sandbox = await pod(node)
+    sandbox = await new_sandbox(node)
     target, _ = await sleeper(node, sandbox, "echo found > /a; exec {}")
     security = {"namespace_options": {"pid": cri.TARGET, "target_id": target}}
     assert await output(node, sandbox, "cat /proc/1/comm /proc/1/root/a", security) == "sleep found"
 
 
 async def test_a_pods_init_reveals_nothing_and_is_replaced_when_killed(node: Node) -> None:
-    sandbox = await pod(node, pid=cri.POD)
+    sandbox = await new_sandbox(node, pid=cri.POD)
     container, _ = await sleeper(node, sandbox, "exec {}")
     assert await execute(node, container, "ls /proc/1/root/ /proc/1/cwd/ | grep -c etc") == "0"
     (init,) = set(process_table.children(node.shim.process.pid)) & set(marked("cat\0"))
@@ -249,13 +253,13 @@ async def test_a_pods_init_reveals_nothing_and_is_replaced_when_killed(node: Nod
 
 async def test_sysctls_change_the_pod_only(node: Node) -> None:
     with pytest.raises(grpc.aio.AioRpcError, match="not namespaced for this pod"):
-        await pod(node, sysctls={"kernel.ostype": "a"})
+        await new_sandbox(node, sysctls={"kernel.ostype": "a"})
     await require(node, "ipc_sysctls")
-    sandbox = await pod(node, sysctls={"kernel.msgmax": "4321"})
+    sandbox = await new_sandbox(node, sysctls={"kernel.msgmax": "4321"})
     assert await output(node, sandbox, "cat /proc/sys/kernel/msgmax") == "4321"
-    assert await output(node, await pod(node), "cat /proc/sys/kernel/msgmax") != "4321"
+    assert await output(node, await new_sandbox(node), "cat /proc/sys/kernel/msgmax") != "4321"
     with pytest.raises(grpc.aio.AioRpcError, match="msgmax=many: Invalid argument"):
-        await pod(node, sysctls={"kernel.msgmax": "many"})
+        await new_sandbox(node, sysctls={"kernel.msgmax": "many"})
 
 
 async def test_root_of_a_user_namespace_owns_its_volumes_and_not_the_nodes_files(
@@ -264,7 +268,7 @@ async def test_root_of_a_user_namespace_owns_its_volumes_and_not_the_nodes_files
     await require(node, "user_namespace")
     volume, ids = node.folder / "mapped", [{"host_id": 1 << 28, "length": 65536}]
     volume.mkdir(0o700)
-    sandbox = await pod(node, userns_options={"uids": ids, "gids": ids})
+    sandbox = await new_sandbox(node, userns_options={"uids": ids, "gids": ids})
     mounts = [{"host_path": str(volume), "container_path": "/usr/share/data"}]
     script = "touch /usr/share/data/a ~/a; test -w /etc/passwd || cat /proc/1/uid_map > /dev/stdout"
     assert await output(node, sandbox, script, mounts=mounts) == "0 268435456 65536"
@@ -281,12 +285,12 @@ for path in '/dev/null', '/dev/urandom', '/dev/stdin':
     print(shared and not os.statvfs(path).f_flag & os.ST_RDONLY)"""
     script = f'python3 -c "{program}"; cat /dev/fd/0; mknod /dev/a c 1 3; cat /dev/a 2>&-; echo $?'
     security = {"capabilities": {"add_capabilities": ["MKNOD"]}}
-    assert await output(node, await pod(node), script, security) == "False False False 1"
+    assert await output(node, await new_sandbox(node), script, security) == "False False False 1"
 
 
 async def test_the_shims_executable_cannot_be_the_command(node: Node) -> None:
     script = "ln -s /proc/self/exe link; echo '#! /pod/link -V' > script; chmod +x script; exec {}"
-    container, _ = await sleeper(node, await pod(node), script)
+    container, _ = await sleeper(node, await new_sandbox(node), script)
     for command in ("/proc/self/exe", "/pod/script"):
         with pytest.raises(grpc.aio.AioRpcError, match="the runtime's own executable"):
             await node.cri.ExecSync(cri.ExecSyncRequest(container_id=container, cmd=[command]))
@@ -299,6 +303,6 @@ async def test_a_pod_without_a_network_namespace_cannot_capture_the_nodes_packet
     await require(node, "privileges")
     script = "python3 -c 'from socket import *; socket(AF_PACKET, SOCK_RAW)' 2>&-; echo $?"
     added = {"capabilities": {"add_capabilities": ["NET_RAW"]}}
-    assert await output(node, await pod(node), script) == "1"
-    assert await output(node, await pod(node), script, added) == "0"
-    assert await output(node, await pod(node, network=cri.NODE), script) == "0"
+    assert await output(node, await new_sandbox(node), script) == "1"
+    assert await output(node, await new_sandbox(node), script, added) == "0"
+    assert await output(node, await new_sandbox(node, network=cri.NODE), script) == "0"

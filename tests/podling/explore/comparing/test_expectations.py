@@ -8,14 +8,9 @@ from podling.explore.observing.fields import Key
 from podling.explore.observing.history import History
 from podling.explore.observing.states import Snapshot
 from podling.explore.planning.schedules import Fault, Schedule, Write
+from tests.manifests import an_owner, pod
 
 CRASH = Schedule(1, Fault.CRASH, Write("patch", "sites", "default", "shop", 1))
-
-
-def pod(workload, version):
-    owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": workload, "controller": True}
-    metadata = {"name": workload, "uid": f"{workload}-{version}", "ownerReferences": [owner]}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
 
 
 @pytest.mark.parametrize(
@@ -27,7 +22,8 @@ def test_only_a_workload_that_the_interrupted_step_changes_may_restart(schedule,
     baseline = Baseline([[Observation(Snapshot(), [], touched, 0) for touched in steps]] * 3)
     history = History()
     for workload in ("changed", "other"):
-        history.note(pod(workload, 1), None, None)
-        history.note(None, pod(workload, 2), None)
+        owner = an_owner("StatefulSet", workload)
+        history.note(pod(workload, uid=f"{workload}-1", owner=owner), None, None)
+        history.note(None, pod(workload, uid=f"{workload}-2", owner=owner), None)
     unmet = Expectations(baseline, schedule).unmet(1, Snapshot(), history)
     assert [each.place.key.name for each in unmet] == reported

@@ -1,6 +1,7 @@
 """The verdicts and the wording of the Pod Security Standards."""
 
 import os
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,7 @@ from podling.controlplane.apiserver.admission.pod_security.policy import Standar
 from podling.controlplane.apiserver.admission.pod_security.standards import violations
 from podling.kube.encoding import config_files
 from podling.kube.objects.pod_defaults import default_pod_template
+from tests import manifests
 
 TEST_DATA = os.environ.get("PODLING_POD_SECURITY_TESTDATA", "")
 """The directory test/testdata of github.com/kubernetes/pod-security-admission, at v0.37."""
@@ -22,10 +24,12 @@ HARDENED = {
 }
 
 
-def pod(context: Any = None, container: Any = None, annotations: Any = None, **spec: Any) -> Any:
-    """A pod that is `restricted`, but for the given fields."""
-    main = {"name": "a", "securityContext": HARDENED | (context or {})} | (container or {})
-    return {"metadata": {"annotations": annotations}, "spec": {"containers": [main], **spec}}
+def hardened(context: Any) -> Any:
+    """A container that is `restricted`, but for these fields of its security context."""
+    return {"securityContext": HARDENED | context}
+
+
+pod = partial(manifests.pod, container_name="a", container=hardened({}), annotations=None)
 
 
 def text(obj: Any, level: str, version: str = "latest") -> str:
@@ -54,29 +58,30 @@ def test_upstreams_test_files_get_their_verdicts() -> None:
         (pod(hostPID=True, hostIPC=True), "host namespaces (hostPID=true, hostIPC=true)"),
         (pod(volumes=[{"name": "v", "hostPath": {}}]), 'hostPath volumes (volume "v")'),
         (
-            pod(container={"ports": [{"hostPort": 9}, {"hostPort": 10}, {"hostPort": 0}]}),
+            pod(ports=[{"hostPort": 9}, {"hostPort": 10}, {"hostPort": 0}]),
             'hostPort (container "a" uses hostPorts 10, 9)',
         ),
         (
-            pod({"capabilities": {"add": ["KILL", "SYS_TIME"]}}),
+            pod(container=hardened({"capabilities": {"add": ["KILL", "SYS_TIME"]}})),
             'non-default capabilities (container "a" must not include "SYS_TIME" in '
             "securityContext.capabilities.add)",
         ),
         (
             pod(
-                {"seLinuxOptions": {"role": "r"}}, securityContext={"seLinuxOptions": {"type": "t"}}
+                container=hardened({"seLinuxOptions": {"role": "r"}}),
+                securityContext={"seLinuxOptions": {"type": "t"}},
             ),
             'seLinuxOptions (pod and container "a" set forbidden securityContext.seLinuxOptions: '
             'type "t"; role may not be set)',
         ),
         (
-            pod({"appArmorProfile": {"type": "Unconfined"}}),
+            pod(container=hardened({"appArmorProfile": {"type": "Unconfined"}})),
             'forbidden AppArmor profile (container "a" must not set AppArmor profile type to '
             '"Unconfined")',
         ),
         (
             pod(
-                {"privileged": True},
+                container=hardened({"privileged": True}),
                 ephemeralContainers=[{"name": "e", "securityContext": {"privileged": True}}],
             ),
             'privileged (containers "a", "e" must not set securityContext.privileged=true)',
@@ -94,7 +99,7 @@ def test_baseline_says_what_is_wrong(obj: Any, expected: str) -> None:
 
 
 BARE = {"securityContext": {"runAsNonRoot": True}}
-UNMASKED = pod({"procMount": "Unmasked"}, hostUsers=False)
+UNMASKED = pod(container=hardened({"procMount": "Unmasked"}), hostUsers=False)
 SECCOMP_ANNOTATION = {"seccomp.security.alpha.kubernetes.io/pod": "unconfined"}
 SYSCTL = {"sysctls": [{"name": "net.ipv4.tcp_notsent_lowat"}]}
 
@@ -104,13 +109,28 @@ SYSCTL = {"sysctls": [{"name": "net.ipv4.tcp_notsent_lowat"}]}
     [
         (pod(container=BARE), "restricted", "v1.7", "v1.8"),
         (pod(annotations=SECCOMP_ANNOTATION), "baseline", "v1.19", "v1.18"),
-        (pod({"seccompProfile": {"type": "Unconfined"}}), "baseline", "v1.18", "v1.19"),
-        (pod({"capabilities": {}}), "restricted", "v1.21", "v1.22"),
-        (pod({"runAsUser": 0}), "restricted", "v1.22", "v1.23"),
+        (
+            pod(container=hardened({"seccompProfile": {"type": "Unconfined"}})),
+            "baseline",
+            "v1.18",
+            "v1.19",
+        ),
+        (pod(container=hardened({"capabilities": {}})), "restricted", "v1.21", "v1.22"),
+        (pod(container=hardened({"runAsUser": 0})), "restricted", "v1.22", "v1.23"),
         (pod(container=BARE, os={"name": "windows"}), "restricted", "v1.25", "v1.24"),
-        (pod({"seLinuxOptions": {"type": "container_engine_t"}}), "baseline", "v1.31", "v1.30"),
-        (pod(container={"startupProbe": {"httpGet": {"host": "h"}}}), "baseline", "v1.33", "v1.99"),
-        (pod({"runAsNonRoot": False}, hostUsers=False), "restricted", "v1.35", "v1.34"),
+        (
+            pod(container=hardened({"seLinuxOptions": {"type": "container_engine_t"}})),
+            "baseline",
+            "v1.31",
+            "v1.30",
+        ),
+        (pod(startupProbe={"httpGet": {"host": "h"}}), "baseline", "v1.33", "v1.99"),
+        (
+            pod(container=hardened({"runAsNonRoot": False}), hostUsers=False),
+            "restricted",
+            "v1.35",
+            "v1.34",
+        ),
         (UNMASKED, "baseline", "v1.35", "v1.34"),
         (pod(securityContext=SYSCTL), "baseline", "latest", "v1.36"),
     ],
