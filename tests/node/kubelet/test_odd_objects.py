@@ -14,7 +14,7 @@ from tests.node.kubelet.node_harness import Node
         pod(name="odd", env=[{"value": "nameless"}]),
         pod(name="odd", container={"resources": {"limits": {"cpu": "lots"}}}),
         pod(name="odd", volumes=[{"emptyDir": {}}]),
-        pod(name="odd", image="nameless"),
+        pod(name="odd", containers=[{"image": "nameless"}]),
         pod(name="odd", activeDeadlineSeconds="soon"),
     ],
     ids=["environment", "resources", "volume", "container", "deadline"],

@@ -26,8 +26,7 @@ def sized(name: str, cpu: str = "2", **labels: str) -> Object:
 
 
 def wanting(cpu: str, **spec: Any) -> Object:
-    container = {"name": "main", "image": "x", "resources": {"requests": {"cpu": cpu}}}
-    return pod("p", nodeName="", containers=[container], **spec)
+    return pod(image="x", requests={"cpu": cpu}, **{"nodeName": "", **spec})
 
 
 @pytest.mark.parametrize(
