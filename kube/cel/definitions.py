@@ -5,17 +5,15 @@ It checks their syntax, their types, and their worst-case cost, both per rule an
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from podling.kube.cel import rule_paths
 from podling.kube.cel.declarations import MAX_REQUEST_BYTES, Declared, Schema, declare
 from podling.kube.cel.errors import CelCompileError
 from podling.kube.cel.estimates import LIMIT
 from podling.kube.cel.rule import Rule
-from podling.kube.cel.rules import REASONS, RULES
+from podling.kube.cel.rules import RULES
 from podling.kube.objects.field_errors import FieldError
 
 if TYPE_CHECKING:
@@ -25,7 +23,6 @@ RULE_COST_MAX: Final = 10_000_000
 """Cost limit of one rule, summed over all the values in an object that it applies to."""
 TOTAL_COST_MAX: Final = 100_000_000
 _NAMED_MAX: Final = 4
-_LINE_BREAK = re.compile(r"[\n\r]")
 _WORDS = ("rule", "message", "messageExpression", "reason", "fieldPath", "optionalOldSelf")
 _HINT = (
     "(try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, "
@@ -36,7 +33,8 @@ _HINT = (
 def rule_definition_errors(schema: Schema, path: str) -> list[FieldError]:
     """Return the errors in the validation rules of a CRD schema, which is located at `path`.
 
-    The schema must be structural. Raises CelUnavailable if there are rules but no CEL library.
+    The schema must be structural, and have passed `schema_rules`, which checks the rules' other
+    fields. Raises CelUnavailable if there are rules but no CEL library.
     """
     costs: list[tuple[int, str]] = []
     errors = list(_check(schema, _Context(path, declare(schema, resource=True), costs, 1)))
@@ -89,46 +87,9 @@ def _check(schema: Schema, context: _Context) -> Iterator[FieldError]:
         yield from _check(items, inside)
     for index, rule in enumerate(schema.get(RULES, ())):
         where = f"{context.path}.{RULES}[{index}]"
-        wrong = list(_written_wrongly(rule, schema, where))
-        yield from wrong
-        if not wrong and declared is not None:
+        if declared is not None:
             new = Rule(rule, declared, schema, is_new=True)
             yield from _check_expressions(new, where, context, declared)
-
-
-def _written_wrongly(rule: Mapping[str, Any], schema: Schema, where: str) -> Iterator[FieldError]:
-    expression, message = rule.get("rule", "").strip(), rule.get("message", "")
-    if not expression:
-        yield FieldError.required(f"{where}.rule", "rule is not specified")
-    elif message and not message.strip():
-        text = "must be non-empty if specified"
-        yield FieldError.invalid(f"{where}.message", message, text)
-    elif _LINE_BREAK.search(message.strip()):
-        yield FieldError.invalid(f"{where}.message", message, "must not contain line breaks")
-    elif _LINE_BREAK.search(expression) and not message:
-        text = "message must be specified if rule contains line breaks"
-        yield FieldError.required(f"{where}.message", text)
-    computed = rule.get("messageExpression", "")
-    if computed and not computed.strip():
-        text = "messageExpression must be non-empty if specified"
-        yield FieldError.required(f"{where}.messageExpression", text)
-    reason = rule.get("reason")
-    if reason is not None and reason not in REASONS:
-        yield FieldError.not_supported(f"{where}.reason", reason, sorted(REASONS))
-    yield from _wrong_path(rule.get("fieldPath", ""), schema, f"{where}.fieldPath")
-
-
-def _wrong_path(path: str, schema: Schema, where: str) -> Iterator[FieldError]:
-    if not path:
-        return
-    if not path.strip():
-        yield FieldError.invalid(where, path, "must be non-empty if specified")
-    if _LINE_BREAK.search(path):
-        yield FieldError.invalid(where, path, "must not contain line breaks")
-    try:
-        rule_paths.resolve(path, schema)
-    except ValueError:
-        yield FieldError.invalid(where, path, "must be a valid path")
 
 
 def _check_expressions(

@@ -60,7 +60,7 @@ class Rule:
     def field_path(self) -> str:
         """The rule's `fieldPath`: where below its value errors are reported. Empty if invalid."""
         try:
-            return rule_paths.resolve(self.written.get("fieldPath") or "", self._schema)
+            return rule_paths.resolve(self.written.get("fieldPath") or "", self._schema)[0]
         except ValueError:
             return ""
 

@@ -1,4 +1,4 @@
-"""Parses a rule's `fieldPath`, such as `.spec.replicas` or `.spec['a.b']`, relative to `self`."""
+"""Parses a rule's `fieldPath` or a selectable field, such as `.spec.size` or `.spec['a.b']`."""
 
 import re
 from collections.abc import Iterator
@@ -14,19 +14,24 @@ _ESCAPED: Final = {
 }  # fmt: skip
 
 
-def resolve(path: str, schema: Schema) -> str:
-    """Return the path in error format, such as `spec.labels[app]`. Raises upstream's ValueError."""
+def resolve(path: str, schema: Schema, *, subscripts: bool = True) -> tuple[str, Schema]:
+    """Return the path in error format, such as `spec.labels[app]`, and the schema of its field.
+
+    `subscripts` allows `['some key']` beside `.key`. Raises ValueError with upstream's message.
+    """
     resolved = ""
     tokens = iter(_TOKEN.findall(path))
     for token in tokens:
         if token == ".":
             name = _next(tokens)
         elif token == "[":
+            if not subscripts:
+                raise ValueError("array notation is not allowed")
             name = _quoted(_next(tokens))
         else:
             raise ValueError(f"expected [ or . but got: {token}")
         properties, values = schema.get("properties"), schema.get("additionalProperties")
-        if properties and name in properties:
+        if properties and isinstance(properties.get(name), dict):
             schema = properties[name]
             resolved += f".{name}" if resolved else name
         elif not properties and isinstance(values, dict):
@@ -36,7 +41,7 @@ def resolve(path: str, schema: Schema) -> str:
             raise ValueError("does not refer to a valid field")
         if token == "[" and (closing := _next(tokens)) != "]":
             raise ValueError(f"expected ] but got {closing}")
-    return resolved
+    return resolved, schema
 
 
 def _next(tokens: Iterator[str]) -> str:

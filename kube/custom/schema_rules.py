@@ -4,7 +4,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from podling.kube.custom import field_paths, formats, structural_rules
+from podling.kube.cel import rule_paths
+from podling.kube.custom import formats, structural_rules
 from podling.kube.custom.structural import OpenApi
 from podling.kube.objects.field_errors import FieldError
 
@@ -216,8 +217,8 @@ def _rule_field_path(field: str, schema: OpenApi, path: str) -> Iterator[FieldEr
     if _has_line_breaks(field):
         yield FieldError.invalid(path, field, "must not contain line breaks")
     try:
-        field_paths.resolve(field, schema)
-    except field_paths.PathError:
+        rule_paths.resolve(field, schema)
+    except ValueError:
         yield FieldError.invalid(path, field, "must be a valid path")
 
 

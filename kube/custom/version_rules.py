@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from podling.kube.custom import field_paths
+from podling.kube.cel import rule_paths
 from podling.kube.custom.structural import OpenApi
 from podling.kube.objects.field_errors import FieldError
 
@@ -70,26 +70,26 @@ def selectable_field_violations(
         text = "may only be set when `version.schema.openAPIV3Schema` is not included"
         yield FieldError.invalid(path, "", text)
         return
-    seen: set[tuple[str, ...]] = set()
+    seen: set[str] = set()
     for index, field in enumerate(fields):
         where, text = f"{path}[{index}].jsonPath", field.get("jsonPath") or ""
         if not text:
             yield FieldError.required(where)
             continue
         try:
-            steps, found = field_paths.resolve(text, schema or {}, subscripts=False)
-        except field_paths.PathError as error:
+            _, found = rule_paths.resolve(text, schema or {}, subscripts=False)
+        except ValueError as error:
             yield FieldError.invalid(where, text, f"is an invalid path: {error}")
             continue
-        if steps[0] == "metadata":
+        if text.split(".")[1] == "metadata":
             yield FieldError.invalid(where, text, "must not point to fields in metadata")
         if found.get("type") not in ("string", "boolean", "integer"):
             detail = "must point to a field of type string, boolean or integer. "
             detail += "Enum string fields and strings with formats are allowed."
             yield FieldError.invalid(where, text, detail)
-        if tuple(steps) in seen:
+        if text in seen:
             yield FieldError.duplicate(where, text)
-        seen.add(tuple(steps))
+        seen.add(text)
     if len(seen) > MAX_SELECTABLE_FIELDS:
         yield FieldError.too_many(path, len(seen), MAX_SELECTABLE_FIELDS)
 

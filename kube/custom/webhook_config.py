@@ -55,9 +55,7 @@ def service_violations(service: Mapping[str, Any], path: str) -> Iterator[FieldE
     for name in ("name", "namespace"):
         if not service.get(name):
             yield FieldError.required(f"{path}.{name}")
-    port = service.get("port", 443)
-    if errors := names.port_number_errors(port):
-        yield FieldError.invalid(f"{path}.port", port, f"port is not valid: {', '.join(errors)}")
+    yield from port_violations(service.get("port", 443), f"{path}.port")
     url_path = service.get("path") or "/"
     if url_path == "/":
         return
@@ -70,6 +68,12 @@ def service_violations(service: Mapping[str, Any], path: str) -> Iterator[FieldE
             continue
         for text in names.dns_subdomain_errors(step):
             yield FieldError.invalid(where, url_path, f"segment[{index}]: {text}")
+
+
+def port_violations(port: int, path: str) -> list[FieldError]:
+    """Return the errors of the port of a Service that the API server calls."""
+    texts = names.port_number_errors(port)
+    return [FieldError.invalid(path, port, f"port is not valid: {error}") for error in texts]
 
 
 def ca_bundle_error(spec: Mapping[str, Any]) -> str:

@@ -6,6 +6,7 @@ import pytest
 
 from podling.kube.cel.definitions import rule_definition_errors
 from podling.kube.cel.rules import RULES
+from podling.kube.custom import schema_rules
 
 TEXT = {"type": "string"}
 
@@ -71,7 +72,9 @@ AT = f"schema.properties[spec].{RULES}[0]"
     ],
 )
 def test_a_rule_is_refused_with_the_reason(rule: dict[str, Any], error: str) -> None:
-    assert wrong(spec(TEXT, **rule)) == [AT + error]
+    schema = spec(TEXT, **rule)
+    in_fields = [str(each) for each in schema_rules.violations(schema, "schema")]
+    assert (in_fields or wrong(schema)) == [AT + error]
 
 
 def test_right_rules_are_accepted() -> None:

@@ -38,7 +38,7 @@ SCHEMA = {
     ],
 )
 def test_a_path_leads_to_a_field(path: str, resolved: str) -> None:
-    assert resolve(path, SCHEMA) == resolved
+    assert resolve(path, SCHEMA)[0] == resolved
 
 
 @pytest.mark.parametrize(

@@ -9,10 +9,8 @@ from podling.controlplane.apiserver.strategies.admissionregistration.match_rules
 )
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.validation.rules import (
-    check,
     each,
     maybe_one_of,
-    required,
     selector,
     value_at,
 )
@@ -25,7 +23,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     value,
     values,
 )
-from podling.kube.custom.webhook_config import url_violations
+from podling.kube.custom import webhook_config
 from podling.kube.objects import names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill, items
@@ -63,40 +61,8 @@ def _hook_name(name: str, path: str) -> list[FieldError]:
     return [FieldError.invalid(path, name, detail)]
 
 
-def _service_path(url: str, path: str) -> list[FieldError]:
-    if url in ("", "/"):
-        return []
-    details = [] if url.startswith("/") else ["must start with a '/'"]
-    for index, step in enumerate(url[1:].removesuffix("/").split("/")):
-        if not step:
-            details.append(f"segment[{index}] may not be empty")
-        else:
-            details += [f"segment[{index}]: {found}" for found in names.dns_subdomain_errors(step)]
-    return [FieldError.invalid(path, url, detail) for detail in details]
-
-
-def service_port(port: int, path: str) -> list[FieldError]:
-    """Validate the port of a Service that the API server calls."""
-    texts = names.port_number_errors(port)
-    return [FieldError.invalid(path, port, f"port is not valid: {error}") for error in texts]
-
-
-_SERVICE = (
-    required("name"),
-    required("namespace"),
-    value("port", service_port),
-    value("path", _service_path),
-)
-
-
 def _validate_client(hook: Object, path: str) -> list[FieldError]:
-    client, path = hook.get("clientConfig") or {}, f"{path}.clientConfig"
-    url, service = client.get("url"), client.get("service")
-    if (url is None) == (service is None):
-        return [FieldError.required(path, "exactly one of url or service is required")]
-    if url is not None:
-        return list(url_violations(url, f"{path}.url"))
-    return check(_SERVICE, service, f"{path}.service")
+    return list(webhook_config.violations(hook.get("clientConfig") or {}, f"{path}.clientConfig"))
 
 
 def _validate_versions(hook: Object, path: str) -> list[FieldError]:

@@ -1,6 +1,5 @@
 """APIService (API group apiregistration.k8s.io/v1)."""
 
-from podling.controlplane.apiserver.strategies.admissionregistration.webhooks import service_port
 from podling.controlplane.apiserver.strategies.declared import DeclaredStrategy
 from podling.controlplane.apiserver.strategies.strategy import WriteContext
 from podling.controlplane.apiserver.strategies.validation.rules import (
@@ -17,6 +16,7 @@ from podling.controlplane.apiserver.strategies.validation.value_rules import (
     unless_empty,
     value,
 )
+from podling.kube.custom.webhook_config import port_violations
 from podling.kube.objects import conditions, meta, names
 from podling.kube.objects.errors import FieldError
 from podling.kube.objects.filling import fill
@@ -27,7 +27,7 @@ AVAILABLE = "Available"
 _SERVICE = (
     required("namespace"),
     required("name"),
-    value("port", service_port),
+    value("port", port_violations),
 )
 
 

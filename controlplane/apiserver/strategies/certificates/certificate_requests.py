@@ -52,7 +52,6 @@ USAGES = (
     "signing", "timestamping",
 )  # fmt: skip
 CONDITIONS = "status.conditions"
-DAY = 24 * 3600
 
 
 def parse_request(request: str) -> x509.CertificateSigningRequest:
