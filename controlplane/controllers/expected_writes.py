@@ -11,10 +11,11 @@ from http import HTTPStatus
 
 from podling.controlplane.controllers.batches import FAILURES, Failure
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.expectations import Expectations
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
-from podling.kube.objects.errors import AlreadyExists, ApiError, NotFound
+from podling.kube.objects.errors import AlreadyExists, ApiError
 from podling.kube.objects.meta import Object
 
 RETRIES = 4
@@ -73,10 +74,7 @@ class ExpectedWrites:
         """Delete an object. Raises ApiError or TransportError, but not NotFound."""
 
         async def delete() -> None:
-            with suppress(NotFound):
-                await self._context.client.delete(
-                    self._kind, meta.name(obj), meta.namespace(obj), uid=meta.uid(obj)
-                )
+            await delete_if_present(self._context.client, self._kind, obj)
 
         self._expectations.expect_delete(owner, meta.key(obj), _now())
         self.observe(meta.key(obj))  # it may have gone since it was read

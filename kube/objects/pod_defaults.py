@@ -18,7 +18,7 @@ from podling.kube.objects.filling import (
     section,
 )
 from podling.kube.objects.meta import Object
-from podling.kube.objects.pod_resources import HUGE_PAGES, total
+from podling.kube.objects.pod_resources import HUGE_PAGES, is_pod_level, total
 
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 FILE_MODE = 0o644
@@ -195,14 +195,14 @@ def default_pod_level_resources(spec: Object) -> None:
     limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
     containers = [*items(spec, "initContainers"), *items(spec, "containers")]
     with suppress(ValueError):  # reported by validation
-        summed = {name: each for name, each in total(spec, "limits").items() if _is_shared(name)}
+        summed = {name: each for name, each in total(spec, "limits").items() if is_pod_level(name)}
         for name, amount in summed.items():
             if name.startswith(HUGE_PAGES) and name not in requests:
                 fill(limits, name, str(amount))
         for name, amount in total(spec, "requests").items():
             if name in ("cpu", "memory"):
                 fill(requests, name, str(amount))
-        for name in filter(_is_shared, limits):
+        for name in filter(is_pod_level, limits):
             fill(requests, name, limits[name])
         for name, amount in summed.items():
             if all(name in (one["resources"].get("limits") or ()) for one in containers):
@@ -210,11 +210,6 @@ def default_pod_level_resources(spec: Object) -> None:
     for field, amounts in (("limits", limits), ("requests", requests)):
         if amounts:
             resources[field] = amounts
-
-
-def _is_shared(resource: str) -> bool:
-    """Whether a resource can be set at pod level: CPU, memory or huge pages."""
-    return resource in ("cpu", "memory") or resource.startswith(HUGE_PAGES)
 
 
 def _default_volume(volume: Object) -> None:

@@ -43,7 +43,7 @@ def of_pod(spec: Object, field: str) -> ResourceList:
 def pod_level(spec: Object, field: str) -> ResourceList:
     """Return the pod-level `requests` or `limits`, which cover all containers together."""
     amounts = _amounts(spec, field)
-    return {name: amount for name, amount in amounts.items() if _is_of_pods(name)}
+    return {name: amount for name, amount in amounts.items() if is_pod_level(name)}
 
 
 def charged(pod: Object, field: str) -> ResourceList:
@@ -103,5 +103,6 @@ def _amounts(owner: Mapping[str, Any], field: str) -> ResourceList:
     return resource_lists.parse((owner.get("resources") or {}).get(field))
 
 
-def _is_of_pods(resource: str) -> bool:
+def is_pod_level(resource: str) -> bool:
+    """Whether a resource can be set at pod level: CPU, memory or huge pages."""
     return resource in ("cpu", "memory") or resource.startswith(HUGE_PAGES)

@@ -57,12 +57,18 @@ def serving(answer: Callable[[Json], Json]) -> Iterator[Json]:
             pass
 
     certificate, key = _certificate()
+    with https_server(HOST, Handler, certificate + key) as port:
+        yield {"url": f"https://{HOST}:{port}/", "caBundle": base64.b64encode(certificate).decode()}
+
+
+@contextlib.contextmanager
+def https_server(address: str, handler: type[BaseHTTPRequestHandler], pem: bytes) -> Iterator[int]:
+    """Serve from a thread with the certificate and key in `pem`, and yield the port."""
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     with tempfile.NamedTemporaryFile() as both:
-        Path(both.name).write_bytes(certificate + key)
+        Path(both.name).write_bytes(pem)
         trust.load_cert_chain(both.name)
-    server = ThreadingHTTPServer((HOST, 0), Handler)
-    server.daemon_threads = True
+    server = ThreadingHTTPServer((address, 0), handler)
     server.socket = trust.wrap_socket(
         server.socket, server_side=True, do_handshake_on_connect=False
     )
@@ -70,10 +76,7 @@ def serving(answer: Callable[[Json], Json]) -> Iterator[Json]:
         target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True
     ).start()
     try:
-        yield {
-            "url": f"https://{HOST}:{server.server_port}/",
-            "caBundle": base64.b64encode(certificate).decode(),
-        }
+        yield server.server_port
     finally:
         server.shutdown()
         server.server_close()

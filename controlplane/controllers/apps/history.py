@@ -16,11 +16,12 @@ import orjson
 
 from podling.controlplane.controllers import adoption, indexes, ownership
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.indexes import CONTROLLER_INDEX, by_controller
 from podling.kube import kinds, pod_templates
 from podling.kube.kinds import Kind
 from podling.kube.objects import generated_names, meta
-from podling.kube.objects.errors import AlreadyExists, NotFound
+from podling.kube.objects.errors import AlreadyExists
 from podling.kube.objects.meta import Object
 
 POD_HASH_LABEL = "controller-revision-hash"
@@ -151,15 +152,7 @@ class History:
     async def truncate(self, owner: Object, revisions: Revisions, live: Iterable[str]) -> None:
         """Delete the oldest revisions beyond the owner's history limit, except those in `live`."""
         for one in expired(owner, revisions.all, {meta.name(revisions.current), *live}):
-            try:
-                await self._client.delete(
-                    kinds.CONTROLLER_REVISION,
-                    meta.name(one),
-                    meta.namespace(one),
-                    uid=meta.uid(one),
-                )
-            except NotFound:
-                continue
+            await delete_if_present(self._client, kinds.CONTROLLER_REVISION, one)
 
     async def _create(self, owner: Object, revision: Object) -> Object:
         try:

@@ -14,10 +14,11 @@ from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, RequeueAfter, Result
 from podling.kube.objects import meta, timestamps
-from podling.kube.objects.errors import AlreadyExists, NotFound
+from podling.kube.objects.errors import AlreadyExists
 from podling.kube.objects.meta import Object
 
 NAMESPACE, NAME = "kube-public", "cluster-info"
@@ -103,7 +104,7 @@ class ClusterInfoController(KeyController):
         tokens = [each for each in self._tokens.objects() if meta.namespace(each) == SYSTEM]
         for secret in tokens:
             if end_of(secret) <= now:
-                await self._delete(secret)
+                await delete_if_present(self._client, kinds.SECRET, secret)
         await self._publish(self._key, signed(self._content, tokens, now))
         ends = [end for secret in tokens if now < (end := end_of(secret)) < float("inf")]
         return RequeueAfter(min(ends) - now) if ends else DONE
@@ -119,12 +120,6 @@ class ClusterInfoController(KeyController):
                 return  # its news is on the way
         elif found.get("data") != data:
             await self._client.update(kinds.CONFIG_MAP, {**found, "data": data})
-
-    async def _delete(self, secret: Object) -> None:
-        try:
-            await self._client.delete(kinds.SECRET, meta.name(secret), SYSTEM, uid=meta.uid(secret))
-        except NotFound:
-            return
 
 
 def _decoded(secret: Object) -> dict[str, str]:

@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.kube import kinds
 from podling.kube.control.reconciler import DONE, Result
 from podling.kube.objects import meta
@@ -113,7 +114,7 @@ class TokenSecretsController(KeyController):
         account = await self._account(secret)
         wanted = plan(secret, account, self._ca)
         if isinstance(wanted, Delete):
-            await self._delete(secret)
+            await delete_if_present(self._client, kinds.SECRET, secret)
         elif wanted is not None:
             assert account is not None
             if not wanted["data"].get("token"):
@@ -138,14 +139,6 @@ class TokenSecretsController(KeyController):
             return await self._client.get(kinds.SERVICE_ACCOUNT, name, namespace)
         except NotFound:
             return None
-
-    async def _delete(self, secret: Object) -> None:
-        try:
-            await self._client.delete(
-                kinds.SECRET, meta.name(secret), meta.namespace(secret), uid=meta.uid(secret)
-            )
-        except NotFound:
-            return
 
 
 def _account_key(secret: Object) -> str:

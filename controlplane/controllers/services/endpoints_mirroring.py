@@ -5,12 +5,12 @@ pkg/controller/endpointslicemirroring.
 """
 
 import ipaddress
-from collections.abc import Iterable
 from contextlib import suppress
 from random import Random
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import Ports
 from podling.controlplane.controllers.services.selected_pods import (
@@ -142,7 +142,8 @@ class EndpointsMirroringController(KeyController):
         for one in wanted:
             if meta.name(one) in existing or not meta.is_deleting(found or {}):
                 await self._write(one, existing.pop(meta.name(one), None))
-        await self._delete(existing.values())
+        for stale in existing.values():
+            await delete_if_present(self._client, kinds.ENDPOINT_SLICE, stale)
         return DONE
 
     async def _write(self, wanted: Object, existing: Object | None) -> None:
@@ -156,13 +157,6 @@ class EndpointsMirroringController(KeyController):
             metadata.pop("annotations", None)
         if (changed := {**existing, **wanted, "metadata": metadata}) != existing:
             await self._client.update(kinds.ENDPOINT_SLICE, changed)
-
-    async def _delete(self, slices: Iterable[Object]) -> None:
-        for one in slices:
-            with suppress(NotFound):
-                await self._client.delete(
-                    kinds.ENDPOINT_SLICE, meta.name(one), meta.namespace(one), uid=meta.uid(one)
-                )
 
 
 def _is_mirrored(found: Object, service: Object) -> bool:

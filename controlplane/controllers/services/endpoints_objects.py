@@ -8,6 +8,7 @@ Source: the page "Service", section "Endpoints (deprecated)"; pkg/controller/end
 from collections.abc import Iterable
 
 from podling.controlplane.controllers.context import ControllerContext
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.pod_control import is_namespace_terminating
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpoints import HEADLESS, Ports
@@ -129,7 +130,7 @@ class EndpointsController(SelectedPodsController):
         if service is None and found is not None:
             ours = meta.labels(found).get(MANAGED_BY) == MANAGER
             if ours or self._abandoned.get(key) == meta.uid(found):
-                await self._delete(found)
+                await delete_if_present(self._client, kinds.ENDPOINTS, found)
         self._abandoned.pop(key, None)
         trigger_time = self._trigger_times.pop(key, "")
         if service is None or not endpoints.is_managed(service):
@@ -154,14 +155,6 @@ class EndpointsController(SelectedPodsController):
         except Forbidden as error:
             if not is_namespace_terminating(error):
                 raise
-
-    async def _delete(self, found: Object) -> None:
-        try:
-            await self._client.delete(
-                kinds.ENDPOINTS, meta.name(found), meta.namespace(found), uid=meta.uid(found)
-            )
-        except NotFound:
-            return
 
 
 def _is_restored(before: Object, after: Object) -> bool:

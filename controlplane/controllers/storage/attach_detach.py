@@ -5,13 +5,13 @@ It writes VolumeAttachments, which a driver's external attacher acts on, and the
 something to do. Before it writes, it reads the attachments and Nodes anew and decides again.
 """
 
-import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.controller import KeyController
+from podling.controlplane.controllers.deletion import delete_if_present
 from podling.controlplane.controllers.storage import attachment_plan
 from podling.controlplane.controllers.storage.attachment_caches import AttachmentCaches, listed_as
 from podling.controlplane.controllers.storage.attachment_plan import Plan, Site, Step
@@ -145,9 +145,7 @@ class AttachDetachController(KeyController):
                 text = f'AttachVolume.Attach succeeded for volume "{meta.name(each.volume)}" '
                 self._context.recorder.event(each.pod, NORMAL, "SuccessfulAttachVolume", text)
         elif (attachment := site.attachment) is not None:
-            with contextlib.suppress(NotFound):
-                name, uid = meta.name(attachment), meta.uid(attachment)
-                await self._client.delete(kinds.VOLUME_ATTACHMENT, name, uid=uid)
+            await delete_if_present(self._client, kinds.VOLUME_ATTACHMENT, attachment)
 
     async def _attach(self, node_name: str, site: Site, memory: _Memory) -> None:
         volume = site.consumers[0].volume

@@ -16,7 +16,6 @@ from dataclasses import dataclass, field
 from podling.kube.objects.meta import Object
 
 ALWAYS = "Always"
-ON_FAILURE = "OnFailure"
 NEVER = "Never"
 RESTART_ALL = "RestartAllContainers"
 

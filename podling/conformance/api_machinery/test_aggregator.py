@@ -3,17 +3,14 @@
 import base64
 import json
 import socket
-import ssl
-import tempfile
-import threading
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
+from http.server import BaseHTTPRequestHandler
 from typing import ClassVar
 from urllib.parse import urlsplit
 
 import pytest
 
+from podling.conformance.admission_server import https_server
 from podling.conformance.certificates import authority
 from podling.conformance.client import Client, Json, eventually
 from podling.conformance.workloads import condition
@@ -91,33 +88,19 @@ def extension(kube: Client, namespace: str) -> Iterator[str]:
     with socket.create_connection((to.hostname, to.port or 443)) as connection:
         address = connection.getsockname()[0]  # where the cluster finds this process
     certificate, key = authority(f"api.{namespace}.svc")
-    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    with tempfile.NamedTemporaryFile() as both:
-        Path(both.name).write_bytes(certificate + key)
-        trust.load_cert_chain(both.name)
-    server = ThreadingHTTPServer((address, 0), Flunders)
-    server.daemon_threads = True
-    server.socket = trust.wrap_socket(
-        server.socket, server_side=True, do_handshake_on_connect=False
-    )
-    threading.Thread(
-        target=server.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True
-    ).start()
-
-    endpoints = {
-        "metadata": {"name": "api", "labels": {"kubernetes.io/service-name": "api"}},
-        "addressType": "IPv4",
-        "endpoints": [{"addresses": [address]}],
-        "ports": [{"port": server.server_port}],
-    }
-    kube.create(
-        f"/api/v1/namespaces/{namespace}/services",
-        {"metadata": {"name": "api"}, "spec": {"ports": [{"port": 443}]}},
-    )
-    kube.create(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices", endpoints)
-    yield base64.b64encode(certificate).decode()
-    server.shutdown()
-    server.server_close()
+    with https_server(address, Flunders, certificate + key) as port:
+        endpoints = {
+            "metadata": {"name": "api", "labels": {"kubernetes.io/service-name": "api"}},
+            "addressType": "IPv4",
+            "endpoints": [{"addresses": [address]}],
+            "ports": [{"port": port}],
+        }
+        kube.create(
+            f"/api/v1/namespaces/{namespace}/services",
+            {"metadata": {"name": "api"}, "spec": {"ports": [{"port": 443}]}},
+        )
+        kube.create(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices", endpoints)
+        yield base64.b64encode(certificate).decode()
 
 
 @pytest.mark.upstream(
