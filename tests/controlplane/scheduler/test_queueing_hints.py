@@ -62,6 +62,10 @@ ZONED = a_node(labels={"zone": "a"}).facts
         ({}, "VolumeBinding", ClaimChange("default/data"), False),
         (CLAIMS, "VolumeRestrictions", PodChange(a_pod("other", **CLAIMS), None), True),
         (CLAIMS, "VolumeRestrictions", PodChange(OTHER, None), False),
+        (CLAIMS, "VolumeZone", NodeChange(PLAIN, ZONED), True),
+        (CLAIMS, "VolumeZone", NodeChange(PLAIN, TAINTED), False),
+        ({"nodeSelector": {"zone": "a"}}, "NodeAffinity", NodeChange(PLAIN, ZONED), True),
+        ({"nodeSelector": {"zone": "b"}}, "NodeAffinity", NodeChange(PLAIN, ZONED), False),
         # There was no node at all.
         ({}, "", NodeChange(None, PLAIN), True),
     ],

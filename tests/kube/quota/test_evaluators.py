@@ -181,3 +181,15 @@ def test_the_scope_of_volume_claims_sees_the_class_that_they_move_to() -> None:
     spec = {"volumeAttributesClassName": "slow"}
     assert evaluator.is_for(quota, {"spec": spec, "status": moving})
     assert not evaluator.is_for(quota, {"spec": spec})
+
+
+def test_the_status_of_a_claim_is_charged_only_if_it_allocates_more_storage() -> None:
+    volumes = evaluator_of(kinds.PERSISTENT_VOLUME_CLAIM)
+    devices = evaluator_of(kinds.RESOURCE_CLAIM)
+    assert volumes is not None
+    assert devices is not None
+    old = {"status": {"phase": "Pending"}}
+    assert volumes.is_charged({"status": {"allocatedResources": {"storage": "2Gi"}}}, old, "status")
+    for evaluator in (volumes, devices):
+        assert evaluator.is_charged(old, None, "")
+        assert not evaluator.is_charged({"status": {"phase": "Bound"}}, old, "status")

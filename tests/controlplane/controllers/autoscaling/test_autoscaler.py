@@ -19,7 +19,9 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     Tolerances,
     Utilization,
     group,
+    measured,
     replicas,
+    requests,
 )
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta, timestamps
@@ -45,9 +47,9 @@ def wanted(
 ) -> int:
     """Of pods that request one core each; `used` in thousandths of one."""
     metrics = {name: PodMetric(value, NOW, 15) for name, value in used.items()}
-    requests = {meta.name(one): 1000 for one in pods}
+    requested = {meta.name(one): 1000 for one in pods}
     groups = group(pods, metrics, "cpu", AutoscalerConfig(), NOW)
-    target = Utilization(percent, requests)
+    target = Utilization(percent, requested)
     return replicas(groups, target, len(pods) if current is None else current, TOLERANCES)
 
 
@@ -56,6 +58,27 @@ def test_an_advance_waits_for_a_limit_that_passes_but_not_for_disabled_scaling()
     status = {"conditions": [{"type": "ScalingActive", "status": "True"}, limited]}
     assert is_held_back({"behavior": {"scaleUp": {"selectPolicy": "Disabled"}}}, status)
     assert not is_held_back({"behavior": {"scaleDown": {"selectPolicy": "Disabled"}}}, status)
+
+
+def test_requests_include_sidecars_and_may_not_be_missing() -> None:
+    sidecar = {"name": "side", "restartPolicy": "Always", "resources": {"requests": {"cpu": "1"}}}
+    pods = [pod("a", requests={"cpu": "200m"}, initContainers=[{"name": "init"}, sidecar])]
+    assert requests(pods, "cpu") == {"a": 1200}
+    assert requests(pods, "cpu", "main") == {"a": 200}
+    with pytest.raises(MetricError, match="missing request for memory in container main of Pod a"):
+        requests(pods, "memory")
+
+
+def test_a_pod_has_a_metric_only_if_each_chosen_container_reports_it() -> None:
+    containers = [
+        {"name": "main", "usage": {"cpu": "200m", "memory": "1"}},
+        {"name": "side", "usage": {"cpu": "1"}},
+    ]
+    time = {"timestamp": timestamps.format_time(NOW), "window": "15s"}
+    found = [{"metadata": {"name": "a"}, "containers": containers, **time}]
+    assert measured(found, "cpu") == {"a": PodMetric(1200, NOW, 15)}
+    assert measured(found, "memory") == {}
+    assert measured(found, "memory", "main") == {"a": PodMetric(1000, NOW, 15)}
 
 
 def test_replicas_follow_usage_outside_the_tolerance() -> None:

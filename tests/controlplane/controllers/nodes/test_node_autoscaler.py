@@ -7,7 +7,13 @@ from typing import Any
 import pytest
 
 from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
-from podling.controlplane.controllers.nodes.node_fit import HOST_NAME, Host, is_unneeded, needs_node
+from podling.controlplane.controllers.nodes.node_fit import (
+    HOST_NAME,
+    Host,
+    holds_volume,
+    is_unneeded,
+    needs_node,
+)
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
@@ -181,3 +187,11 @@ async def test_an_instance_that_never_registers_is_replaced(user: User) -> None:
     await user.until_condition(kinds.POD, "web", "Ready")
     assert list(await user.machines.instances()) == ["node-1", "node-3"]
     assert events(user, "web", "ScaleUpTimedOut")
+
+
+def test_a_node_holds_only_the_volumes_that_are_tied_to_it() -> None:
+    term = {"matchExpressions": [{"key": HOST_NAME, "operator": "In", "values": ["a"]}]}
+    local = {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
+    assert holds_volume("a", local)
+    assert not holds_volume("b", local)
+    assert not holds_volume("a", {"spec": {}})

@@ -82,6 +82,26 @@ def test_an_extension_point_overrides_multi_point_and_that_the_defaults() -> Non
     assert not profile("plugins: {postFilter: {disabled: [{name: '*'}]}}").preempts
 
 
+def test_arguments_set_the_limits_of_preemption_and_of_binding_volumes() -> None:
+    preempting = profile(args("DefaultPreemption", "minCandidateNodesAbsolute: 3"))
+    assert preempting.preemption_candidates == (3, 10)
+    assert profile(args("VolumeBinding", "bindTimeoutSeconds: 7")).volume_bind_timeout == 7
+
+
+@pytest.mark.parametrize(("weight", "node"), [(1, "wanted"), (0, "empty")])
+def test_the_required_affinity_of_a_running_pod_attracts_by_its_weight(
+    weight: int, node: str
+) -> None:
+    term = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": "zone"}
+    near = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    web = a_pod("web", requests={"cpu": "1", "memory": "2Gi"}, affinity=near)
+    nodes = a_node("empty"), a_node("wanted", [web], labels={"zone": "a"})
+    weighted = profile(args("InterPodAffinity", f"hardPodAffinityWeight: {weight}"))
+    verdict = decide(a_pod(labels={"app": "db"}), Snapshot.of(nodes), weighted, Random(1))
+    assert isinstance(verdict, Placement)
+    assert verdict.node_name == node
+
+
 def test_profiles_inherit_the_percentage_and_what_has_no_effect_is_reported() -> None:
     config = load(
         f"{HEAD}percentageOfNodesToScore: 50\nleaderElection: {{leaderElect: false}}\n"
@@ -126,6 +146,16 @@ STRATEGY = ".pluginConfig[0].args.scoringStrategy"
         (args("NodePorts", "ports: 3"), ".pluginConfig[0].args: "),
         (args("NodeAffinity", f"addedAffinity: {{{ON_FAST}}}".replace(" In", " Is")), ".pluginC"),
         (args("PodTopologySpread", BY_DISK), ".pluginConfig[0].args.defaultingType: "),
+        (
+            args("NodeResourcesBalancedAllocation", "resources: [{name: cpu, weight: 2}]"),
+            ".pluginConfig[0].args.resources[0].weight: must be 1",
+        ),
+        (
+            args(
+                "DefaultPreemption", "minCandidateNodesAbsolute: 0, minCandidateNodesPercentage: 0"
+            ),
+            ".pluginConfig[0].args.minCandidateNodesAbsolute: ",
+        ),
         (strategy("type: Fullest"), f"{STRATEGY}.type: "),
         (strategy("resources: [{name: cpu, weight: 101}]"), f"{STRATEGY}.resources[0].weight: "),
         (ratio("[]"), f"{STRATEGY}.requestedToCapacityRatio.shape: "),
