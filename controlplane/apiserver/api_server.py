@@ -1,7 +1,6 @@
 """A complete API server: the core, the HTTPS server and the kubelet client."""
 
 import asyncio
-import logging
 from dataclasses import dataclass, field
 from random import Random
 
@@ -21,8 +20,6 @@ from podling.controlplane.apiserver.rest.handlers.node_client import (
 )
 from podling.controlplane.apiserver.rest.paths import StoreReports
 from podling.controlplane.apiserver.storage.interface import Storage
-
-log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)

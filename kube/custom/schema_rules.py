@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from podling.kube.cel import rule_paths
-from podling.kube.custom import formats, structural_rules
+from podling.kube.custom import structural_rules
 from podling.kube.custom.structural import OpenApi
 from podling.kube.objects.field_errors import FieldError
 
@@ -224,17 +224,3 @@ def _rule_field_path(field: str, schema: OpenApi, path: str) -> Iterator[FieldEr
 
 def _has_line_breaks(text: str) -> bool:
     return "\n" in text or "\r" in text
-
-
-def warnings(schema: OpenApi) -> list[str]:
-    """Return warnings about parts of a schema that are valid but may not work as intended."""
-    texts = []
-    for part in structural_rules.parts(schema):
-        form, kind, items = part.get("format"), part.get("type") or "", part.get("items")
-        if form and not formats.is_supported(kind, form):
-            texts.append(f'unrecognized format "{form}"')
-        inner = items.get("type") if isinstance(items, Mapping) else None
-        if part.get("x-kubernetes-list-type") == "set" and inner in ("object", "array"):
-            text = f'x-kubernetes-list-type: set for items of type "{inner}" is not supported '
-            texts.append(text + "by server-side apply or CEL validation rules")
-    return sorted(set(texts))

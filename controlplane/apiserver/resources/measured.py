@@ -75,9 +75,6 @@ class MetricsStructure:
     def fill_zeros(self, obj: Object, only: Iterable[str] | None = None) -> None:
         """Do nothing: only built-in types have zero values."""
 
-    def empty(self) -> Object:
-        return {}
-
     def components(self) -> Mapping[str, Object]:
         return self._schemas("#/components/schemas/")
 

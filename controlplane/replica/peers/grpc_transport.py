@@ -5,7 +5,6 @@ one batch.
 """
 
 import asyncio
-import logging
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -34,8 +33,6 @@ from podling.controlplane.replica.transport import (
     SnapshotFile,
     TransportError,
 )
-
-log = logging.getLogger(__name__)
 
 STOP_GRACE = 0.2
 """Seconds that peers are given to see the end of their streams when this member stops."""

@@ -5,7 +5,6 @@ on a peer URL); here it is a unary call of the peer protocol.
 """
 
 import asyncio
-import logging
 from collections.abc import Collection
 from typing import NamedTuple
 
@@ -21,8 +20,6 @@ from podling.controlplane.replica.members.membership import (
 from podling.controlplane.replica.peers import wire
 from podling.controlplane.replica.peers.peer_link import reason_of
 from podling.controlplane.replica.peers.peer_security import PeerTls, open_channel
-
-log = logging.getLogger(__name__)
 
 CALL_TIMEOUT = 2.0
 """Seconds that one member may take to answer."""

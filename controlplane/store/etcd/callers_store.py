@@ -67,10 +67,6 @@ class CallersStore:
     ) -> rq.LeaseKeepAliveResponse:
         return await self._store.lease_keep_alive(request, user=await self._user())
 
-    async def lease_time_to_live(self, lease_id: int) -> rq.LeaseTimeToLiveResponse:
-        user = await self._user()
-        return await self._store.lease_time_to_live(lease_id, keys=False, user=user)
-
     def watch_stream(self) -> WatchStream:
         return self._store.watch_stream()
 

@@ -27,7 +27,7 @@ import itertools
 import struct
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from podling.controlplane.store.key_values import KeyValue
 from podling.controlplane.store.machine.alarms import Alarms
@@ -48,7 +48,6 @@ SLICE = 256
 SECTION_BYTES = 1 << 20
 """The size at which a section ends sooner, since it is copied several times in memory."""
 
-T = TypeVar("T")
 
 _HEADER = struct.Struct(">8sHQq")
 _SECTION = struct.Struct(">BI")

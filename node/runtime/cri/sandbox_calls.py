@@ -1,7 +1,6 @@
 """Implements the CRI calls for pod sandboxes."""
 
 import contextlib
-import logging
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Executor
 from functools import partial
@@ -26,8 +25,6 @@ from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.protocol import ShimError
 from podling.node.runtime.streaming.pod_ports import PodPorts
 from podling.node.runtime.streaming.streaming_server import StreamingServer
-
-log = logging.getLogger(__name__)
 
 HOST = "127.0.0.1"
 """The address at which the ports of a host-network pod are reached."""

@@ -6,7 +6,6 @@ then as ended with its exit code. Every change is on disk before it is reported.
 
 import asyncio
 import fcntl
-import logging
 import os
 import signal
 import socket
@@ -43,8 +42,6 @@ from podling.node.runtime.shim.stdio import standard_streams
 from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink, Throttle
 from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised, decode_status
-
-log = logging.getLogger(__name__)
 
 OnEnded = Callable[[ProcessRecord], None]
 

@@ -17,12 +17,9 @@ SYN_STREAM: Final = 1
 SYN_REPLY: Final = 2
 RST_STREAM: Final = 3
 PING: Final = 6
-GOAWAY: Final = 7
 
 FIN: Final = 1
 """Flag of the last frame that a side sends on a stream."""
-CANCEL: Final = 5
-"""The RST_STREAM status for a stream that is no longer wanted."""
 
 HEAD_SIZE: Final = 8
 HEADERS_MAX: Final = 64 << 10
@@ -100,10 +97,6 @@ def control(kind: int, payload: bytes, flags: int = 0) -> bytes:
 
 def data(stream: int, payload: bytes, flags: int = 0) -> bytes:
     return struct.pack(">II", stream, flags << 24 | len(payload)) + payload
-
-
-def reset(stream: int) -> bytes:
-    return control(RST_STREAM, struct.pack(">II", stream, CANCEL))
 
 
 class HeaderEncoder:

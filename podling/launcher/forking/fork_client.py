@@ -53,10 +53,6 @@ class ForkClient:
         """
         self._request({"op": "keep-warm", "address": address})
 
-    def exit(self) -> None:
-        """End the fork server. The processes that it forked keep running."""
-        self._request({"op": "exit"})
-
     def ping(self) -> None:
         """Check that the fork server responds. A connection alone proves little, as the kernel
         accepts it.

@@ -2,7 +2,7 @@ from typing import Any
 
 import pytest
 
-from podling.kube.custom import definition, schema_rules
+from podling.kube.custom import definition
 from podling.kube.objects.field_errors import FieldError
 from tests.kube.custom.definitions import Object, crontab, version
 
@@ -159,6 +159,10 @@ def test_what_versions_share_is_complained_about_once_at_the_top() -> None:
             ],
         ),
         (
+            {"type": "string", "x-kubernetes-map-type": "atomic"},
+            ['type: Invalid value: "string": must be object if x-kubernetes-map-type is specified'],
+        ),
+        (
             {"type": "string", "$ref": "#/a"},
             ["$ref: Forbidden: $ref is not supported"],
         ),
@@ -264,11 +268,6 @@ def test_cel_rules_are_asked_about_only_in_sound_schemas() -> None:
     assert [error.field for error in definition.validate(crontab(), None, complain)] == [_TOP]
     unsound = crontab(versions=[version(schema={"type": "string"})])
     assert all("rules" not in str(one) for one in definition.validate(unsound, None, complain))
-
-
-def test_formats_without_meaning_are_warned_about() -> None:
-    schema = {"properties": {"a": {"type": "string", "format": "int64"}, "b": {"format": "uri"}}}
-    assert schema_rules.warnings(schema) == ['unrecognized format "int64"']
 
 
 def test_an_established_definition_cannot_get_an_invalid_ca_bundle():

@@ -6,8 +6,8 @@ import math
 import pytest
 
 from podling.aiokit.tasks import TaskSet
+from podling.launcher.chaos.verdict import Access
 from podling.simulate.checkers.histories import Operation, Outcome, Recorder, RecordingClient
-from podling.simulate.checkers.linearizability import Read, Write
 
 
 def standing_clock() -> float:
@@ -73,8 +73,8 @@ async def test_a_client_that_is_cancelled_leaves_an_unknown_outcome() -> None:
 
 
 def test_an_operation_reads_as_a_line() -> None:
-    done = Operation("c", Write("a", 1), 1.0, 2.5, None, Outcome.OK)
-    assert str(done) == "[1.000000 2.500000] c: Write(key='a', value=1) -> None"
-    unknown = Operation("c", Read("a"), 1.0, error="timed out")
-    assert str(unknown) == "[1.000000 ...] c: Read(key='a') -> unknown (timed out)"
-    assert done.weakened() == Operation("c", Write("a", 1), 1.0)
+    done = Operation("c", Access("a", "1"), 1.0, 2.5, None, Outcome.OK)
+    assert str(done) == "[1.000000 2.500000] c: a = 1 -> None"
+    unknown = Operation("c", Access("a"), 1.0, error="timed out")
+    assert str(unknown) == "[1.000000 ...] c: read a -> unknown (timed out)"
+    assert done.weakened() == Operation("c", Access("a", "1"), 1.0)

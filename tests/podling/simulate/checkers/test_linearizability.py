@@ -9,13 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from podling.launcher.chaos.verdict import INITIAL, Access, Registers
 from podling.simulate.checkers.histories import Operation, Outcome
 from podling.simulate.checkers.linearizability import (
-    CompareAndSet,
     Model,
-    Read,
-    Registers,
-    Write,
     check,
 )
 from tests.properties import examples
@@ -49,9 +46,9 @@ def explains(order: Sequence[Operation], model: Model) -> bool:
 
 
 REQUESTS = st.one_of(
-    st.builds(Read, st.just("a")),
-    st.builds(Write, st.just("a"), st.integers(1, 3)),
-    st.builds(CompareAndSet, st.just("a"), st.integers(1, 3), st.integers(1, 3)),
+    st.just(Access("a")),
+    st.builds(Access, st.just("a"), st.integers(1, 3), st.none()),
+    st.builds(Access, st.just("a"), st.integers(1, 3), st.integers(1, 3)),
 )
 
 
@@ -63,11 +60,8 @@ def operations(draw: st.DrawFn) -> Operation:
     ended = draw(st.integers(begun, 7))
     if outcome is not Outcome.OK:
         return replace(Operation("c", request, begun), outcome=outcome)
-    answers: st.SearchStrategy[object] = st.just(None)
-    if isinstance(request, Read):
-        answers = st.sampled_from([None, 1, 2, 3])
-    elif isinstance(request, CompareAndSet):
-        answers = st.booleans()
+    is_write = request.value is not None and request.expected is None
+    answers = st.just(request.value) if is_write else st.sampled_from([INITIAL, 1, 2, 3])
     return done("c", request, begun, ended, draw(answers))
 
 
@@ -91,9 +85,9 @@ def test_the_operations_blamed_are_of_the_history_and_cannot_go_together(
 
 @pytest.mark.slow
 def test_a_stale_read_is_explained_by_the_two_writes_and_the_read() -> None:
-    history = [done("writer", Write("a", n), n, n + 0.5, None) for n in range(1, 40)]
-    history += [done("reader", Read("a"), n + 0.6, n + 0.9, n) for n in range(1, 39)]
-    stale = done("reader", Read("a"), 39.6, 39.9, 38)
+    history = [done("writer", Access("a", value=n), n, n + 0.5, n) for n in range(1, 40)]
+    history += [done("reader", Access("a"), n + 0.6, n + 0.9, n) for n in range(1, 39)]
+    stale = done("reader", Access("a"), 39.6, 39.9, 38)
 
     assert check(history, Registers())
     verdict = check([*history, stale], Registers())
@@ -105,9 +99,9 @@ def test_a_stale_read_is_explained_by_the_two_writes_and_the_read() -> None:
 
 def test_a_value_that_nobody_wrote_is_blamed_alone() -> None:
     history = [
-        done("writer", Write("a", 1), 0, 1, None),
-        done("reader", Read("a"), 2, 3, 1),
-        done("reader", Read("a"), 4, 5, 7),
+        done("writer", Access("a", value=1), 0, 1, 1),
+        done("reader", Access("a"), 2, 3, 1),
+        done("reader", Access("a"), 4, 5, 7),
     ]
     verdict = check(history, Registers())
     assert verdict.operations == (history[2],)
@@ -115,35 +109,41 @@ def test_a_value_that_nobody_wrote_is_blamed_alone() -> None:
 
 def test_a_lost_write_is_found() -> None:
     history = [
-        done("one", CompareAndSet("a", None, 1), 0, 1, True),
-        done("two", CompareAndSet("a", None, 2), 2, 3, True),
+        done("one", Access("a", value=1, expected=INITIAL), 0, 1, 1),
+        done("two", Access("a", value=2, expected=INITIAL), 2, 3, 2),
     ]
     assert set(check(history, Registers()).operations) == set(history)
 
 
 def test_an_unknown_write_may_come_late_and_only_once() -> None:
-    unknown = Operation("writer", Write("a", 1), 0)
+    unknown = Operation("writer", Access("a", value=1), 0)
     late = [
         unknown,
-        done("reader", Read("a"), 1, 2, None),
-        done("other", Write("a", 2), 3, 4, None),
-        done("reader", Read("a"), 5, 6, 1),
+        done("reader", Access("a"), 1, 2, INITIAL),
+        done("other", Access("a", value=2), 3, 4, 2),
+        done("reader", Access("a"), 5, 6, 1),
     ]
     assert check(late, Registers())
-    again = [*late, done("other", Write("a", 3), 7, 8, None), done("reader", Read("a"), 9, 10, 1)]
+    again = [
+        *late,
+        done("other", Access("a", value=3), 7, 8, 3),
+        done("reader", Access("a"), 9, 10, 1),
+    ]
     assert not check(again, Registers())
 
 
 def test_a_write_that_failed_is_never_seen() -> None:
-    failed = Operation("writer", Write("a", 1), 0, 1, None, Outcome.FAILED, "no leader")
-    assert not check([failed, done("reader", Read("a"), 2, 3, 1)], Registers())
+    failed = Operation("writer", Access("a", value=1), 0, 1, None, Outcome.FAILED, "no leader")
+    assert not check([failed, done("reader", Access("a"), 2, 3, 1)], Registers())
 
 
 def test_keys_are_judged_on_their_own() -> None:
-    history = [done("c", Write(key, 1), 0, 100, None) for key in range(50)]
-    history += [done("c", Read(key), 0, 100, value) for key in range(50) for value in (None, 1)]
+    history = [done("c", Access(key, value=1), 0, 100, 1) for key in range(50)]
+    history += [
+        done("c", Access(key), 0, 100, value) for key in range(50) for value in (INITIAL, 1)
+    ]
     assert check(history, Registers())
-    assert not check([*history, done("c", Read(7), 101, 102, None)], Registers())
+    assert not check([*history, done("c", Access(7), 101, 102, INITIAL)], Registers())
 
 
 @pytest.mark.slow
@@ -153,11 +153,11 @@ def test_many_concurrent_operations_and_unknown_outcomes_are_searched_quickly() 
     for moment in range(100):
         begun, ended = moment - 5 * rng.random(), moment + 5 * rng.random()
         if rng.random() < 0.5:
-            history.append(done("reader", Read("a"), begun, ended, value or None))
+            history.append(done("reader", Access("a"), begun, ended, value or INITIAL))
             continue
         value = moment + 1
-        write = done("writer", Write("a", value), begun, ended, None)
+        write = done("writer", Access("a", value=value), begun, ended, value)
         history.append(write.weakened() if rng.random() < 0.1 else write)
     assert check(history, Registers())
-    history.append(done("reader", Read("a"), 500, 501, None))
+    history.append(done("reader", Access("a"), 500, 501, INITIAL))
     assert not check(history, Registers())
