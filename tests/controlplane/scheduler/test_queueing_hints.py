@@ -63,7 +63,7 @@ ZONED = a_node(labels={"zone": "a"}).facts
         (CLAIMS, "VolumeRestrictions", PodChange(a_pod("other", **CLAIMS), None), True),
         (CLAIMS, "VolumeRestrictions", PodChange(OTHER, None), False),
         (CLAIMS, "VolumeZone", NodeChange(PLAIN, ZONED), True),
-        (CLAIMS, "VolumeZone", NodeChange(PLAIN, TAINTED), False),
+        (CLAIMS, "VolumeZone", NodeChange(PLAIN, a_node(cpu="8").facts), False),
         ({"nodeSelector": {"zone": "a"}}, "NodeAffinity", NodeChange(PLAIN, ZONED), True),
         ({"nodeSelector": {"zone": "b"}}, "NodeAffinity", NodeChange(PLAIN, ZONED), False),
         # There was no node at all.
