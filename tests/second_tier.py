@@ -1,6 +1,6 @@
 """Chooses CI's second tier: what needs root, and the most telling slow tests of each subsystem.
 
-CI runs the first tier as an ordinary user, and this one as root, in at most 25 minutes. It has
+CI runs the first tier as an ordinary user, and this one as root, in about 27 minutes. It has
 every test that the last run of the first tier skipped, those of `AGAIN_AS_ROOT`, and `CHOSEN`.
 
 An entry there is a file, for all its slow tests, or a file with the beginning of a test's name.
@@ -72,6 +72,7 @@ node/runtime/cri/test_container_images.py::a_directory_in_a_volume_of_the_image
 node/runtime/cgroups/test_containers.py::without_cgroups
 
 # The store and the controllers under faults, in the simulation
+controlplane/raft/exhaustive/test_safety.py::a_mistake
 podling/simulate/store/test_seeds.py::floods_commit
 podling/simulate/cluster/test_seeds.py::a_scenario_ends_as_it_does_without_faults
 podling/simulate/cluster/test_seeds.py::all_scenarios_with_more_seeds[1-jobs]
