@@ -35,6 +35,7 @@ from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
+from tests import manifests
 from tests.ports import free_ports
 from tests.proxy.gateway.cluster import Cluster
 from tests.proxy.objects import endpoint_slice, service
@@ -156,11 +157,14 @@ class World(contextlib.AsyncExitStack):
     async def pod(self, account="default", node="a", namespace="default", address=""):
         """Store a running pod, and return its address."""
         address = address or f"{NETWORK}.64.{next(self._numbers)}"
-        pod = {
-            "metadata": {"namespace": namespace, "name": f"pod-{address.rpartition('.')[2]}"},
-            "spec": {"nodeName": node, "serviceAccountName": account},
-            "status": {"phase": "Running", "podIP": address},
-        }
+        pod = manifests.pod(
+            f"pod-{address.rpartition('.')[2]}",
+            namespace=namespace,
+            nodeName=node,
+            serviceAccountName=account,
+            phase="Running",
+            podIP=address,
+        )
         await self.api.store(kinds.POD, pod)
         return address
 
