@@ -6,7 +6,6 @@ then as ended with its exit code. Every change is on disk before it is reported.
 
 import asyncio
 import fcntl
-import logging
 import os
 import signal
 import socket
@@ -24,7 +23,6 @@ from podling.node.runtime.shim.isolation.capabilities import Capabilities
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.isolation.namespaces import Namespaces
 from podling.node.runtime.shim.isolation.sandboxes import Sandboxes
-from podling.node.runtime.shim.localhost_servers import NotingSockets
 from podling.node.runtime.shim.process_files import MARKER, ProcessFiles
 from podling.node.runtime.shim.protocol import (
     EXIT_UNKNOWN,
@@ -38,13 +36,12 @@ from podling.node.runtime.shim.protocol import (
 )
 from podling.node.runtime.shim.reaper import Reaper
 from podling.node.runtime.shim.sockets.pod_cuts import PodCuts
+from podling.node.runtime.shim.sockets.pod_sockets import PodSockets
 from podling.node.runtime.shim.sockets.socket_keeper import SocketKeeper
 from podling.node.runtime.shim.stdio import standard_streams
 from podling.node.runtime.shim.stdio.output import Capture, Discard, LogFile, Sink, Throttle
 from podling.node.runtime.shim.stdio.standard_streams import Descriptors
 from podling.node.runtime.shim.supervised import Supervised, decode_status
-
-log = logging.getLogger(__name__)
 
 OnEnded = Callable[[ProcessRecord], None]
 
@@ -367,7 +364,7 @@ class Shim:
     def _keeper(self, spec: ProcessSpec) -> SocketKeeper | None:
         if not spec.address:
             return None
-        sockets = NotingSockets(
+        sockets = PodSockets(
             IPv4Address(spec.address), self._files.listeners, host_network=spec.host_network
         )
         rules = None if spec.host_network else self._files.rules

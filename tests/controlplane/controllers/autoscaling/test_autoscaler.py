@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Any
 
 import orjson
@@ -18,11 +19,14 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     Tolerances,
     Utilization,
     group,
+    measured,
     replicas,
+    requests,
 )
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.meta import Object
+from tests import manifests
 from tests.controlplane.apiserver.api import FakeLog, FakeNodeLogs
 from tests.controlplane.controllers.autoscaling.objects import FAST, autoscaler, deployment
 from tests.controlplane.controllers.world import World, running
@@ -31,15 +35,11 @@ NOW = 10_000.0
 TOLERANCES = Tolerances(0.1, 0.1)
 
 
-def pod(name: str, phase: str = "Running", ready_for: float = 5000) -> Object:
-    ready = {
-        "type": "Ready",
-        "status": "True",
-        "lastTransitionTime": timestamps.format_time(NOW - ready_for),
-    }
-    status = {"phase": phase, "conditions": [ready]}
-    status["startTime"] = timestamps.format_time(NOW - ready_for)
-    return {"metadata": {"name": name}, "spec": {}, "status": status}
+def started(seconds_ago: float) -> Object:
+    return {"startTime": timestamps.format_time(NOW - seconds_ago), "ready_at": NOW - seconds_ago}
+
+
+pod = partial(manifests.pod, phase="Running", ready=True, **started(5000))
 
 
 def wanted(
@@ -47,9 +47,9 @@ def wanted(
 ) -> int:
     """Of pods that request one core each; `used` in thousandths of one."""
     metrics = {name: PodMetric(value, NOW, 15) for name, value in used.items()}
-    requests = {meta.name(one): 1000 for one in pods}
+    requested = {meta.name(one): 1000 for one in pods}
     groups = group(pods, metrics, "cpu", AutoscalerConfig(), NOW)
-    target = Utilization(percent, requests)
+    target = Utilization(percent, requested)
     return replicas(groups, target, len(pods) if current is None else current, TOLERANCES)
 
 
@@ -58,6 +58,27 @@ def test_an_advance_waits_for_a_limit_that_passes_but_not_for_disabled_scaling()
     status = {"conditions": [{"type": "ScalingActive", "status": "True"}, limited]}
     assert is_held_back({"behavior": {"scaleUp": {"selectPolicy": "Disabled"}}}, status)
     assert not is_held_back({"behavior": {"scaleDown": {"selectPolicy": "Disabled"}}}, status)
+
+
+def test_requests_include_sidecars_and_may_not_be_missing() -> None:
+    sidecar = {"name": "side", "restartPolicy": "Always", "resources": {"requests": {"cpu": "1"}}}
+    pods = [pod("a", requests={"cpu": "200m"}, initContainers=[{"name": "init"}, sidecar])]
+    assert requests(pods, "cpu") == {"a": 1200}
+    assert requests(pods, "cpu", "main") == {"a": 200}
+    with pytest.raises(MetricError, match="missing request for memory in container main of Pod a"):
+        requests(pods, "memory")
+
+
+def test_a_pod_has_a_metric_only_if_each_chosen_container_reports_it() -> None:
+    containers = [
+        {"name": "main", "usage": {"cpu": "200m", "memory": "1"}},
+        {"name": "side", "usage": {"cpu": "1"}},
+    ]
+    time = {"timestamp": timestamps.format_time(NOW), "window": "15s"}
+    found = [{"metadata": {"name": "a"}, "containers": containers, **time}]
+    assert measured(found, "cpu") == {"a": PodMetric(1200, NOW, 15)}
+    assert measured(found, "memory") == {}
+    assert measured(found, "memory", "main") == {"a": PodMetric(1000, NOW, 15)}
 
 
 def test_replicas_follow_usage_outside_the_tolerance() -> None:
@@ -75,10 +96,10 @@ def test_replicas_follow_usage_outside_the_tolerance() -> None:
         ({"a": 600, "b": 600}, pod("c"), 3),
         ({"a": 100, "b": 100}, pod("c"), 3),
         # What starts counts as using nothing, and never makes for more pods.
-        ({"a": 900, "b": 900}, pod("c", "Pending"), 4),
-        ({"a": 900, "b": 900, "c": 1000}, pod("c", ready_for=5), 4),
-        ({"a": 100, "b": 100}, pod("c", "Pending"), 1),
-        ({"a": 900, "b": 900}, pod("c", "Failed"), 4),
+        ({"a": 900, "b": 900}, pod("c", phase="Pending"), 4),
+        ({"a": 900, "b": 900, "c": 1000}, pod("c", **started(5)), 4),
+        ({"a": 100, "b": 100}, pod("c", phase="Pending"), 1),
+        ({"a": 900, "b": 900}, pod("c", phase="Failed"), 4),
     ],
 )
 def test_pods_that_say_nothing_count_cautiously(
@@ -95,7 +116,7 @@ def test_an_average_value_is_a_target_too() -> None:
 
 def test_without_ready_pods_there_is_no_answer() -> None:
     with pytest.raises(MetricError, match="pods might be unready"):
-        wanted({}, pod("a", "Pending"))
+        wanted({}, pod("a", phase="Pending"))
 
 
 def behaving(up: Object | None = None, down: Object | None = None, **spec: Any) -> Object:
