@@ -88,3 +88,7 @@ def test_a_volume_may_need_the_api_without_naming_an_object(spec, resource):
 def test_a_persistent_volume_gives_a_node_only_the_secrets_for_mounting(source, namespaces):
     found = pod_references.volume_secrets({"spec": {"claimRef": {"namespace": "web"}, **source}})
     assert found == {("secrets", each, "a") for each in namespaces}
+
+
+def test_a_persistent_volume_need_not_be_claimed():
+    assert not pod_references.volume_secrets({"spec": {}})
