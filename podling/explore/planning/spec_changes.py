@@ -219,7 +219,7 @@ def _example(schema: Object, path: Path) -> Any:
     """Return a small value that is not empty."""
     if schema.get("type") == "array":
         return [_example(schema.get("items", {}), path)]
-    if schema.get("type") != "object":
+    if schema.get("type") != "object" and not schema.get("additionalProperties"):
         return other(schema, None)
     if values := schema.get("additionalProperties"):
         return {WORD: _example(values if isinstance(values, dict) else {}, path)}

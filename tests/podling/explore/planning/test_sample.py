@@ -47,6 +47,7 @@ def struct(*required, **properties):
         ("image", TEXT, "db:1.9-slim", ['="db:1.10-slim"']),
         ("wait", TEXT | {"pattern": r"^\d+s$"}, None, ['="1s"']),
         ("podLabels", MAP, {"a": "b"}, ['={"a":"b","explore.podling.io/key":"changed"}']),
+        ("ports", {"additionalProperties": TEXT}, {}, ['={"changed":"changed"}']),
         ("nodeSelector", MAP, None, ['={"kubernetes.io/os":"linux"}']),
         ("resources", {}, {"requests": {"storage": "1Gi"}}, ['.requests.storage="2Gi"']),
         ("hosts", {"type": "array"}, ["a"], ['[0]="a-changed"', '=["a","changed"]']),
