@@ -147,13 +147,15 @@ def test_run_attaches_a_terminal(podling_namespace: ClusterNamespace) -> None:
 
 
 @pytest.mark.slow
-def test_a_killed_client_leaves_nothing_behind(kubectl: Kubectl) -> None:
-    with kubectl.start("exec", "web", "--", "sh", "-c", "echo $$; exec sleep 600") as running:
+def test_a_command_finishes_its_work_after_its_client_is_killed(kubectl: Kubectl) -> None:
+    script = "echo $$; until [ -e go ]; do sleep 0.1; done; touch finished"
+    with kubectl.start("exec", "web", "--", "sh", "-c", script) as running:
         assert running.stdout is not None
         exists = ("exec", "web", "--", "test", "-e", f"/proc/{int(running.stdout.readline())}")
-        assert kubectl(*exists).returncode == 0
         running.kill()
-    eventually(lambda: kubectl(*exists).returncode == 1, 60, lambda: "the command to be gone")
+    assert kubectl("exec", "web", "--", "touch", "go").returncode == 0
+    eventually(lambda: kubectl(*exists).returncode == 1, 60, lambda: "the command to end")
+    assert kubectl("exec", "web", "--", "test", "-e", "finished").returncode == 0
 
 
 @pytest.mark.slow
