@@ -61,7 +61,9 @@ async def test_a_container_that_outlives_both_keeps_its_node_alive(layout, files
     assert await is_dead(layout, NODE)
 
 
-@pytest.mark.parametrize(("processes", "dead"), [(f"{os.getpid()}\n", False), ("", True)])
+@pytest.mark.parametrize(
+    ("processes", "dead"), [(f"{os.getpid()}\n", False), ("", True)], ids=["used", "empty"]
+)
 async def test_the_cgroup_must_be_empty(layout, files, tmp_path, processes, dead):
     (tmp_path / "cgroup/pod").mkdir(parents=True)
     (tmp_path / "cgroup/pod/cgroup.procs").write_text(processes)
