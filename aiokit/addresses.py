@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import errno
+import functools
 import socket
 import struct
 from collections.abc import Sequence
@@ -41,6 +42,19 @@ def is_ip(text: str) -> bool:
 
 def family_of(address: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
+def socket_for(address: str, kind: int) -> socket.socket:
+    return socket.socket(family_of(address), kind)
+
+
+@functools.cache
+def client_ports() -> range:
+    """Return the ports from which the kernel chooses for a socket that names none."""
+    with contextlib.suppress(OSError), open("/proc/sys/net/ipv4/ip_local_port_range") as file:
+        first, last = map(int, file.read().split())
+        return range(first, last + 1)
+    return range(32768, 61000)
 
 
 def listen(
@@ -177,12 +191,14 @@ def _set_filter(own: socket.SocketType, steps: Sequence[_Step]) -> bool:
 
 def is_bound(address: IPv4Address | str, port: int, kind: int) -> bool:
     """Whether a socket of this type has the port at a local address, or at all addresses."""
-    with socket.socket(type=kind) as trial:
+    trial = socket.SocketType(socket.AF_INET, kind)  # `socket.socket` is slower.
+    try:
         trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == socket.SOCK_STREAM)
-        try:
-            trial.bind((str(address), port))
-        except OSError as error:
-            return error.errno == errno.EADDRINUSE
+        trial.bind((str(address), port))
+    except OSError as error:
+        return error.errno == errno.EADDRINUSE
+    finally:
+        trial.close()
     return False
 
 

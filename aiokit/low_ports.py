@@ -1,15 +1,22 @@
-"""Maps ports below 1024 to higher ones for a user who is not allowed to bind them.
+"""Translates the ports that pods and Services cannot have on their loopback addresses.
 
-On the loopback addresses of pods and Services, such a port is shifted up by 10000, so 80 becomes
-10080. Every part of Podling that binds or connects there translates, so manifests and programs
-still say 80.
+A port below 1024 that the user may not bind is shifted up by 10000, so 80 becomes 10080. So is a
+port that the machine uses (`moved_ports`). Every part of Podling that binds or connects there
+translates, so manifests and programs still say 80.
 """
 
 import functools
 import socket
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from podling.aiokit.moved_ports import MovedPorts
 
 PRIVILEGED_BELOW = 1024
 HIGH_PORT_OFFSET = 10_000
+
+moved: "MovedPorts | None" = None
+"""The moved ports of the loopback cluster to which this process belongs. It is set at the start."""
 
 
 def is_cluster_loopback(address: str) -> bool:
@@ -19,10 +26,23 @@ def is_cluster_loopback(address: str) -> bool:
     return address.startswith("127.") and not address.startswith("127.0.")
 
 
-def actual_port(address: str, port: int) -> int:
-    """Return the port to really use for `address`: `port`, or the shifted one if it cannot be
-    bound.
-    """
+def actual_port(address: str, port: int, protocol: str = "TCP") -> int:
+    """Return the port to really bind or call at `address`."""
+    return moved_port(address, shifted_port(address, port), protocol)
+
+
+def moved_port(address: str, port: int, protocol: str = "TCP") -> int:
+    """Return `port`, or its substitute if the machine uses it."""
+    return port if moved is None else moved.actual(address, port, protocol)
+
+
+def original_ports(address: str, port: int, protocol: str) -> list[int]:
+    """Return the other ports for which `moved_port` returns `port`."""
+    return [] if moved is None else moved.originals(address, port, protocol)
+
+
+def shifted_port(address: str, port: int) -> int:
+    """Return `port`, or the shifted one if this user may not bind it at a cluster's `address`."""
     if 0 < port < PRIVILEGED_BELOW and is_cluster_loopback(address) and is_denied(port):
         return port + HIGH_PORT_OFFSET
     return port

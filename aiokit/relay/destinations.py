@@ -7,7 +7,7 @@ from typing import Protocol
 
 from podling.aiokit.addresses import bind_source
 from podling.aiokit.links import INTACT, VIA_HERE, Links
-from podling.aiokit.low_ports import actual_port, is_cluster_loopback
+from podling.aiokit.low_ports import is_cluster_loopback, moved_port, shifted_port
 
 #: An IP address and a port.
 Address = tuple[str, int]
@@ -21,6 +21,13 @@ OnDial = Callable[[Address, bool], None]
 
 #: Address, port, and TCP or UDP -> the port at which this machine reaches that endpoint instead.
 PortMap = Mapping[tuple[str, int, str], int]
+
+
+def real_address(endpoint: Address, protocol: str, ports: PortMap) -> Address:
+    """Return the address to connect to for an endpoint."""
+    host = endpoint[0]
+    port = shifted_port(*endpoint)
+    return host, ports.get((host, port, protocol)) or moved_port(host, port, protocol)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,8 +50,7 @@ class Outbound:
         return client + VIA_HERE if self.at_node else client
 
     def address(self, endpoint: Address, protocol: str) -> Address:
-        host, port = endpoint[0], actual_port(*endpoint)
-        return host, self.ports.get((host, port, protocol), port)
+        return real_address(endpoint, protocol, self.ports)
 
     def source(self, kind: int, client: str, called: str, endpoint: str) -> socket.socket | None:
         """Return the socket to connect from, or None for an ordinary one. `called` is the address

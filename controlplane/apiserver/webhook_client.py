@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import orjson
 from yarl import URL
 
+from podling.aiokit import low_ports
 from podling.aiokit.deadlines import Deadlines
 from podling.aiokit.kept_connections import ConnectError, ExchangeError, KeptConnections, Peer
 from podling.aiokit.links import ANY_ORIGIN, Origin
@@ -139,7 +140,9 @@ class WebhookClient:
         except (OSError, ValueError) as error:
             raise WebhookError(f"unable to load root certificates or the URL: {error}") from None
         request = b"%b%d\r\n\r\n%b" % (target.head, len(body), body)
-        peer = Peer(target.host, target.port, target.host, context)
+        peer = Peer(
+            target.host, low_ports.moved_port(target.host, target.port), target.host, context
+        )
         try:
             with self._deadlines.timeout(seconds):
                 if service is None:
@@ -160,7 +163,11 @@ class WebhookClient:
             raise ExchangeError(f'service "{service["name"]}" not found')
         if self._detours is not None:
             return await self._ask_by_detour(self._detours, service, named, request, limit)
-        # A proxy without root listens on a shifted port.
+        if low_ports.moved is not None:  # Trying the port itself might reach the machine's server.
+            port = low_ports.actual_port(address, named.port)
+            peer = Peer(address, port, named.server_name, named.context)
+            return await self._connections.exchange(peer, request, limit)
+        # The proxy may be another user's, and listens on a shifted port without root.
         shifts = (self._shift, HIGH_PORT_OFFSET - self._shift)
         failures = []
         for shift in shifts if named.port < PRIVILEGED_BELOW else (0,):

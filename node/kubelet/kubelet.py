@@ -296,7 +296,7 @@ class Kubelet:
             node_hosts=machine.text_of("/etc/hosts"),
             redirected=bool(self._facts.capabilities.get("redirects_sockets"))
             and all(
-                actual_port(one, DNS_PORT) == self._config.cluster_dns_port
+                actual_port(one, DNS_PORT) == actual_port(one, self._config.cluster_dns_port)
                 for one in servers or self._facts.host_ips
             ),
         )

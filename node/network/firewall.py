@@ -16,6 +16,10 @@ VXLAN_PROBE_REPLY = b"pong"
 """A joining machine's probe reply. It is shorter than a VXLAN header, so the tunnel drops it."""
 FAULTLESS = 2
 """The mark of sockets whose owner has applied the faults of links, so the kernel must not."""
+DNS_PORT = 53
+NODE_DNS_PORT = 10253
+"""The port at which a node's DNS server listens, if the machine translates port 53 to it."""
+_TCP_AND_UDP = nft.l4proto(socket.IPPROTO_TCP), nft.l4proto(socket.IPPROTO_UDP)
 
 
 def guard(
@@ -48,6 +52,43 @@ def untracked(ranges: Sequence[IPv4Network]) -> list[Chain]:
     ]
     hooks = {"untracked-in": nft.PREROUTING, "untracked-out": nft.OUTPUT}
     return [Chain(name, hook, nft.RAW, rules) for name, hook in hooks.items()]
+
+
+def node_dns(nodes: IPv4Network) -> list[Chain]:
+    """Return the chains that lead port 53 of the `nodes` to NODE_DNS_PORT.
+
+    A listener on port 53 would conflict with a name server of the machine.
+    """
+    queries = [nft.daddr(nodes) + each + nft.dport(DNS_PORT, DNS_PORT) for each in _TCP_AND_UDP]
+    replies = [nft.saddr(nodes) + each + nft.sport(NODE_DNS_PORT) for each in _TCP_AND_UDP]
+    # Giving a packet a zone exempts it from `untracked`.
+    tracked = [each + nft.ct_zone_set(0) for each in (*queries, *replies)]
+    translated = [each + nft.dnat_port(NODE_DNS_PORT) for each in queries]
+    chains = []
+    for side, hook in (("in", nft.PREROUTING), ("out", nft.OUTPUT)):
+        chains.append(Chain(f"track-dns-{side}", hook, nft.RAW - 10, tracked))
+        # Docker's rule for a published port 53 matches all local addresses, so it must come later.
+        chains.append(Chain(f"dns-{side}", hook, nft.DSTNAT - 10, translated, type="nat"))
+    return chains
+
+
+def hide_machine(pods: IPv4Network, ranges: Sequence[IPv4Network], client_ports: range) -> Chain:
+    """Return the chain that refuses a call to `ranges` if a server on 0.0.0.0 would take it.
+
+    The first address of the node's `pods` is the machine's. A UDP socket on one of the
+    `client_ports` may be a pod's own, which waits for replies.
+    """
+    tcp, udp = _TCP_AND_UDP
+    rules = [
+        nft.tcp_not_opening() + nft.accept(),
+        nft.daddr(IPv4Network(pods[1])) + nft.accept(),
+        udp + nft.dport(client_ports[0], client_ports[-1]) + nft.accept(),
+    ]
+    for each in ranges:
+        rules.append(nft.daddr(each) + tcp + nft.socket_wildcard() + nft.reject_with_reset())
+        rules.append(nft.daddr(each) + udp + nft.socket_wildcard() + nft.reject())
+    name = "hide-machine{2}-{3}".format(*pods.network_address.packed)
+    return Chain(name, nft.INPUT, nft.FILTER, rules)
 
 
 def egress(ranges: Sequence[IPv4Network], exempt: Sequence[IPv4Network] = ()) -> Chain:
@@ -87,15 +128,19 @@ def untracked_output() -> Chain:
     return Chain("untracked", nft.OUTPUT, nft.RAW, [nft.notrack()])
 
 
-def track(pods: IPv4Network) -> Chain:
-    """Return the router's chain that has the connections of these pods tracked."""
+def track(pods: IPv4Network) -> list[Chain]:
+    """Return the router's chains that have the connections of these pods tracked."""
     # Giving a packet a zone exempts it from the `notrack` of `divert`.
     rules = [
         nft.socket_transparent() + nft.accept(),
         nft.saddr(pods) + nft.ct_zone_set(0),
         nft.daddr(pods) + nft.ct_zone_set(0),
     ]
-    return Chain("track", nft.PREROUTING, nft.RAW - 10, rules)
+    from_services = [nft.daddr(pods) + nft.fib_saddr_local() + nft.ct_zone_set(0)]
+    return [
+        Chain("track", nft.PREROUTING, nft.RAW - 10, rules),
+        Chain("track-replies", nft.OUTPUT, nft.RAW - 10, from_services),
+    ]
 
 
 def refusal() -> list[bytes]:

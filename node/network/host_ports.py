@@ -1,5 +1,6 @@
 """Implements `hostPort`: a port of the node that is forwarded to a port of one pod."""
 
+import errno
 import socket
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -7,9 +8,10 @@ from typing import NamedTuple
 
 from podling.aiokit import addresses
 from podling.aiokit.links import INTACT
-from podling.aiokit.low_ports import actual_port
+from podling.aiokit.low_ports import shifted_port
 from podling.aiokit.relay.destinations import Address, OneDestination, Outbound, SourceSockets
 from podling.aiokit.relay.relays import Relays, Serving
+from podling.aiokit.taken_ports import TakenPorts
 
 ANY = "0.0.0.0"
 
@@ -42,6 +44,9 @@ class HostPorts:
         """Tells whether NetworkPolicies let a client call a pod's port over a protocol."""
         self.links = INTACT
         """The injected faults that ports which are opened from now on obey."""
+        self.taken = TakenPorts()
+        self.dns: Address | None = None
+        """The address of the node's DNS server, which may not really listen there."""
         self.is_held = False
         """Whether the clients of new ports wait for `resume`, as `allows` cannot answer yet."""
         self._held: dict[str, list[tuple[socket.socket, OneDestination, Outbound]]] = {}
@@ -57,7 +62,7 @@ class HostPorts:
         for protocol, host_ip, host_port, container_port in ports:
             address = self._node_address if host_ip in ("", ANY) else host_ip
             try:
-                listener = addresses.listen(address, actual_port(address, host_port), protocol)
+                listener = self._listen(address, shifted_port(address, host_port), protocol)
             except OSError as error:
                 self.release(sandbox_id)
                 text = f"cannot open hostPort {address}:{host_port}/{protocol}: {error.strerror}"
@@ -66,6 +71,12 @@ class HostPorts:
             self._held.setdefault(sandbox_id, []).append((listener, destination, outbound))
         if not self.is_held:
             await self.resume()
+
+    def _listen(self, address: str, port: int, protocol: str) -> socket.socket:
+        with self.taken.trying(address, port, protocol):
+            if (address, port) == self.dns:
+                raise OSError(errno.EADDRINUSE, "the node's DNS server uses it")
+            return addresses.listen(address, port, protocol)
 
     async def resume(self) -> None:
         self.is_held = False

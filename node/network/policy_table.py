@@ -1,6 +1,6 @@
 """Writes one node's packet rules as nftables tables in the router.
 
-Every packet to or from a pod with a network namespace is forwarded there. Only the first packet of
+Every packet to or from a pod with a network namespace passes there. Only the first packet of
 a connection is judged. The nodes of a machine share the router, and each has tables of its own.
 """
 
@@ -14,7 +14,7 @@ from podling.firewall.packet_rules import PORT_MAX, Call, Direction, Permit, Por
 from podling.node.network import firewall
 from podling.node.network.kernel import nftables as nft
 from podling.node.network.kernel.nftables import Chain, Sets
-from podling.node.network.router import policy_table_name, veth_name
+from podling.node.network.router import UPLINK, policy_table_name, veth_name
 
 LOGGED_PER_SECOND = 100
 _PROTOCOLS = {"TCP": socket.IPPROTO_TCP, "UDP": socket.IPPROTO_UDP, "SCTP": socket.IPPROTO_SCTP}
@@ -80,10 +80,16 @@ def _chains(rules: Rules, pods: IPv4Network, called: IPv4Network, sets: Sets) ->
         nft.saddr(pods) + nft.jump("egress"),
         nft.daddr(called) + nft.jump("ingress"),
     ]
+    to_services = [
+        nft.ct_established_or_related() + nft.accept(),
+        nft.iifname(UPLINK) + nft.accept(),  # The shim judges the pods without a namespace.
+        nft.saddr(pods) + nft.fib_daddr_local() + nft.jump("egress"),
+    ]
     return [
         Chain("egress", None, 0, [*frontends, *egress]),
         Chain("ingress", None, 0, ingress),
-        firewall.track(called),
+        *firewall.track(called),
+        Chain("input", nft.INPUT, nft.FILTER, to_services),
         Chain("forward", nft.FORWARD, nft.FILTER, forward),
     ]
 

@@ -15,12 +15,12 @@ _GROUPS = 0x1 | 0x10 | 0x40 | 1 << 23
 """linux/rtnetlink.h: the groups for links, and for IPv4's addresses, routes and settings."""
 SETTLE_SECONDS = 1.0
 """Seconds to wait after a routing change, so that a burst of changes is checked together."""
+MODULE_SECONDS = 5.0
+"""The interval at which br_netfilter is turned off, since its loading changes no route."""
 
 
 class RouteKeeper:
-    """The component that restores lost routes. It waits for kernel notifications, and never
-    polls.
-    """
+    """The component that restores lost routes. The kernel notifies it of changes."""
 
     name = "route-keeper"
 
@@ -30,9 +30,15 @@ class RouteKeeper:
 
     async def start(self) -> None:
         self._tasks.keep(self._keep, name="keep")
+        self._tasks.keep(self._bypass_bridge_filter, name="bridge-filter")
 
     async def stop(self) -> None:
         await self._tasks.close()
+
+    async def _bypass_bridge_filter(self) -> None:
+        while True:
+            self._network.router.bypass_bridge_filter()
+            await asyncio.sleep(MODULE_SECONDS)
 
     async def _keep(self) -> None:
         with netlink.connect(netlink.ROUTE) as changes:

@@ -5,9 +5,10 @@
     10.44.253.1                    10.44.253.2
                                    a bridge for each node <- veth -> eth0  10.44.64.2
 
-Addresses of Services, nodes and pods are the machine's own (`local` routes), like those of
-127.0.0.0/8, except for each pod that has a namespace. So pods with and without one live side by
-side, and a connection to a pod that is gone is refused at once.
+Addresses of nodes and pods are the machine's own (`local` routes), like those of 127.0.0.0/8,
+except for each pod that has a namespace. So pods with and without one live side by side, and a
+connection to a pod that is gone is refused at once. Addresses of Services are the router's own, so
+their listeners use none of the machine's ports.
 
 The machine gets one link, routes through that link, and one nftables table. Two descriptors hold
 all of it: when their last copies close, also by SIGKILL, the kernel removes everything.
@@ -15,10 +16,12 @@ all of it: when their last copies close, also by SIGKILL, the kernel removes eve
 
 import contextlib
 import errno
+import functools
 import socket
 from collections.abc import Iterator
-from ipaddress import IPv4Address, IPv4Interface, IPv4Network
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_address, summarize_address_range
 
+from podling.aiokit.addresses import client_ports, socket_for
 from podling.node import rootless
 from podling.node.network import firewall
 from podling.node.network.kernel import netlink, nftables
@@ -37,6 +40,7 @@ UPLINK = "uplink"
 ETHERNET_MTU = 1500
 _DIVERTED = 1
 """The mark, and the routing table, of packets for transparent sockets."""
+_BRIDGE_SYSCTLS = {"bridge/bridge-nf-call-iptables": 0}
 _ROUTER_SYSCTLS = {
     "ipv4/ip_forward": 1,
     "ipv4/conf/all/send_redirects": 0,
@@ -44,7 +48,6 @@ _ROUTER_SYSCTLS = {
     "ipv4/conf/all/rp_filter": 0,
     "ipv4/conf/default/rp_filter": 1,
     "ipv6/conf/all/disable_ipv6": 1,
-    "bridge/bridge-nf-call-iptables": 0,
 }
 _NODE_SYSCTLS = {
     "ipv4/conf/all/accept_source_route": 0,  # It would hide a packet's real destination.
@@ -113,6 +116,20 @@ class Router:
         outside = (each for each in (self.services, self.pods) if not each.subnet_of(self.network))
         return [self.network, *outside]
 
+    @property
+    def service_ranges(self) -> list[IPv4Network]:
+        """The cluster IPs, followed by the addresses for load balancers and more ServiceCIDRs."""
+        return [self.services, *summarize_address_range(self.network[0x8000], self.network[0xFCFF])]
+
+    @functools.cached_property
+    def has_services(self) -> bool:
+        """Whether the `service_ranges` are the router's addresses instead of its host's.
+
+        Without root there is no need, since the host is a namespace of the cluster. The router of
+        an earlier release stays as it is, because an upgrade hands its listeners over.
+        """
+        return any(route.destination == self.service_ranges[-1] for route in self.inside.routes())
+
     def use_subnets(self, services: IPv4Network, pods: IPv4Network) -> None:
         """Route other ranges than the network's first two quarters. Idempotent.
 
@@ -127,6 +144,8 @@ class Router:
         self.services = services
         self.pods = pods
         self._put_host_rules(link)
+        if self.has_services:
+            self._take_services()
         self.repair()
 
     def close(self) -> None:
@@ -163,6 +182,22 @@ class Router:
         for route in wanted:
             self.host.put_route(route)
         return True
+
+    def bypass_bridge_filter(self) -> None:
+        """Turn off br_netfilter, which would bridge a translated packet instead of routing it.
+
+        The module turns itself on in every namespace when it is loaded, as Docker does.
+        """
+        with self.namespace.entered():
+            set_sysctls(_BRIDGE_SYSCTLS)
+
+    def hide_machine(self, pods: IPv4Network) -> None:
+        """Keep the machine's servers on 0.0.0.0 from answering for a node's pods, or for Services.
+
+        That would also hide the server of a pod whose `bind` cannot be redirected.
+        """
+        ranges = [pods] if self.has_services else [pods, *self.service_ranges]
+        self.put_rules(firewall.hide_machine(pods, ranges, client_ports()))
 
     def add_bridge(self, name: str) -> None:
         """Create a bridge in the router if it is missing. The router has the same address on
@@ -225,6 +260,14 @@ class Router:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as tables:
             nftables.delete_tables(tables, policy_table_name(pods))
 
+    def socket_for(self, address: str, kind: int) -> socket.socket:
+        """Return a new socket in the namespace in which a server at `address` must listen."""
+        parsed = ip_address(address)
+        if not self.has_services or not any(parsed in each for each in self.service_ranges):
+            return socket_for(address, kind)
+        with self.namespace.entered():
+            return socket.socket(socket.AF_INET, kind)
+
     def transparent_socket(self, kind: int) -> socket.socket:
         """A socket that may bind any address, and gets the replies of pods with a namespace."""
         with self.namespace.entered():
@@ -252,7 +295,7 @@ class Router:
 
     def _set_up_namespace(self) -> None:
         with self.namespace.entered(), netlink.connect(netlink.NETFILTER) as table:
-            set_sysctls(_ROUTER_SYSCTLS)
+            set_sysctls(_ROUTER_SYSCTLS | _BRIDGE_SYSCTLS)
             nftables.put_table(table, "podling", [firewall.divert(_DIVERTED)], owned=False)
         mtu = self._outside_mtu()
         outside = Link(link_name(self.network), mac_of(self.host_address), mtu)
@@ -263,6 +306,12 @@ class Router:
         self.inside.put_route(Route(DEFAULT, uplink, self.host_address))
         self.inside.put_route(Route(DEFAULT, LOOPBACK, table=_DIVERTED, local=True))
         self.inside.add_mark_rule(_DIVERTED, _DIVERTED)
+        if not rootless.is_active():
+            self._take_services()
+
+    def _take_services(self) -> None:
+        for addresses in self.service_ranges:
+            self.inside.put_route(Route(addresses, LOOPBACK, table=LOCAL_TABLE, local=True))
 
     def _set_up_host(self, owner: str) -> None:
         name = link_name(self.network)
@@ -276,21 +325,25 @@ class Router:
         self.repair()
 
     def _put_host_rules(self, link: int) -> None:
+        nodes = IPv4Network((self.network[0xFE00], 24))
         self.put_rules(
             firewall.guard(self.ranges, link),
             firewall.ingress(self.ranges, link, self.address),
             firewall.egress(self.ranges),
             *firewall.untracked(self.ranges),
+            *(firewall.node_dns(nodes) if self.has_services else ()),
         )
 
     def _cluster_routes(self) -> list[Route]:
         link = self.link.index
         _services, _pods, *others = self.network.subnets(prefixlen_diff=2)
+        routed = self.service_ranges if self.has_services else []
         return [
             # What is unassigned must not leave the machine.
             *(Route(each, link) for each in self.ranges),
             Route(IPv4Network(self.address), link, table=LOCAL_TABLE),
-            *map(self.local_route, (self.services, *others)),
+            *(Route(each, link, self.address, self.host_address, LOCAL_TABLE) for each in routed),
+            *(self.local_route(each) for each in (self.services, *others) if each not in routed),
         ]
 
     def _node_routes(self, pods: IPv4Network) -> list[Route]:

@@ -17,7 +17,7 @@ from podling.node.network.kernel import nftables as nft
 from podling.node.network.kernel.namespaces import set_sysctls
 from podling.node.network.kernel.netlink import Message
 from podling.node.network.kernel.nftables import Chain, Sets
-from podling.node.network.router import Router
+from podling.node.network.router import UPLINK, Router
 
 #: An address, a port, and TCP or UDP.
 Frontend = tuple[str, int, str]
@@ -104,6 +104,7 @@ class ServiceTable:
         own = nft.saddr(self.pods)
         dispatch = [
             nft.tcp_not_opening() + nft.accept(),  # The relay had it before this table existed.
+            nft.iifname(UPLINK) + nft.accept(),  # Replies to the machine might bypass the router.
             own + sets.goto_by_destination(chains),
             own + nft.l4proto(socket.IPPROTO_ICMP) + nft.daddr(self._router.services) + nft.drop(),
         ]
@@ -112,7 +113,7 @@ class ServiceTable:
         # A pod that saw its own address as the source would not reply through the router.
         hairpin = [sets.to_itself(local) + nft.masquerade()]
         return [
-            firewall.track(self.pods),
+            *firewall.track(self.pods),
             Chain("dispatch", nft.PREROUTING, nft.DSTNAT, dispatch, type="nat"),
             Chain("hairpin", nft.POSTROUTING, nft.SRCNAT, hairpin, type="nat"),
         ]

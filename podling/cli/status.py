@@ -22,7 +22,14 @@ from podling.cluster.machines import membership, roster
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.kube.objects.errors import ApiError
-from podling.launcher import health, machine_limits, stored_images, strays, stuck_objects
+from podling.launcher import (
+    health,
+    machine_limits,
+    port_status,
+    stored_images,
+    strays,
+    stuck_objects,
+)
 from podling.launcher.chaos import api_rules
 from podling.launcher.status import ClusterStatus, observe
 
@@ -53,6 +60,7 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [f"the cluster's clock is {durations.show(offset)} ahead of real time", ""]
     if cluster.machine is None:
         problems += health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
+        problems += port_status.problems(layout)
         if schedule.is_overdue(layout, system_wall_clock()):
             problems.append(OVERDUE)
         well = "nothing is wrong"
@@ -65,7 +73,11 @@ def status(layout: Layout, output: str, check: bool) -> None:
         lines += [*_machines(machines), ""]
         lines += [f"the cluster version is {version}"] if version else []
         well = _resilience(cluster, machines)
+    content["moved_ports"] = []
     if any(replica.serves for replica in seen.replicas):
+        moved = port_status.moved(layout, cluster)
+        content["moved_ports"] = list(map(dataclasses.asdict, moved))
+        lines += port_status.describe(moved)
         problems += stuck_objects.problems(layout, cluster, system_wall_clock() + offset)
         lines += stuck_objects.notes(layout, cluster) if output == "text" else []
     problems += _faults_in_api(layout, seen)

@@ -12,6 +12,7 @@ pki/sa.key                   signs the tokens of service accounts
 pki/encryption.yaml          the keys with which Secrets are stored
 data/NAME/                   a replica's log and snapshots; a node's pods and their state
 data/volumes/DRIVER/         the volumes that claims are bound to
+data/moved_ports.1/          the ports that the cluster leaves to the machine, in format 1
 logs/NAME.log                each process's log; older parts are NAME.log.1 and NAME.log.2
 logs/NAME-audit.jsonl        each replica's audit log
 run/NAME.lock                held by the running process, holds its pid
@@ -19,6 +20,7 @@ run/NAME.version             the version of Podling that the process runs
 run/NAME.ready               holds the pid of a process without a port, once it is ready
 run/NAME.busy                held briefly by a process that writes a shared file
 run/faults.json              the faults that `podling chaos` has put in force
+run/taken-ports/             the ports that the cluster needs, and another program has
 run/*.sock                   sockets between processes of this machine
 """
 
@@ -151,6 +153,14 @@ class Layout:
         return self.data("volumes")
 
     @property
+    def moved_ports(self) -> Path:
+        return self.data("moved_ports.1")  # No node can have this name.
+
+    @property
+    def taken_ports(self) -> Path:
+        return self.root / "run" / "taken-ports"
+
+    @property
     def image_store(self) -> Path:
         """The directory of pulled images, which all nodes of this machine share."""
         return self.root / "images"
@@ -251,7 +261,8 @@ class Layout:
 
     def has_data(self) -> bool:
         """Return whether a replica or a node has data here. Volumes do not count."""
-        return any(each != self.volumes for each in (self.root / "data").iterdir())
+        others = self.volumes, self.moved_ports
+        return any(each not in others for each in (self.root / "data").iterdir())
 
     def create(self, *, any_owner: bool = False) -> None:
         """Make the directories, readable by their owner only; raises DirectoryError."""

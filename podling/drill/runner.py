@@ -6,7 +6,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from podling.aiokit import ids, low_ports
+from podling.aiokit import ids
 from podling.cluster.clients.admin_client import AdminClient
 from podling.cluster.config.timings import PROFILES
 from podling.cluster.errors import LauncherError
@@ -31,6 +31,7 @@ from podling.kube.objects.errors import ApiError
 from podling.launcher.chaos.drill_faults import DrillFaults
 from podling.launcher.chaos.injector import Injector
 from podling.launcher.local_cluster import LocalCluster
+from podling.launcher.machine_ports import MachinePorts
 from podling.preview.secrecy import Secrecy
 from podling.preview.spellings import LENGTH_MIN
 from podling.ui.export_of_test import Recording
@@ -160,14 +161,15 @@ class Runner:
         layout = self._launcher.layout
         cluster = self._launcher.load()
         hosts = addresses.unproxied(cluster)
+        ports = MachinePorts(layout, cluster)
         environment = {}
         for service in observer.items(kinds.SERVICE):
             prefix = meta.name(service).upper().replace("-", "_")
             address = service["spec"].get("clusterIP", "None")
             if address != "None" and prefix != "KUBERNETES":  # Clients would think they are pods.
-                address = cluster.reachable_address(address)
+                first = service["spec"]["ports"][0]
+                address, port = ports.from_shell(address, first["port"], first["protocol"])
                 hosts.append(address)  # wget, urllib and older versions of curl know no ranges.
-                port = low_ports.actual_port(address, service["spec"]["ports"][0]["port"])
                 environment[f"{prefix}_SERVICE_HOST"] = address
                 environment[f"{prefix}_SERVICE_PORT"] = str(port)
         return commands.environment_for(layout.kubeconfig, layout.root / "run", hosts) | environment

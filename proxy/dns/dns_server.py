@@ -15,6 +15,7 @@ from dataclasses import dataclass
 import dns.exception
 
 from podling.aiokit import addresses, kept_listeners
+from podling.aiokit.low_ports import moved_port
 from podling.aiokit.tasks import OnDeath, TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
@@ -76,7 +77,8 @@ class DnsServer:
         """Bind the sockets, or raise OSError. Queries in the zone are refused until the Services
         are known.
         """
-        address = (self._config.address, self._config.port)
+        host = self._config.address
+        address = host, moved_port(host, self._config.port, "UDP")
         self._udp = kept_listeners.take(*address, socket.SOCK_DGRAM)
         if self._udp is not None:  # Queries have waited through an upgrade, and must not fail now.
             with contextlib.suppress(TimeoutError):
@@ -85,7 +87,7 @@ class DnsServer:
                     await self._slices.wait_synced()
         self._udp = self._udp or addresses.listen(*address, "UDP")
         asyncio.get_running_loop().add_reader(self._udp, self._serve_datagrams, self._udp)
-        listener = addresses.listen(*address, "TCP")
+        listener = addresses.listen(host, moved_port(host, self._config.port), "TCP")
         self._tcp = await asyncio.start_server(self._serve_stream, sock=listener)
         for informer in (self._services, self._slices):
             informer.subscribe(self._forget)

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterator
 from dataclasses import replace
 
-from podling.aiokit.low_ports import listening_port
+from podling.aiokit.low_ports import listening_port, moved_port
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
@@ -111,7 +111,7 @@ class IngressProxy:
         )
         for address, (http, https) in places.items():
             optional = address == IPV6_LOCALHOST
-            plain = replace(secure, tls=False, https_port=https)
+            plain = replace(secure, tls=False, https_port=moved_port(address, https))
             yield Frontend(address, http), Published(plain, entrance, optional)
             if merged.certificates:
                 yield Frontend(address, https), Published(secure, entrance, optional)

@@ -8,7 +8,8 @@ from dataclasses import dataclass
 
 from podling.aiokit import addresses
 from podling.aiokit.clock import WallClock
-from podling.aiokit.low_ports import actual_port, is_cluster_loopback, listening_port
+from podling.aiokit.low_ports import is_cluster_loopback
+from podling.aiokit.relay.destinations import real_address
 from podling.aiokit.relay.tcp import connected
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
@@ -26,7 +27,7 @@ from podling.proxy.http_core.table import Site
 from podling.proxy.routes.backends import Backends
 from podling.proxy.routes.node_context import NodeContext
 from podling.proxy.routes.settling import Settling
-from podling.proxy.services.listeners import ProxySockets
+from podling.proxy.services.listeners import ProxySockets, listening_place
 from podling.proxy.services.routing_table import Frontend
 
 log = logging.getLogger(__name__)
@@ -120,7 +121,7 @@ class NodeProxy:
         self._prune_metrics()
 
     async def _open(self, frontend: Frontend, published: Published) -> None:
-        at = frontend._replace(port=listening_port(frontend.port))
+        at = listening_place(frontend)
         try:
             listener = await self._sockets.listen(at)
         except OSError as error:
@@ -144,9 +145,9 @@ class NodeProxy:
         self.forwarding.balancers.changed(key, exists=bool(self._services.resource_version(key)))
 
     async def _dial(self, endpoint: Address) -> socket.socket:
-        host, port = endpoint[0], actual_port(*endpoint)
+        host, port = real_address(endpoint, "TCP", self._sockets.ports)
         opened = socket.socket(addresses.family_of(host))
         # On loopback, the source would otherwise be 127.0.0.1, which servers trust.
         if is_cluster_loopback(host) or self._context.origin.source(host):
             addresses.bind_source(opened, self._context.node.address)
-        return await connected(opened, (host, self._sockets.ports.get((host, port, "TCP"), port)))
+        return await connected(opened, (host, port))

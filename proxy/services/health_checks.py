@@ -8,6 +8,7 @@ from aiohttp import web
 from podling.aiokit import addresses
 from podling.aiokit.acceptor import Acceptor
 from podling.aiokit.anonymous_peers import AnonymousLimits, AnonymousPeers
+from podling.aiokit.taken_ports import TakenPorts
 from podling.proxy.services.listeners import OnProblem
 from podling.proxy.services.routing_table import HealthCheck
 
@@ -16,9 +17,14 @@ class HealthChecks:
     """Runs an HTTP server on each health check port, with kube-proxy's status codes and body."""
 
     def __init__(
-        self, address: str, on_problem: OnProblem, limits: AnonymousLimits | None = None
+        self,
+        address: str,
+        on_problem: OnProblem,
+        limits: AnonymousLimits | None = None,
+        taken: TakenPorts | None = None,
     ) -> None:
         self._address = address
+        self._taken = taken or TakenPorts()
         self._on_problem = on_problem
         self._checks: Mapping[int, HealthCheck] = {}
         self._servers: dict[int, Acceptor] = {}
@@ -31,7 +37,8 @@ class HealthChecks:
             await self._servers.pop(port).close()
         for port in checks.keys() - self._servers.keys():
             try:
-                listener = addresses.listen(self._address, port, "TCP")
+                with self._taken.trying(self._address, port, "TCP"):
+                    listener = addresses.listen(self._address, port, "TCP")
             except OSError as error:
                 if port not in before:
                     text = f"cannot listen on {self._address}:{port}: {error.strerror}"

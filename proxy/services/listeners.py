@@ -6,7 +6,6 @@ no endpoints, their packets are dropped, so that a load balancer's check fails.
 """
 
 import asyncio
-import contextlib
 import socket
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
@@ -15,9 +14,10 @@ from typing import Protocol
 
 from podling.aiokit import addresses
 from podling.aiokit.links import INTACT, Links
-from podling.aiokit.low_ports import HIGH_PORT_OFFSET, PRIVILEGED_BELOW, is_cluster_loopback
+from podling.aiokit.low_ports import is_cluster_loopback, listening_port, moved_port
 from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
 from podling.aiokit.relay.relays import Relay, Relays, Serving
+from podling.aiokit.taken_ports import TakenPorts
 from podling.proxy.failover import Failover, Witness
 from podling.proxy.guard import AllowAll, Guard
 from podling.proxy.services.balancer import Affinities, Balancer
@@ -27,6 +27,8 @@ from podling.proxy.traffic import TrafficCounts
 
 PRIVILEGED_PORT = "PrivilegedPort"
 """The reason that is reported when a Service listens on a higher port than its own."""
+PORT_MOVED = "PortMoved"
+"""The same, if that is because the machine uses the port."""
 
 
 class ProxySockets(Protocol):
@@ -69,6 +71,7 @@ class Callers:
     """The address of this node's node ports, if it shares its machine with other nodes."""
     offload: Callable[[Table], None] = field(default=lambda _: None, kw_only=True)
     """Is given the routes that the interceptor does not take, before their sockets change."""
+    taken: TakenPorts = field(default_factory=TakenPorts, kw_only=True)
 
 
 #: Called with the key of a Service, and reason and message of a Warning Event about it.
@@ -86,6 +89,12 @@ class _Listener:
         if route.only_for != self.balancer.route.only_for:
             addresses.accept_only(self.listening, route.only_for)
         self.balancer.route = route
+
+
+def listening_place(frontend: Frontend) -> Frontend:
+    """Return the frontend with the port on which it can really listen."""
+    address, port, protocol = frontend
+    return frontend._replace(port=moved_port(address, listening_port(port), protocol))
 
 
 def _telling(witness: Witness, service: str, accepted: socket.socket) -> OnDial | None:
@@ -139,14 +148,14 @@ class Listeners:
             [at for at, route in wanted.items() if route.for_own_pods]
         )
         for frontend, listener in list(self._open.items()):
-            if frontend in wanted:
+            if frontend in wanted and (listener.at == frontend or listener.at not in wanted):
                 listener.reroute(wanted[frontend])
             else:
                 self._open.pop(frontend).serving.close()
                 await self._sockets.release(listener.at)
         for frontend, route in wanted.items():
             if frontend not in self._open:
-                await self._listen(frontend, route)
+                await self._listen(frontend, route, wanted)
         return len(self._open) == len(wanted)
 
     async def close(self) -> None:
@@ -155,20 +164,27 @@ class Listeners:
             self._open.popitem()[1].serving.close()
         await self._relays.close()
 
-    async def _listen(self, frontend: Frontend, route: Route) -> None:
+    async def _listen(self, frontend: Frontend, route: Route, wanted: Table) -> None:
+        at = listening_place(frontend)
+        if at != frontend and at in wanted:
+            text = f"cannot listen on {frontend}, and the Service itself uses its substitute {at}"
+            self._report(frontend, route, "ListenFailed", text)
+            return
         try:
-            await self._serve(frontend, route, at=frontend)
+            await self._serve(frontend, route, at)
         except OSError as error:
-            reason, text = "ListenFailed", f"cannot listen on {frontend}: {error.strerror}"
-            if isinstance(error, PermissionError) and frontend.port < PRIVILEGED_BELOW:
-                high = frontend._replace(port=frontend.port + HIGH_PORT_OFFSET)
-                with contextlib.suppress(OSError):
-                    await self._serve(frontend, route, at=high)
-                    if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.
-                        return
-                    reason = PRIVILEGED_PORT
-                    text = f"listening on {frontend} needs root; outside of pods, use {high}"
-            self._report(frontend, route, reason, text)
+            self._report(
+                frontend, route, "ListenFailed", f"cannot listen on {at}: {error.strerror}"
+            )
+            return
+        if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.
+            return
+        if at.port != listening_port(frontend.port):
+            text = f"a program of the machine has used the port of {frontend}"
+            self._report(frontend, route, PORT_MOVED, f"{text}; outside of pods, use {at}")
+        elif at != frontend:
+            text = f"listening on {frontend} needs root; outside of pods, use {at}"
+            self._report(frontend, route, PRIVILEGED_PORT, text)
 
     async def _serve(self, frontend: Frontend, route: Route, at: Frontend) -> None:
         callers, affinities = self._callers, self._sockets.affinities

@@ -14,7 +14,13 @@ from podling.kube.control.informer import Informer, InformerFactory
 from podling.proxy.readings import Readings
 from podling.proxy.services import routing_table
 from podling.proxy.services.health_checks import HealthChecks
-from podling.proxy.services.listeners import PRIVILEGED_PORT, Callers, Listeners, ProxySockets
+from podling.proxy.services.listeners import (
+    PORT_MOVED,
+    PRIVILEGED_PORT,
+    Callers,
+    Listeners,
+    ProxySockets,
+)
 from podling.proxy.services.routing_table import Frontend, NodeNetworks, ProxyNode
 from podling.proxy.services.unsafe_addresses import without_unsafe
 
@@ -57,7 +63,7 @@ class ServiceProxy:
         self._events = events
         self._listeners = Listeners(sockets, self._report, callers)
         self._callers = callers or Callers()
-        self._health_checks = HealthChecks(node.address, self._report)
+        self._health_checks = HealthChecks(node.address, self._report, taken=self._callers.taken)
         self._changed = asyncio.Event()
         self._tasks = TaskSet(self.name, on_death)
 
@@ -108,8 +114,8 @@ class ServiceProxy:
         return dict(self._nodes.read(routing_table.read_node))
 
     def _report(self, key: str, reason: str, text: str) -> None:
-        # Every Service on a low port has this, and `podling up` says it once for the machine.
-        expected = reason == PRIVILEGED_PORT
+        # Inside the cluster, such a Service works as usual.
+        expected = reason in (PRIVILEGED_PORT, PORT_MOVED)
         log.log(logging.INFO if expected else logging.WARNING, "service %s: %s", key, text)
         service = self._services.get(key)
         if service is not None:

@@ -73,6 +73,7 @@ class PodActions:
         if not starts or not view.runtime.sandboxes[0].ips:
             return
         pod, address = view.pod, view.runtime.sandboxes[0].ips[0]
+        self._tools.report_moved_ports(pod, address)
         try:
             await self._tools.network_gate.admit(pod, address)
         except TimeoutError as error:

@@ -9,6 +9,7 @@ import re
 from dataclasses import dataclass
 from urllib.parse import quote, urlsplit
 
+from podling.aiokit.low_ports import actual_port
 from podling.aiokit.tls_contexts import unverified_context
 
 BODY_LIMIT = 10 * 1024
@@ -31,9 +32,11 @@ async def get(url: str, headers: Headers, deadline: float) -> Response:
     """Make one request, until the event-loop time `deadline`. Raises OSError and ValueError."""
     parts = urlsplit(url)
     tls = _tls() if parts.scheme == "https" else None
+    # A redirect names the port that the server asked for.
+    port = actual_port(parts.hostname or "", parts.port or (443 if tls else 80))
     async with asyncio.timeout_at(deadline):
         reader, writer = await asyncio.open_connection(
-            parts.hostname, parts.port or (443 if tls else 80), ssl=tls, limit=HEAD_LIMIT
+            parts.hostname, port, ssl=tls, limit=HEAD_LIMIT
         )
     try:
         writer.write(_request(url, headers))

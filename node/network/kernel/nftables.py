@@ -15,7 +15,7 @@ from podling.firewall.address_sets import IPV4, AddressSet
 from podling.node.network.kernel import netlink
 from podling.node.network.kernel.netlink import Message, attribute, nested
 
-PREROUTING, FORWARD, OUTPUT, POSTROUTING = 0, 2, 3, 4
+PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING = range(5)
 RAW, DSTNAT, FILTER, SRCNAT = -300, -100, 0, 100
 IP, BRIDGE = 2, 7
 
@@ -29,7 +29,7 @@ _SECOND_WORD, _THIRD_WORD = 9, 10
 _META_PROTOCOL, _META_MARK, _META_IIF, _META_IIFNAME, _META_L4PROTO = 1, 3, 4, 6, 16
 _NETWORK_HEADER, _TRANSPORT_HEADER = 1, 2
 _SADDR, _DADDR = 12, 16
-_FIB_ADDRTYPE, _FIB_DADDR, _RTN_LOCAL = 3, 2, 2
+_FIB_ADDRTYPE, _FIB_SADDR, _FIB_DADDR, _RTN_LOCAL = 3, 1, 2, 2
 _CT_STATE, _CT_ZONE, _ESTABLISHED_OR_RELATED = 0, 17, 2 | 4
 _CT_DIRECTION, _CT_STATUS, _CT_MARK, _STATUS_DNAT = 1, 2, 3, 32
 _DNAT, _UPDATE = 1, 1
@@ -199,6 +199,11 @@ def iif(link: int) -> bytes:
     return _expression("meta", _REGISTER, _META_IIF) + _equals(struct.pack("=I", link))
 
 
+def iifname(name: str) -> bytes:
+    load = _expression("meta", _REGISTER, _META_IIFNAME)
+    return load + _equals(name.encode().ljust(_IFNAME_SIZE, b"\0"))
+
+
 def saddr(network: IPv4Network) -> bytes:
     return _address(_SADDR, network)
 
@@ -219,6 +224,11 @@ def dport(first: int, last: int) -> bytes:
     """Match a range of ports. Use it after `l4proto`."""
     load = _expression("payload", _REGISTER, _TRANSPORT_HEADER, 2, 2)
     return load + _between(first.to_bytes(2), last.to_bytes(2))
+
+
+def sport(port: int) -> bytes:
+    """Match a source port. Use it after `l4proto`."""
+    return _expression("payload", _REGISTER, _TRANSPORT_HEADER, 0, 2) + _equals(port.to_bytes(2))
 
 
 def udp_dport(port: int) -> bytes:
@@ -276,6 +286,15 @@ def udp_payload_length(length: int) -> bytes:
 def fib_daddr_local() -> bytes:
     load = _expression("fib", _REGISTER, _FIB_ADDRTYPE, _FIB_DADDR)
     return load + _equals(struct.pack("=I", _RTN_LOCAL))
+
+
+def fib_saddr_local() -> bytes:
+    load = _expression("fib", _REGISTER, _FIB_ADDRTYPE, _FIB_SADDR)
+    return load + _equals(struct.pack("=I", _RTN_LOCAL))
+
+
+def socket_wildcard() -> bytes:
+    return _expression("socket", 2, _REGISTER) + _equals(b"\1")
 
 
 def socket_transparent() -> bytes:
@@ -338,6 +357,12 @@ def update_saddr(name: str, seconds: int) -> bytes:
 def dnat(address: str, port: int) -> bytes:
     load = _load(_REGISTER, socket.inet_aton(address)) + _load(_SECOND_REGISTER, port.to_bytes(2))
     return load + _expression("nat", _DNAT, IP, _REGISTER, None, _SECOND_REGISTER)
+
+
+def dnat_port(port: int) -> bytes:
+    """Return `dnat to :PORT`."""
+    load = _load(_REGISTER, port.to_bytes(2))
+    return load + _expression("nat", _DNAT, IP, None, None, _REGISTER)
 
 
 def masquerade() -> bytes:

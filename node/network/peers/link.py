@@ -15,6 +15,7 @@ from functools import partial
 from ipaddress import IPv4Address
 
 from podling.aiokit import addresses
+from podling.aiokit.low_ports import moved_port
 from podling.aiokit.relay.tcp import dial
 from podling.node.network.peers import frames
 from podling.node.network.peers.frames import Address, Listener, Type
@@ -64,6 +65,8 @@ class Link(TlsLink):
         """The UDP clients that may get replies: their address as the peer knows it, to their real
         one.
         """
+        self._called: OrderedDict[tuple[Address, Address], Address] = OrderedDict()
+        """For a peer's UDP client and a server on a moved port, the address that was called."""
 
     def announce(self, listeners: frozenset[Listener]) -> None:
         """Let the peer reach these sockets of this node's pods."""
@@ -150,7 +153,7 @@ class Link(TlsLink):
         return stream
 
     def _send_datagram(self, data: bytes, source: Address, destination: Address) -> None:
-        identity = self._identity(source)
+        identity = self._called.get((destination, source)) or self._identity(source)
         if identity != source and not self._node.redirected:
             # A server on all addresses replies from 127.0.0.1, whichever was called.
             servers = (one[:2] for one in self._announced if one[1:] == (source[1], "UDP"))
@@ -168,7 +171,14 @@ class Link(TlsLink):
     def _receive_datagram(self, source: Address, destination: Address, data: bytearray) -> None:
         self._check_owner(source[0])
         if destination in self._udp_clients or (*destination, "UDP") in self._announced:
-            self._mirrors.send(data, source, self._udp_clients.get(destination, destination))
+            real = self._udp_clients.get(destination)
+            real = real or (destination[0], moved_port(*destination, "UDP"))
+            self._called.pop((source, real), None)
+            if real[1] != destination[1]:
+                self._called[source, real] = destination
+                if len(self._called) > UDP_CLIENTS_MAX:
+                    self._called.popitem(last=False)
+            self._mirrors.send(data, source, real)
 
     def _identity(self, source: Address) -> Address:
         """Return the source to show the peer; a caller that is not a pod gets the node's

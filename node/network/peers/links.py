@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from ipaddress import IPv4Address, IPv4Network
 
+from podling.aiokit.low_ports import original_ports
 from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.control.informer import InformerFactory
@@ -150,6 +151,8 @@ class Links:
             )
             return
         listeners = pod_listeners(self._own.pods, sockets, self._endpoints())
+        # A peer does not know which ports this machine has moved.
+        listeners |= {(one[0], port, one[2]) for one in listeners for port in original_ports(*one)}
         if len(listeners) > LISTENERS_MAX:
             text = f"pods listen on more than {LISTENERS_MAX} ports; the rest are not announced"
             self._report_once("PodPortUnreachable", text)

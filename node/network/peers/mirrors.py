@@ -14,6 +14,7 @@ from collections import OrderedDict
 from collections.abc import Callable
 
 from podling.aiokit import addresses, kept_listeners
+from podling.aiokit.low_ports import moved_port
 from podling.aiokit.relay.udp import BATCH, DATAGRAM_MAX, FLOWS_MAX
 from podling.node.network.peers.frames import Address, Listener
 
@@ -57,13 +58,16 @@ class Mirrors:
                 moved, self._servers[listener] = self._servers[listener], self._take(listener)
                 self._close(moved)
                 del self._moved_ports[listener]
-        for listener in announced - self._servers.keys():
+        # A port has the first claim to its own number, before a lower one that is moved there.
+        for listener in sorted(announced - self._servers.keys(), reverse=True):
             try:
                 self._servers[listener] = self._take(listener, move=self._move_all)
             except OSError as error:
                 with contextlib.suppress(OSError):
                     self._servers[listener] = self._take(listener, move=True)
-                if listener not in self._announced:
+                actual = listener[0], moved_port(*listener), listener[2]
+                is_mirrored = actual != listener and actual in announced
+                if listener not in self._announced and not is_mirrored:
                     failed[listener] = error
         self._announced = announced
         return failed
@@ -94,8 +98,8 @@ class Mirrors:
     def _take(self, listener: Listener, *, move: bool = False) -> socket.socket:
         if listener in self._clients:
             return self._clients.pop(listener)
-        address, port, protocol = listener
-        mirror = addresses.listen(address, 0 if move else port, protocol)
+        address, _, protocol = listener
+        mirror = addresses.listen(address, 0 if move else moved_port(*listener), protocol)
         if move:
             self._moved_ports[listener] = mirror.getsockname()[1]
         self._loop.add_reader(mirror, self._read, mirror, listener)

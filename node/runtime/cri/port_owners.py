@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from podling.node.network.kernel import listening_sockets
 from podling.node.runtime.cri.pod_table import PodTable
 from podling.node.runtime.cri.records import SandboxRecord
-from podling.node.runtime.shim import inspection, process_table
+from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.process_files import MARKER
 
 
@@ -16,10 +16,7 @@ def foreign_ports(table: PodTable, sandbox: SandboxRecord) -> list[int]:
     listeners = [each for each in listening_sockets.listening() if each[2] == "TCP"]
     exact = {port for address, port, _, _ in listeners if address in sandbox.addresses}
     wide = {inode: port for address, port, _, inode in listeners if address == "0.0.0.0"}
-    held, is_complete = inspection.sockets_of(_processes(table, sandbox.id))
-    foreign = wide.keys() - held
-    if not is_complete:  # The pod may hold any socket that is not seen elsewhere.
-        foreign &= inspection.sockets_of(each.pid for each in process_table.all_processes())[0]
+    foreign = process_table.sockets_not_of(_processes(table, sandbox.id), set(wide))
     own = {wide[inode] for inode in wide.keys() - foreign}
     return sorted(set(wide.values()) - own - exact)
 

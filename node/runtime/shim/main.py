@@ -12,6 +12,7 @@ import os
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from ipaddress import IPv4Network
 from pathlib import Path
 
 from podling.aiokit.clock import WallClock, system_wall_clock
@@ -50,6 +51,8 @@ class ShimConfig:
     cuts: PodCuts = field(default_factory=PodCuts)
     wall_clock: WallClock = system_wall_clock
     ids: IdSource = random_uuid
+    networks: tuple[IPv4Network, ...] = ()
+    """The ranges of the nodes and the Services, which a pod calls from its own address."""
 
 
 def run_shim(config: ShimConfig, on_ready: Callable[[], None] = lambda: None) -> int:
@@ -107,6 +110,7 @@ async def _serve(
         config.limits, files, identity.marker, found, config.wall_clock, server.tell_ended,
         config.node_files, config.cuts,
     )  # fmt: skip
+    shim.networks = config.networks
     shim.open(remembered)
     try:
         await server.start(shim)

@@ -97,6 +97,15 @@ def _children_of_all_threads(pid: int) -> list[int]:
     return found
 
 
+def sockets_not_of(processes: Iterable[int], inodes: set[int]) -> set[int]:
+    """Return those of the sockets `inodes` that are known not to belong to these processes."""
+    held, is_complete = inspection.sockets_of(processes)
+    foreign = inodes - held
+    if not is_complete:  # They may hold any socket that is not seen elsewhere.
+        foreign &= inspection.sockets_of(each.pid for each in all_processes())[0]
+    return foreign
+
+
 def sockets_of_descendants() -> Iterator[tuple[int, int, int]]:
     """Yield the inode, a process and its descriptor for each socket of this one's descendants."""
     for pid in descendants(os.getpid()):

@@ -13,7 +13,7 @@ import struct
 import termios
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from ipaddress import IPv4Address
+from ipaddress import IPv4Address, IPv4Network
 from weakref import WeakValueDictionary
 
 from podling.aiokit.clock import WallClock
@@ -99,6 +99,7 @@ class Shim:
         self._on_ended = on_ended
         self._node_files = node_files
         self._cuts = cuts
+        self.networks: Sequence[IPv4Network] = ()
         self._socket_access = capabilities.sockets.access
         self._keepers: WeakValueDictionary[tuple[object, ...], SocketKeeper] = WeakValueDictionary()
         """The keepers by address and name servers. Pods with `hostNetwork` share an address."""
@@ -365,7 +366,10 @@ class Shim:
         if not spec.address:
             return None
         sockets = PodSockets(
-            IPv4Address(spec.address), self._files.listeners, host_network=spec.host_network
+            IPv4Address(spec.address),
+            self._files.listeners,
+            self.networks,
+            host_network=spec.host_network,
         )
         rules = None if spec.host_network else self._files.rules
         dns = [IPv4Address(each) for each in spec.name_servers]

@@ -34,6 +34,7 @@ from podling.launcher.chaos.verdict import Traffic, Verdict
 from podling.launcher.fault_board import FaultBoard
 from podling.launcher.forking.fork_client import ForkClient
 from podling.launcher.local_cluster import LocalCluster
+from podling.launcher.machine_ports import MachinePorts
 
 SECONDS_MIN, SECONDS_MAX = 1, 900
 """The memory that the check of the history needs grows with the square of its length."""
@@ -211,7 +212,9 @@ class _Run:
                     web = workload.deployment(IMAGE, self._pods)
                     self._request("POST", kinds.DEPLOYMENT.path(namespace), web)
                     made = self._request("POST", kinds.SERVICE.path(namespace), workload.service())
-                    self._service = self._cluster.reachable_address(made["spec"]["clusterIP"])
+                    ports = MachinePorts(self._layout, self._cluster)
+                    address, port = ports.from_shell(made["spec"]["clusterIP"], workload.PORT)
+                    self._service = f"{address}:{port}"
             except ProbeError as error:
                 raise ChaosError(f"cannot create the workload: {error.message}") from error
             if problem := self._wait_until_well(READY_SECONDS):

@@ -71,7 +71,8 @@ def deployment(image: str, replicas: int) -> dict[str, Any]:
 
 
 def service_responds(address: str) -> bool:
-    connection = http.client.HTTPConnection(address, PORT, timeout=REQUEST_SECONDS)
+    """Make one request to `address`, which is HOST:PORT."""
+    connection = http.client.HTTPConnection(address, timeout=REQUEST_SECONDS)
     try:
         connection.request("GET", "/")
         return connection.getresponse().status == http.HTTPStatus.OK

@@ -6,24 +6,22 @@ its help a node makes its own, and the kernel divides the clients among the node
 
 import asyncio
 import contextlib
-import errno
 import json
 import mmap
 import os
 import socket
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
 from podling.aiokit import addresses
-from podling.aiokit.low_ports import listening_port
 from podling.aiokit.relay.destinations import PortMap, SourceSockets
+from podling.aiokit.taken_ports import TakenPorts
 from podling.launcher.forking.steering import Contact
 from podling.proxy.services.balancer import AFFINITY_BYTES, Affinities
+from podling.proxy.services.listeners import listening_place
 from podling.proxy.services.routing_table import Frontend
 
 ANSWER_MAX = 4096
-TAKEN_SECONDS = 10.0
-"""The proxies try a port again within this time, for as long as they need it."""
 TIMEOUT = 60.0
 """Timeout of a request to the fork server in seconds, long enough for a busy machine."""
 
@@ -40,8 +38,9 @@ class SharedListeners:
         self._node = node if addresses.can_steer() else None
         self._report: dict[str, object] = {"contact": Contact.LOST, "networks": (), "internal": []}
         self._in_order = asyncio.Lock()
-        self._taken: dict[Frontend, float] = {}
-        """When each port was last found in use."""
+        self.taken = TakenPorts()
+        self.socket_for: Callable[[str, int], socket.socket] = addresses.socket_for
+        """Makes a socket in the network namespace that has an address."""
         self.ports: PortMap = {}
         self.affinities = Affinities(_shared_memory(path.with_name("affinities"), AFFINITY_BYTES))
 
@@ -52,35 +51,25 @@ class SharedListeners:
         """Return the listening socket for `frontend`. Raises OSError with the errno of the failed
         bind.
         """
-        kind = addresses.family_of(frontend.address), addresses.SOCKET_TYPES[frontend.protocol]
-        with socket.socket(*kind) as first, socket.socket(*kind) as second:
+        place = frontend.address, addresses.SOCKET_TYPES[frontend.protocol]
+        with (
+            self.taken.trying(*frontend),
+            self.socket_for(*place) as first,
+            self.socket_for(*place) as second,
+        ):
             descriptors = await self._request("listen", {"at": frontend}, first, second)
-        if not descriptors:
-            return self._listen_alone(frontend)
+            if not descriptors:
+                return addresses.listen(*frontend, shared=True, unbound=first)
         listener = socket.socket(fileno=descriptors[0])
         listener.setblocking(False)
         return listener
-
-    def taken(self) -> tuple[str, ...]:
-        """Return the wanted ports that other programs have, if this node has its own machine."""
-        since = asyncio.get_running_loop().time() - TAKEN_SECONDS
-        return tuple(sorted(str(at) for at, when in self._taken.items() if when > since))
-
-    def _listen_alone(self, frontend: Frontend) -> socket.socket:
-        self._taken.pop(frontend, None)
-        try:
-            return addresses.listen(*frontend, shared=True)
-        except OSError as error:
-            if error.errno == errno.EADDRINUSE:
-                self._taken[frontend] = asyncio.get_running_loop().time()
-            raise
 
     async def release(self, frontend: Frontend) -> None:
         with contextlib.suppress(OSError):
             await self._request("release", {"at": frontend})
 
     async def keep_internal(self, frontends: Iterable[Frontend]) -> None:
-        internal = sorted(each._replace(port=listening_port(each.port)) for each in frontends)
+        internal = sorted(map(listening_place, frontends))
         if internal != self._report["internal"]:
             await self._amend_report(internal=internal)
 

@@ -5,6 +5,7 @@ import os
 import socket
 from collections.abc import Callable
 
+from podling.aiokit import low_ports
 from podling.cluster.layout import Layout
 from podling.cluster.network import cluster_network
 from podling.cluster.state import cluster_file, faults
@@ -17,6 +18,7 @@ from podling.cluster.state.cluster_file import (
     Cluster,
 )
 from podling.cluster.user_ids import user_namespace
+from podling.launcher import machine_ports
 from podling.launcher.forking.preloading import fast_imports, without_system_authorities
 
 COLLECT_AFTER = (50_000, 20, 50)
@@ -39,6 +41,8 @@ def run(layout: Layout, name: str, listener: socket.socket | None) -> int:
     os.umask(0o022)  # The umask of the user's shell must not reach what pods see.
     if name != NETWORK:  # That one first leaves a thread in the machine's network.
         cluster_network.router(layout, cluster.network)  # It lasts while any process does.
+    if machine_ports.can_move(cluster):
+        low_ports.moved = machine_ports.MachinePorts(layout, cluster).moved
     descriptor = listener.fileno() if listener and name in cluster.api_processes else None
     return program(layout, cluster, name, descriptor)
 

@@ -11,8 +11,11 @@ from typing import TypeVar
 from podling.aiokit import addresses, low_ports
 from podling.aiokit.relay.destinations import OneDestination, Outbound
 from podling.aiokit.relay.relays import Relays, Serving
+from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.tasks import OnDeath, TaskSet
+from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import Cluster
+from podling.launcher.machine_ports import MachinePorts
 from podling.node.network.kernel import listening_sockets
 from podling.programs.network import forwarding_plan
 from podling.programs.network.forwarding_plan import Forward, Server
@@ -32,15 +35,20 @@ class Forwarder:
 
     name = "forwarder"
 
-    def __init__(self, cluster: Cluster, machine: Executor, on_death: OnDeath) -> None:
+    def __init__(
+        self, layout: Layout, cluster: Cluster, machine: Executor, on_death: OnDeath
+    ) -> None:
         self._cluster = cluster
         self._machine = machine
+        self._ports = MachinePorts(layout, cluster)
+        self._taken = TakenPorts(layout.taken_ports)
         self._tasks = TaskSet(self.name, on_death)
         self._relays = Relays(self.name)
         self._outside = _Listeners(self._listen_outside)
         self._inside = _Listeners(self._listen_inside)
 
     async def start(self) -> None:
+        self._on_machine(self._ports.begin_moving)
         self._tasks.spawn(self._follow(), name="follow")
 
     async def stop(self) -> None:
@@ -61,17 +69,24 @@ class Forwarder:
             await asyncio.sleep(SCAN_SECONDS)
 
     async def _listen_outside(self, forward: Forward) -> tuple[int, Serving]:
-        port = self._on_machine(partial(low_ports.listening_port, forward.port))
-        listen = partial(addresses.listen, forward.address, port, forward.protocol)
+        listener = self._on_machine(partial(self._machine_listener, forward))
         target = OneDestination((forward.target, forward.port))
         outbound = Outbound(lambda *_: None)
-        return port, await self._relays.serve(self._on_machine(listen), target, outbound)
+        return listener.getsockname()[1], await self._relays.serve(listener, target, outbound)
+
+    def _machine_listener(self, forward: Forward) -> socket.socket:
+        address, _, port, protocol = forward
+        port = self._ports.moved.actual(address, low_ports.listening_port(port), protocol)
+        # Nobody asked for a port that the kernel has chosen.
+        taken = TakenPorts() if port in addresses.client_ports() else self._taken
+        with taken.trying(address, port, protocol):
+            return addresses.listen(address, port, protocol)
 
     async def _listen_inside(self, forward: Forward) -> tuple[int, Serving]:
         address, host, port, protocol = forward
         listener = addresses.listen(address, port, protocol)
         # Relays shift low ports at a cluster's addresses, but the machine's servers have real ones.
-        shifted = self._on_machine(partial(low_ports.actual_port, host, port))
+        shifted = self._on_machine(partial(low_ports.shifted_port, host, port))
         outbound = Outbound(
             partial(self._machine_socket, address), {(host, shifted, protocol): port}
         )

@@ -17,12 +17,12 @@ def run(layout: Layout, cluster: Cluster, _name: str, _listener: int | None) -> 
         # This starts the thread now, because there is no way back from the private network.
         machine.submit(lambda: None).result()
         cluster_network.router(layout, cluster.network)
-        return components.run_process(_serve(cluster, machine))
+        return components.run_process(_serve(layout, cluster, machine))
 
 
-async def _serve(cluster: Cluster, machine: Executor) -> int:
+async def _serve(layout: Layout, cluster: Cluster, machine: Executor) -> int:
     stop = Shutdown()
     # `up` reaches the replicas through the forwarder, and so also waits for the helper.
     return await components.run(
-        [Egress(machine, stop.fail), Forwarder(cluster, machine, stop.fail)], stop
+        [Egress(machine, stop.fail), Forwarder(layout, cluster, machine, stop.fail)], stop
     )

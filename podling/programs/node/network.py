@@ -2,6 +2,7 @@
 machines.
 """
 
+import logging
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network
@@ -13,6 +14,7 @@ from podling.aiokit import ids
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.components import Component
 from podling.aiokit.on_demand import OnDemand
+from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.tasks import OnDeath
 from podling.cluster.config import optional_parts
 from podling.cluster.identity.roster_watch import RosterWatch
@@ -31,7 +33,7 @@ from podling.kube.control.reflector import Source
 from podling.launcher.forking import fork_client
 from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.node.listen_records import ListenRecords
-from podling.node.network.firewall import VXLAN_PORT
+from podling.node.network.firewall import DNS_PORT, NODE_DNS_PORT, VXLAN_PORT
 from podling.node.network.peers.links import Links
 from podling.node.network.peers.peer_network import Backend, PeerNetwork
 from podling.node.network.peers.routes import Routes
@@ -64,6 +66,8 @@ from podling.proxy.services.listeners import Callers
 from podling.proxy.services.routing_table import ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.proxy.traffic import TrafficCounts
+
+log = logging.getLogger(__name__)
 
 
 def internal_address(cluster: Cluster, node: NodeEntry) -> str:
@@ -117,10 +121,16 @@ class NodeNetwork:
         )
         self.contact = ApiContact(self._sockets, self.pods, [one.name for one in cluster.replicas])
         self._peers = self._backend(informers) if cluster.machine else None
-        dns = internal_address(cluster, node), node.dns_port
+        self._translates_dns = self._router is not None and self._router.has_services
+        self.dns_port = DNS_PORT if self._translates_dns else node.dns_port
+        dns = internal_address(cluster, node), self.dns_port
+        self.pods.host_ports.dns = dns
+        self.pods.host_ports.taken = self._sockets.taken = TakenPorts(layout.taken_ports)
         self._proxy_node = self._place()._replace(dns=dns)
         self._kernel: KernelServices | None = None
         if isinstance(self.pods, BridgeNetwork):
+            self._sockets.socket_for = self.pods.router.socket_for
+            self.pods.range_watchers.append(self._hide_machine)
             self._kernel = KernelServices(
                 self._proxy_node,
                 self.pods,
@@ -167,9 +177,8 @@ class NodeNetwork:
             self._sockets.ports = backend.moved_ports
         if isinstance(self.pods, BridgeNetwork):
             yield RouteKeeper(self.pods)
-        dns = DnsConfig(
-            internal_address(cluster, node), node.dns_port, cluster.cluster_domain, search_path
-        )
+        port = NODE_DNS_PORT if self._translates_dns else node.dns_port
+        dns = DnsConfig(internal_address(cluster, node), port, cluster.cluster_domain, search_path)
         yield self.guard
         self.pods.host_ports.links = faults.relayed
         context = NodeContext(
@@ -201,7 +210,16 @@ class NodeNetwork:
             peers = PeerNetwork(
                 node.name, pods, backend, self._machines, informers, events, on_death
             )
-            yield from (peers, PathServer(self._layout.socket(PATHS_SOCKET), peers, self._sockets))
+            yield peers
+            yield PathServer(self._layout.socket(PATHS_SOCKET), peers, self._sockets.taken)
+
+    def _hide_machine(self) -> None:
+        records = ListenRecords(self._layout.shim_state(self._node.name))
+        if self._router and self.pods.range and records.has_sources:
+            try:
+                self._router.hide_machine(self.pods.range)
+            except OSError as error:
+                log.error("the machine's servers may answer for pods: %s", error.strerror)
 
     def _proxies(self, context: NodeContext, metrics: CollectorRegistry) -> Iterator[Component]:
         if (mesh := self._mesh(context, metrics)) is not None:
@@ -215,6 +233,7 @@ class NodeNetwork:
             traffic=self.traffic,
             node_address=self.pods.node_address,
             failover=self.failover,
+            taken=self._sockets.taken,
         )
         if self._kernel is not None:
             yield self._kernel

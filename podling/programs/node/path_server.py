@@ -9,9 +9,9 @@ from pathlib import Path
 
 import msgspec
 
+from podling.aiokit.taken_ports import TakenPorts
 from podling.aiokit.unix_server import UnixServer
 from podling.cluster.machines.machine_messages import NodeReport
-from podling.launcher.forking.shared_listeners import SharedListeners
 from podling.node.network.peers.peer_network import PeerNetwork
 
 
@@ -20,13 +20,13 @@ class PathServer(UnixServer):
 
     name = "path-server"
 
-    def __init__(self, path: Path, peers: PeerNetwork, sockets: SharedListeners) -> None:
+    def __init__(self, path: Path, peers: PeerNetwork, taken: TakenPorts) -> None:
         super().__init__(path)
         self._peers = peers
-        self._sockets = sockets
+        self._taken = taken
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer):
-            report = NodeReport(await self._peers.check(), self._sockets.taken())
+            report = NodeReport(await self._peers.check(), self._taken.current())
             if not writer.is_closing():
                 writer.write(msgspec.json.encode(report))

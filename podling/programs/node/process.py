@@ -15,7 +15,7 @@ from podling.aiokit.clock import WallClock
 from podling.aiokit.collector import ScheduledCollector
 from podling.aiokit.components import Component, Shutdown
 from podling.aiokit.loop_lag import LoopLag
-from podling.aiokit.low_ports import actual_port
+from podling.aiokit.low_ports import shifted_port
 from podling.cluster.config import extra_mounts, reservations
 from podling.cluster.config.settings import STAND_INS_FIRST, STAND_INS_NEVER
 from podling.cluster.config.timings import PROFILES
@@ -96,7 +96,7 @@ async def _serve(layout: Layout, cluster: Cluster, node: NodeEntry) -> int:
         transport, channel, user_agent=agent, request_timeout=timeout, links=faults.links
     )
     kubelet: Kubelet = Kubelet(
-        _kubelet_config(layout, cluster, node, runtime, machines),
+        _kubelet_config(layout, cluster, node, runtime, machines, network.dns_port),
         client,
         informers,
         clock,
@@ -173,7 +173,7 @@ def _runtime(
 
 def _api_port(cluster: Cluster) -> int:
     """Return the port of the Service `kubernetes` if this user may not bind 443, otherwise 0."""
-    port = actual_port(cluster.dns_address, HTTPS)
+    port = shifted_port(cluster.dns_address, HTTPS)
     return 0 if port == HTTPS else port
 
 
@@ -184,7 +184,12 @@ def _search_path() -> str:
 
 
 def _kubelet_config(
-    layout: Layout, cluster: Cluster, node: NodeEntry, runtime: RuntimeServer, machines: RosterWatch
+    layout: Layout,
+    cluster: Cluster,
+    node: NodeEntry,
+    runtime: RuntimeServer,
+    machines: RosterWatch,
+    dns_port: int,
 ) -> KubeletConfig:
     timings = PROFILES[cluster.timings]
     return KubeletConfig(
@@ -211,7 +216,7 @@ def _kubelet_config(
         cluster_dns=(internal_address(cluster, node),),
         machine_address=machine_address(cluster),
         cluster_domain=cluster.cluster_domain,
-        cluster_dns_port=node.dns_port,
+        cluster_dns_port=dns_port,
         api_port=_api_port(cluster),
         lease_duration=LEASE_RENEWALS * timings.node_lease_renew_interval,
         lease_renew_interval=timings.node_lease_renew_interval,

@@ -13,6 +13,8 @@ from podling.cluster.layout import Layout
 from podling.cluster.state.clock_file import FileClock
 from podling.cluster.state.cluster_file import SHIM_SUFFIX, Cluster
 from podling.controls.fault_watch import FaultWatch
+from podling.launcher import machine_ports
+from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import process_table
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles
 from podling.node.runtime.shim.main import ShimConfig, run_shim
@@ -28,6 +30,7 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
         socket_path=layout.socket(name),
         node_files=node_files(layout.root),
         wall_clock=system_wall_clock if cluster.machine else FileClock(layout, system_wall_clock),
+        networks=(IPv4Network(cluster.network), IPv4Network(cluster.service_network)),
     )
     migrate_launcher_state(config.state_dir)
 
@@ -37,8 +40,17 @@ def run(layout: Layout, cluster: Cluster, name: str, _listener: int | None) -> i
         if any(cut.target == node.name and math.isinf(cut.delay) for cut in faults.content.links):
             _prepare_silent_death()
 
+    def on_ready() -> None:
+        faults.follow()
+        if machine_ports.can_move(cluster):
+            ports = machine_ports.MachinePorts(layout, cluster)
+            if ListenRecords(config.state_dir).has_sources:
+                ports.begin_moving()
+            else:
+                ports.end_moving()
+
     faults = FaultWatch(layout, name, cut_pods)
-    return run_shim(config, faults.follow)
+    return run_shim(config, on_ready)
 
 
 def _prepare_silent_death() -> None:

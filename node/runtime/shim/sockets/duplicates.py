@@ -52,6 +52,10 @@ class Duplicate(socket.SocketType):
         return self.type == socket.SOCK_DGRAM
 
     @property
+    def protocol(self) -> str:
+        return "UDP" if self.type == socket.SOCK_DGRAM else "TCP"
+
+    @property
     def is_listening(self) -> bool:
         return bool(self.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))
 

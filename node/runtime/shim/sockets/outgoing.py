@@ -12,7 +12,7 @@ _PROBE_PORTS = (0, 65535)
 
 
 def is_allowed(rules: Rules, spellings: Sequence[Call]) -> bool:
-    """Judge a call. It has two spellings if its port stands in for one below 1024."""
+    """Judge a call. It has several spellings if its port stands in for another."""
     for call in spellings:
         if frontend := rules.frontend(call):
             return call.source in frontend.sources

@@ -7,7 +7,8 @@ it would receive at once, so it has the pod's address until it first sends to an
 
 import os
 import socket
-from ipaddress import IPv4Address
+from collections.abc import Sequence
+from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
 from podling.aiokit.addresses import is_bound, is_bound_everywhere, is_local
@@ -41,10 +42,18 @@ class Route(NamedTuple):
 class PodSockets:
     """The addresses of one pod's sockets. Methods raise OSError."""
 
-    def __init__(self, pod: IPv4Address, records: ListenRecords, *, host_network: bool) -> None:
+    def __init__(
+        self,
+        pod: IPv4Address,
+        records: ListenRecords,
+        networks: Sequence[IPv4Network] = (),
+        *,
+        host_network: bool,
+    ) -> None:
         """With `host_network`, `pod` is the node's address and localhost stays the machine's."""
         self.pod = pod
         self._records = records
+        self._networks = networks
         self._machine = pod_addresses.machine_address(pod)
         self._host_network = host_network
         self._bound = BoundPorts()
@@ -58,12 +67,12 @@ class PodSockets:
 
     def bind(self, own: Duplicate, wanted: Address) -> bool:
         """Bind a socket, or return False to leave that to the kernel."""
-        found = self._to_bind(wanted, only_ipv6=own.only_ipv6)
+        found = self._to_bind(wanted, own.protocol, only_ipv6=own.only_ipv6)
         if found is None:
             return False
         can_share = own.getsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT) and not own.only_ipv6
         if found.ipv4 is None and can_share:  # gRPC aborts if ::1 gets another port than 127.0.0.1.
-            found = _shifted(wanted.with_ipv4(self.pod))
+            found = _shifted(wanted.with_ipv4(self.pod), own.protocol)
         if wanted.ip in ANY and not wanted.port:
             if not own.is_udp or own.local.port or (self._host_network and own.only_ipv6):
                 return False
@@ -92,7 +101,8 @@ class PodSockets:
 
     def prepare_connection(self, own: Duplicate, wanted: Address) -> Address:
         """Give a socket its source address, and return the address to connect it to."""
-        found, local = self._to_connect(wanted), own.local
+        found = self._to_connect(wanted, own.protocol)
+        local = own.local
         if wanted.ip in ITSELF and found.ipv4 == self.pod:
             return self._prepare_localhost(own, wanted, found)
         if not self._is_in_cluster(found):
@@ -142,24 +152,26 @@ class PodSockets:
         if call == "bind":
             if wanted.ip.version == 4:
                 self._ipv4_ports.add(wanted.port)
-            return self._to_bind(wanted, only_ipv6=wanted.port in self._ipv4_ports) or wanted
+            return self._to_bind(wanted, "TCP", only_ipv6=wanted.port in self._ipv4_ports) or wanted
         if wanted.ipv4 == self._machine:  # The caller's next call would be one to localhost.
             return wanted
-        return self._to_connect(wanted) if call == "connect" else self._to_send(wanted)
+        if call != "connect":
+            return self._to_send(wanted)
+        return self._to_connect(wanted, "UDP" if wanted.ip in ANY else "TCP")
 
-    def _to_bind(self, wanted: Address, *, only_ipv6: bool) -> Address | None:
+    def _to_bind(self, wanted: Address, protocol: str, *, only_ipv6: bool) -> Address | None:
         if self._host_network and wanted.ip in LOCALHOST:
             return None
         found = pod_addresses.to_bind(wanted, self.pod, only_ipv6=only_ipv6)
-        return found and _shifted(found)
+        return found and _shifted(found, protocol)
 
-    def _to_connect(self, wanted: Address) -> Address:
+    def _to_connect(self, wanted: Address, protocol: str) -> Address:
         found = pod_addresses.to_connect(wanted, self.pod)
         if found is None:
-            return self._elsewhere(wanted)
-        found = _shifted(found)
+            return self._elsewhere(wanted, protocol)
+        found = _shifted(found, protocol)
         # getaddrinfo(3) connects to 0.0.0.0, for a server that is about to bind.
-        if self._host_network or wanted.ip in ANY:
+        if self._host_network or (wanted.ip in ANY and protocol == "UDP"):
             kinds = socket.SOCK_STREAM, socket.SOCK_DGRAM
             if not any(self._has(found.port, kind) for kind in kinds):
                 return wanted
@@ -170,14 +182,14 @@ class PodSockets:
     def _to_send(self, wanted: Address) -> Address:
         found = pod_addresses.to_connect(wanted, self.pod)
         if found is None:
-            return self._elsewhere(wanted)
-        found = _shifted(found)
+            return self._elsewhere(wanted, "UDP")
+        found = _shifted(found, "UDP")
         # Otherwise it may be the reply to a client on the machine's localhost.
         return found if self._has(found.port, socket.SOCK_DGRAM) else wanted
 
-    def _elsewhere(self, wanted: Address) -> Address:
+    def _elsewhere(self, wanted: Address, protocol: str) -> Address:
         is_machine = wanted.ipv4 == self._machine
-        return wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _shifted(wanted)
+        return wanted.with_ipv4(LOCALHOST_IPV4) if is_machine else _shifted(wanted, protocol)
 
     def _has(self, port: int, kind: int) -> bool:
         """Whether a port is bound on the pod's address, and not merely on all addresses."""
@@ -218,12 +230,14 @@ class PodSockets:
     def _is_in_cluster(self, destination: Address) -> bool:
         if pod_addresses.needs_source(destination, self.pod):
             return True
-        # In a private network, Services may have a subnet of their own, which is local.
+        # In a private network, pods and Services may have subnets of their own.
         address = destination.ipv4
         if address is None or self.pod.is_loopback or address.is_loopback:
             return False
+        if any(address in each for each in self._networks):
+            return True
         return not address.is_unspecified and not address.is_multicast and is_local(str(address))
 
 
-def _shifted(address: Address) -> Address:
-    return Address(address.ip, actual_port(str(address.ipv4), address.port))
+def _shifted(address: Address, protocol: str) -> Address:
+    return Address(address.ip, actual_port(str(address.ipv4), address.port, protocol))

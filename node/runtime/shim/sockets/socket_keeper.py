@@ -20,7 +20,7 @@ from ipaddress import IPv4Address
 from pathlib import Path
 
 from podling.aiokit.addresses import SOCKET_TYPES
-from podling.aiokit.low_ports import HIGH_PORT_OFFSET, actual_port, is_denied
+from podling.aiokit.low_ports import HIGH_PORT_OFFSET, is_denied, original_ports, shifted_port
 from podling.firewall import address_sets, packet_rules
 from podling.node.listen_records import ListenRecords
 from podling.node.runtime.shim import inspection
@@ -261,8 +261,8 @@ class SocketKeeper:
         if self._rules is None or wanted.ip in ITSELF or (rules := self._rules.current()) is None:
             return False
         ends, denied = (int(self._pod), address_sets.number(wanted.ip)), {}
-        ports = _spellings(wanted)
         for protocol in SOCKET_TYPES:
+            ports = _spellings(wanted, protocol)
             calls = [packet_rules.Call(*ends, protocol, port) for port in ports]
             if not outgoing.is_allowed(rules, calls):
                 denied[protocol] = calls[0]
@@ -272,7 +272,9 @@ class SocketKeeper:
         refused = denied.get("UDP" if is_udp else "TCP")
         if refused is None:
             return False
-        served = _spellings(own.local) if own and is_udp and self._sockets.is_server(own) else []
+        served = []
+        if own and is_udp and self._sockets.is_server(own):
+            served = _spellings(own.local, "UDP")
         if outgoing.is_reply(rules, refused, served):
             return False
         if not (is_udp and call.name == "connect" and outgoing.may_be_lookup(rules, refused)):
@@ -289,11 +291,12 @@ def _lacks_privilege(thread: int, port: int) -> bool:
     )
 
 
-def _spellings(address: Address) -> list[int]:
-    """Return the port, preceded by the one below 1024 that it stands in for, if there is one."""
-    low = address.port - HIGH_PORT_OFFSET
-    is_shifted = actual_port(str(address.ipv4), low) == address.port
-    return [low, address.port] if is_shifted else [address.port]
+def _spellings(address: Address, protocol: str) -> list[int]:
+    """Return the port, preceded by those that it stands in for."""
+    host = str(address.ipv4)
+    ports = [*original_ports(host, address.port, protocol), address.port]
+    low = ports[0] - HIGH_PORT_OFFSET
+    return [low, *ports] if shifted_port(host, low) == ports[0] else ports
 
 
 def _duplicate(call: Call) -> Duplicate | None:

@@ -1,0 +1,99 @@
+"""Moves a port of a cluster's pods and Services away from a server that listens on 0.0.0.0.
+
+On the loopback network, such a server keeps them from binding its port, and answers in their place.
+The kernel lets only one side have the port, so when the machine has it, nothing of the cluster
+listens there, and all of the cluster's processes can change to the substitute at once.
+"""
+
+import contextlib
+import os
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+from podling.aiokit.addresses import SOCKET_TYPES, client_ports, is_bound_everywhere
+
+_OFFSET = 10_000
+_UNPRIVILEGED_PORTS = 65536 - 1024
+_REDIS_PORT = 6379
+"""Redis Cluster uses the port that is 10000 higher itself."""
+_API_PORTS = (6443, 6444)
+_DNS_PORTS = (53, 10053)
+
+
+def substitute(port: int) -> int:
+    """Return the port to which one is moved: 10000 higher, where 65535 is followed by 1024."""
+    higher = port + _OFFSET + (port == _REDIS_PORT)
+    return higher if higher < 65536 else higher - _UNPRIVILEGED_PORTS
+
+
+class MovedPorts:
+    """The moved ports of one cluster on one machine.
+
+    Each is an empty file in `folder`, named like 5432-TCP, and stays moved for good, so that the
+    machine's server can restart. Nothing is moved unless the folder exists.
+    """
+
+    def __init__(
+        self, folder: Path, api_address: str, may_move: Callable[[int, str], bool]
+    ) -> None:
+        """`may_move` is asked about a port and protocol that some socket has on all addresses."""
+        self._folder = str(folder)
+        self._api_address = api_address
+        self._prefix = api_address.removesuffix("0.1")
+        self._nodes = f"{self._prefix}254."
+        self._fixed = f"{self._prefix}253.", f"{self._prefix}255."
+        self._may_move = may_move
+
+    def has_address(self, address: str) -> bool:
+        return address.startswith(self._prefix)
+
+    def actual(self, address: str, port: int, protocol: str) -> int:
+        """Return the port to really bind or call. Applying this to its result changes nothing."""
+        while self._is_movable(address, port) and self.notice(port, protocol):
+            port = substitute(port)
+        return port
+
+    def originals(self, address: str, port: int, protocol: str) -> list[int]:
+        """Return the ports that have been moved to `port`."""
+        found = []
+        for each in (port - _OFFSET, port - _OFFSET - 1, port - _OFFSET + _UNPRIVILEGED_PORTS):
+            is_possible = substitute(each) == port and self._is_movable(address, each)
+            if is_possible and self._is_recorded(each, protocol):
+                found += [*self.originals(address, each, protocol), each]
+        return found
+
+    def notice(self, port: int, protocol: str) -> bool:
+        """Move a port if the machine has it now, and return whether it is moved."""
+        if protocol not in SOCKET_TYPES or (protocol == "UDP" and port in client_ports()):
+            return False  # Clients, also those in pods, have their UDP sockets on all addresses.
+        if self._is_recorded(port, protocol):
+            return True
+        if not is_bound_everywhere(port, SOCKET_TYPES[protocol]):
+            return False
+        if not os.path.isdir(self._folder) or not self._may_move(port, protocol):
+            return False
+        self.record(port, protocol)
+        return True
+
+    def record(self, port: int, protocol: str) -> None:
+        with contextlib.suppress(OSError):  # On a full disk, it is moved while the machine has it.
+            Path(self._folder, f"{port}-{protocol}").touch()
+
+    def recorded(self) -> list[tuple[int, str]]:
+        names = (each.name for each in Path(self._folder).glob("*"))
+        matches = (re.fullmatch(r"(\d+)-(TCP|UDP)", name) for name in names)
+        return sorted((int(each[1]), each[2]) for each in matches if each)
+
+    def _is_recorded(self, port: int, protocol: str) -> bool:
+        return os.access(f"{self._folder}/{port}-{protocol}", os.F_OK)
+
+    def _is_movable(self, address: str, port: int) -> bool:
+        """The ports of the machine, the nodes and the API stay, as others are told about them."""
+        if not 0 < port < 65536 or not address.startswith(self._prefix):
+            return False
+        if address.startswith(self._nodes):
+            return port in _DNS_PORTS
+        if address == self._api_address:
+            return port not in _API_PORTS
+        return not address.startswith(self._fixed)
