@@ -56,6 +56,9 @@ places/test_first_steps.py::an_application_passes_a_drill_and_survives_a_killed_
 places/test_first_steps.py::both_pytest_fixtures_work[container-user]
 places/test_visit.py
 
+# A machine that has servers of its own
+places/test_lived_in.py
+
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py
 machines/test_etcd_partition.py

@@ -3,9 +3,11 @@
 import argparse
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 from tests.places.catalog import PLACES
+from tests.places.servers import Servers
 from tests.places.visit import obstacle, visit
 
 
@@ -25,10 +27,16 @@ def main() -> int | str:
     for directory in shared:
         if not directory.is_dir():
             parser.error(f"{directory} is not a directory")
+    place, servers = PLACES[options.place], Servers()
+    if options.online and place.is_lived_in:
+        parser.error(f"{place.name} has a network of its own, and cannot be --online")
     if problem := obstacle():
         return problem
-    with visit(PLACES[options.place], shared, online=options.online) as prefix:
-        return subprocess.call([*prefix, *options.command])
+    with visit(place, shared, online=options.online, servers=servers) as prefix:
+        status = subprocess.call([*prefix, *options.command])
+    for call, count in Counter(servers.take_calls()).items():
+        sys.stderr.write(f"calls to the machine's servers: {count} over {call}\n")
+    return status
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.places import seccomp_profiles
+from tests.places import gateway, seccomp_profiles
 from tests.places.catalog import Place
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -26,6 +26,12 @@ DOCKER_CAPABILITIES = (
     "CAP_MKNOD", "CAP_NET_BIND_SERVICE", "CAP_NET_RAW", "CAP_SETFCAP", "CAP_SETGID", "CAP_SETPCAP",
     "CAP_SETUID", "CAP_SYS_CHROOT",
 )  # fmt: skip
+ROOT_CAPABILITIES = {
+    2: "CAP_DAC_READ_SEARCH", 12: "CAP_NET_ADMIN", 14: "CAP_IPC_LOCK", 19: "CAP_SYS_PTRACE",
+    21: "CAP_SYS_ADMIN", 23: "CAP_SYS_NICE", 24: "CAP_SYS_RESOURCE",
+}  # fmt: skip
+"""What real root adds, by number. Those for the kernel's modules, clock and the like stay out."""
+TUN = {"type": "c", "major": 10, "minor": 200}
 DOCKER_PATHS = {
     "maskedPaths": ["/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/timer_list", "/sys/firmware"],
     "readonlyPaths": ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"],
@@ -40,6 +46,7 @@ def write(bundle: Path, place: Place, shared: Sequence[Path], *, online: bool) -
     _make_root(bundle / "root", place)
     mounts = [
         *_kernel_mounts(place),
+        *([_home_overlay(bundle, place)] if place.is_lived_in else []),
         *(_overlay(bundle, directory) for directory in _borrowed_directories()),
         *(_mount(directory, "bind", "bind", directory) for directory in shared),
     ]
@@ -71,9 +78,10 @@ def _make_root(root, place):
 
 
 def _etc_files(place, *, online):
+    resolver = f"nameserver {gateway.ADDRESS if place.is_lived_in else '127.0.0.1'}\n"
     files = {
         "hosts": f"127.0.0.1 localhost\n::1 localhost\n127.0.1.1 {place.name}\n",
-        "resolv.conf": Path("/etc/resolv.conf").read_text() if online else "nameserver 127.0.0.1\n",
+        "resolv.conf": Path("/etc/resolv.conf").read_text() if online else resolver,
     }
     if place.user and place.home:
         account = f"user:x:{place.user}:{place.user}::{place.home}:/bin/bash\n"
@@ -95,15 +103,24 @@ def _overlay(bundle, directory):
     return _mount(directory, "overlay", f"lowerdir={directory},upperdir={upper},workdir={work}")
 
 
+def _home_overlay(bundle, place):
+    layers = {name: bundle / "home" / name for name in ("lowerdir", "upperdir", "workdir")}
+    for directory in layers.values():
+        directory.mkdir(parents=True)
+    os.chown(layers["upperdir"], place.user, place.user)
+    return _mount(place.home, "overlay", ",".join(f"{key}={path}" for key, path in layers.items()))
+
+
 def _kernel_mounts(place):
     shared_memory = "noexec,size=64m" if place.is_container else "size=50%"
+    cgroups = "rw" if place.is_privileged else "ro"
     return [
         _mount("/proc", "proc", "nosuid,nodev,noexec"),
         _mount("/dev", "tmpfs", "nosuid,mode=755,size=64m"),
         _mount("/dev/pts", "devpts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5"),
         _mount("/dev/shm", "tmpfs", f"nosuid,nodev,mode=1777,{shared_memory}"),
         _mount("/sys", "sysfs", "nosuid,nodev,noexec,ro"),
-        _mount("/sys/fs/cgroup", "cgroup", "nosuid,nodev,noexec,ro"),
+        _mount("/sys/fs/cgroup", "cgroup", f"nosuid,nodev,noexec,{cgroups}"),
     ]
 
 
@@ -126,8 +143,16 @@ def _process(place, directory, *, online):
         "cwd": str(directory),
         "env": [f"PATH={PATH}", *(f"{name}={os.environ[name]}" for name in kept)],
         "user": {"uid": place.user, "gid": place.user},
-        "capabilities": dict.fromkeys(sets, DOCKER_CAPABILITIES),
+        "capabilities": dict.fromkeys(sets, _capabilities(place)),
     }
+
+
+def _capabilities(place):
+    if not place.is_privileged:
+        return DOCKER_CAPABILITIES
+    held = int(re.search(r"CapEff:\s(\w+)", Path("/proc/self/status").read_text())[1], 16)
+    added = (name for number, name in ROOT_CAPABILITIES.items() if held >> number & 1)
+    return (*DOCKER_CAPABILITIES, *added)
 
 
 def _limits(bundle, place, *, online):
@@ -136,6 +161,10 @@ def _limits(bundle, place, *, online):
         "namespaces": [{"type": kind} for kind in namespaces],
         "resources": {"devices": [{"allow": False, "access": "rwm"}]},
     }
+    if place.is_lived_in and not place.is_container:
+        limits["namespaces"].append({"type": "cgroup"})
+        limits["resources"]["devices"].append(TUN | {"allow": True, "access": "rwm"})
+        return limits | {"devices": [TUN | {"path": "/dev/net/tun", "fileMode": 0o666}]}
     if place.name == "ubuntu":
         return limits | {"seccomp": seccomp_profiles.like_ubuntu()}
     if place.name == "wsl-mirrored":

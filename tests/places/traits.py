@@ -8,6 +8,7 @@ import tempfile
 
 CLONE_NEWNS = 0x20000
 CLONE_NEWUSER = 0x10000000
+CLONE_NEWNET = 0x40000000
 PIDFD_OPEN = 434
 PIDFD_GETFD = 438
 PR_SET_NO_NEW_PRIVS = 38
@@ -52,6 +53,10 @@ def listener():
     return libc.syscall(SECCOMP[os.uname().machine], SET_MODE_FILTER, NEW_LISTENER, header) >= 0
 
 
+def network_namespace():
+    return libc.unshare(CLONE_NEWNET) == 0
+
+
 def holds_in_a_child(trait):
     if os.fork() == 0:
         os._exit(0 if trait() else 1)
@@ -59,5 +64,5 @@ def holds_in_a_child(trait):
 
 
 if __name__ == "__main__":
-    traits = account, home, chown, user_namespace, mount, pidfd_getfd, listener
+    traits = account, home, chown, user_namespace, mount, pidfd_getfd, listener, network_namespace
     print(*(trait.__name__ for trait in traits if holds_in_a_child(trait)))  # noqa: T201

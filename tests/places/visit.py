@@ -1,6 +1,7 @@
 """Starts a place with runc, checks that it is that place, and removes it afterward."""
 
 import contextlib
+import json
 import shutil
 import socket
 import subprocess
@@ -10,9 +11,10 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from subprocess import PIPE
 
-from tests.places import bundle
+from tests.places import bundle, gateway
 from tests.places.catalog import Place
 from tests.places.seccomp_profiles import PODMAN_PROFILE
+from tests.places.servers import Servers
 
 TRAITS = bundle.CHECKOUT / "tests/places/traits.py"
 # The output goes around runc, which would wait for every background job that holds its pipes.
@@ -31,14 +33,20 @@ def obstacle() -> str:
 
 @contextlib.contextmanager
 def visit(
-    place: Place, shared: Sequence[Path] = (), *, online: bool = False
+    place: Place,
+    shared: Sequence[Path] = (),
+    *,
+    online: bool = False,
+    servers: Servers | None = None,
 ) -> Iterator[list[str]]:
     """Yield the prefix that runs a command in the place, as `docker exec` does.
 
     Commands start in the first of the `shared` directories, or else in the checkout. No process
     outlasts the visit, and no file outside those directories. Unless the place is `online`, in the
-    machine's network, it has only a loopback interface.
+    machine's network, it has no route out. A lived-in place runs `servers`, or else its own.
     """
+    if online and place.is_lived_in:
+        raise ValueError(f"{place.name} would take the ports of this machine if it were online")
     with (
         tempfile.TemporaryDirectory(prefix="podling-place-") as name,
         socket.socket(socket.AF_UNIX) as keeper,
@@ -50,12 +58,17 @@ def visit(
         keeper.listen(socket.SOMAXCONN)
         runc = [shutil.which("runc"), "--root", str(directory / "state")]
         start = [*runc, "run", "--bundle", name, directory.name]
-        with subprocess.Popen(start, stdin=PIPE, stdout=PIPE) as first:
+        with contextlib.ExitStack() as stack:
+            first = stack.enter_context(subprocess.Popen(start, stdin=PIPE, stdout=PIPE))
             assert first.stdout.readline(), f"runc could not start {place.name}"
             home = f"HOME={place.home}" if place.home else "--unset=HOME"
             enter = [*runc, "exec", "--preserve-fds=2", directory.name]
             prefix = [*PASS_OUTPUT, *enter, *TAKE_OUTPUT, "env", home]
             _verify(place, prefix)
+            if place.is_lived_in:
+                pid = json.loads(subprocess.check_output([*runc, "state", directory.name]))["pid"]
+                stack.enter_context(gateway.connected_to(pid))
+                stack.enter_context((servers or Servers()).beside(pid))
             yield prefix
 
 
