@@ -6,6 +6,7 @@ no endpoints, their packets are dropped, so that a load balancer's check fails.
 """
 
 import asyncio
+import errno
 import socket
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
@@ -14,7 +15,13 @@ from typing import Protocol
 
 from podling.aiokit import addresses
 from podling.aiokit.links import INTACT, Links
-from podling.aiokit.low_ports import is_cluster_loopback, listening_port, moved_port
+from podling.aiokit.low_ports import (
+    HIGH_PORT_OFFSET,
+    PRIVILEGED_BELOW,
+    is_cluster_loopback,
+    listening_port,
+    moved_port,
+)
 from podling.aiokit.relay.destinations import Address, OnDial, Outbound, PortMap, SourceSockets
 from podling.aiokit.relay.relays import Relay, Relays, Serving
 from podling.aiokit.taken_ports import TakenPorts
@@ -153,9 +160,9 @@ class Listeners:
             else:
                 self._open.pop(frontend).serving.close()
                 await self._sockets.release(listener.at)
-        for frontend, route in wanted.items():
+        for frontend in wanted:
             if frontend not in self._open:
-                await self._listen(frontend, route, wanted)
+                await self._listen(frontend, wanted)
         return len(self._open) == len(wanted)
 
     async def close(self) -> None:
@@ -164,25 +171,27 @@ class Listeners:
             self._open.popitem()[1].serving.close()
         await self._relays.close()
 
-    async def _listen(self, frontend: Frontend, route: Route, wanted: Table) -> None:
-        at = listening_place(frontend)
-        if at != frontend and at in wanted:
-            text = f"cannot listen on {frontend}, and the Service itself uses its substitute {at}"
-            self._report(frontend, route, "ListenFailed", text)
-            return
+    async def _listen(self, frontend: Frontend, wanted: Table, offset: int = 0) -> None:
+        route = wanted[frontend]
+        port = frontend.port + offset
+        at = frontend._replace(port=moved_port(frontend.address, port, frontend.protocol))
         try:
+            if at != frontend and at in wanted:
+                raise OSError(errno.EADDRINUSE, f"the Service also has its substitute, {at.port}")
             await self._serve(frontend, route, at)
         except OSError as error:
-            self._report(
-                frontend, route, "ListenFailed", f"cannot listen on {at}: {error.strerror}"
-            )
+            if isinstance(error, PermissionError) and port < PRIVILEGED_BELOW:
+                await self._listen(frontend, wanted, HIGH_PORT_OFFSET)
+            else:
+                text = f"cannot listen on {frontend}: {error.strerror}"
+                self._report(frontend, route, "ListenFailed", text)
             return
         if route.service == DNS_SERVICE:  # Every cluster has it, and only pods use it.
             return
-        if at.port != listening_port(frontend.port):
-            text = f"a program of the machine has used the port of {frontend}"
-            self._report(frontend, route, PORT_MOVED, f"{text}; outside of pods, use {at}")
-        elif at != frontend:
+        if at.port != port:
+            text = f"a program of the machine has used port {port}; outside of pods, use {at}"
+            self._report(frontend, route, PORT_MOVED, text)
+        elif offset:
             text = f"listening on {frontend} needs root; outside of pods, use {at}"
             self._report(frontend, route, PRIVILEGED_PORT, text)
 

@@ -5,6 +5,7 @@ import os
 import subprocess
 import tempfile
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -79,6 +80,9 @@ class Machine:
     def kubectl(self, *arguments, stdin=""):
         config = f"--kubeconfig={self.place.home}/.podling/kubeconfig"
         return self.run("kubectl", config, "--namespace=guest", *arguments, stdin=stdin)
+
+    def status(self):
+        return json.loads(self.run("podling", "status", "-o", "json"))
 
     def apply(self, *objects):
         text = "\n".join(map(json.dumps, objects))
@@ -178,6 +182,25 @@ def test_a_pod_with_probes_and_its_service_have_all_the_machine_s_ports(machine)
         lambda: json.loads(machine.run(*PEER, "call", "3", listed(ports), address)),
         lambda answers: set(answers.values()) == {"db"},
     )
+
+
+def test_events_and_the_status_tell_the_shell_where_a_port_is(machine):
+    told = pod("told", "node-2", [5432])
+    told["spec"]["containers"][0]["ports"] = [{"containerPort": 5432}]
+    machine.apply(told, service("told", "told", [5432, 7000]))
+    machine.expect("told", "told", ports=[5432])
+    moved = machine.status()["moved_ports"]
+    if machine.place.is_privileged:
+        assert moved == []
+        return
+    for kind, field in (("Service", ".spec.clusterIP"), ("Pod", ".status.podIP")):
+        address = machine.field(field, f"{kind}/told") + ":15432"
+        entry = {"kind": kind, "name": "guest/told", "port": 5432, "protocol": "TCP"}
+        assert entry | {"address": address} in moved
+        assert f"{address} for port 5432/TCP of {kind}" in machine.run("podling", "status")
+        events = partial(machine.kubectl, "events", f"--for={kind}/told")
+        machine.until(events, lambda text, at=address: "PortMoved" in text and at in text)
+    assert 7000 not in {each["port"] for each in moved}
 
 
 def test_nobody_answers_for_a_service_without_endpoints(machine):

@@ -81,6 +81,7 @@ async def node(machine, outside, tmp_path) -> AsyncIterator[Node]:
             made.namespaces[name] = attached.namespace or machine
             made.addresses[name] = attached.addresses[0]
         made.namespaces["outside"], made.addresses["outside"] = outside, OUTSIDE
+        made.namespaces["service"], made.addresses["service"] = router.namespace, "10.44.0.9"
         stack.enter_context(made.filter.opened(made.denied.append))
         yield made
         await made.network.close()
@@ -110,12 +111,24 @@ async def test_an_isolated_pod_replies_but_calls_only_what_is_permitted(node, ki
 
 @KINDS
 async def test_a_frontend_refuses_the_pods_that_may_call_none_of_its_endpoints(node, kind):
-    node.namespaces["service"], node.addresses["service"] = node.namespaces["process"], "10.44.0.9"
     frontend = Permit(node.set_of("a"), node.set_of("service"), Ports(NAMES[kind], 80, 80))
     node.filter.apply(Rules(egress=Direction(node.set_of("a")), frontends=(frontend,)))
     assert node.can_call("a", "service", kind)
     assert not node.can_call("a", "service", kind, 81)
     assert not node.can_call("b", "service", kind)
+
+
+async def test_a_connection_to_a_service_outlasts_its_permission(node):
+    node.filter.apply(Rules(egress=Direction(node.set_of("b"))))
+    serving = node.server("service", socket.SOCK_STREAM, 70)
+    calling = node.socket("a", socket.SOCK_STREAM)
+    calling.connect(serving.getsockname())
+    node.filter.apply(Rules(egress=Direction(node.set_of("a"))))
+    assert not node.can_call("a", "service", socket.SOCK_STREAM)
+    with serving.accept()[0] as accepted:
+        accepted.settimeout(30)
+        calling.send(b"!")
+        assert accepted.recv(1) == b"!"
 
 
 async def test_the_rules_outlast_their_writer_until_they_are_removed(node):

@@ -4,12 +4,13 @@ import asyncio
 import errno
 import os
 import random
+import select
 import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from ipaddress import IPv4Network
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
 from podling.node.network import shared_router
+from podling.node.network.firewall import NODE_DNS_PORT
 from podling.node.network.host_ports import HostPort
 from podling.node.network.kernel import netlink, nftables
 from podling.node.network.kernel.namespaces import Namespace
@@ -39,11 +41,12 @@ async def places(machine: Namespace, outside: Namespace) -> AsyncIterator[Places
     found = {
         "machine": (machine, MACHINE),
         "outside": (outside, OUTSIDE),
-        "service": (machine, "10.44.0.9"),
     }
     with ExitStack() as stack:
         router = stack.enter_context(closing(Router.create(NETWORK, "test")))
+        found["service"] = router.namespace, "10.44.0.9"
         one, two = (BridgeNetwork(router, [f"10.44.{n}.0/24"]) for n in (65, 66))
+        router.hide_machine(one.range)
         for name, node in (("a", one), ("b", one), ("c", two), ("process", one), ("gone", one)):
             ports = [HostPort(each, "", 8000, 80) for each in ("TCP", "UDP") if name == "a"]
             attached = await node.attach(name, ports, own_namespace=name != "process")
@@ -102,6 +105,70 @@ async def test_a_host_port_keeps_the_address_of_the_client(places: Places, kind:
             None, source_seen, places[client][0], places["a"], kind, (called, 8000)
         )
         assert seen == places[client][1]
+
+
+def server_at(unbound: socket.socket, address: str, port: int) -> socket.socket:
+    unbound.bind((address, port))
+    if unbound.type == socket.SOCK_STREAM:
+        unbound.listen()
+    return unbound
+
+
+def reaches(client: Namespace, address: tuple[str, int], server: socket.socket) -> bool:
+    """Whether this server gets a call and can answer it, as opposed to a refusal."""
+    with socket_in(client, server.type) as calling, suppress(ConnectionRefusedError):
+        calling.connect(address)
+        if server.type == socket.SOCK_STREAM:
+            server.settimeout(30)
+            server.accept()[0].close()
+            return True
+        calling.send(b"?")
+        if server in select.select([calling, server], [], [], 30)[0]:
+            server.sendto(*server.recvfrom(1))
+        return calling.recv(1) == b"?"
+    return False
+
+
+@KINDS
+@pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_INET6])
+async def test_the_machine_s_server_answers_for_no_pod_and_no_service(places, kind, family):
+    nobody = [places[name][1] for name in ("b", "process", "gone", "service")]
+    with server_at(socket.socket(family, kind), "", 5432) as server:
+        for client in (places["a"][0], places["machine"][0]):
+            for address in (*nobody, "10.44.128.1", "10.44.252.255"):
+                assert not reaches(client, (address, 5432), server), address
+        assert reaches(places["a"][0], ("10.44.65.1", 5432), server)
+
+
+async def test_a_pod_without_a_namespace_gets_replies_on_all_addresses(places):
+    with server_at(socket_in(places["machine"][0], socket.SOCK_DGRAM), "", 0) as client:
+        with socket_in(places["a"][0], socket.SOCK_DGRAM) as server:
+            server.sendto(b"!", (places["process"][1], client.getsockname()[1]))
+        assert client.recv(1) == b"!"
+
+
+@KINDS
+@pytest.mark.parametrize("address", ["10.96.0.1", "10.44.128.1", "10.44.252.255"])
+def test_a_service_leaves_its_port_to_the_machine_and_is_reached_from_it(machine, kind, address):
+    with closing(Router.create(NETWORK, "test")) as router:
+        router.use_subnets(IPv4Network("10.96.0.0/12"), router.pods)
+        with (
+            server_at(router.socket_for(address, kind), address, 22) as service,
+            server_at(router.socket_for("10.44.254.1", kind), "", 22) as own,
+        ):
+            assert reaches(machine, (address, 22), service)
+            assert reaches(machine, ("127.0.0.1", 22), own)
+
+
+@KINDS
+async def test_a_node_answers_at_port_53_although_the_machine_has_it(places, kind):
+    with (
+        server_at(socket.socket(type=kind), "10.44.254.2", NODE_DNS_PORT) as node,
+        server_at(socket.socket(type=kind), "", 53) as own,
+    ):
+        for client in ("a", "machine"):
+            assert reaches(places[client][0], ("10.44.254.2", 53), node)
+        assert reaches(places["a"][0], ("10.44.65.1", 53), own)
 
 
 async def test_a_pod_that_is_gone_refuses_at_once(places: Places) -> None:

@@ -11,8 +11,10 @@ from podling.firewall.address_sets import AddressSet, parse
 from podling.firewall.packet_rules import Direction, Permit, Ports, Rules
 from podling.node.network.fault_tables import FaultTables, FaultyWays
 from podling.node.network.kernel import netlink, nftables
+from podling.node.network.kernel.namespaces import set_sysctls
 from podling.node.network.packet_filter import NodeFilter
 from podling.node.network.pod_network import BridgeNetwork
+from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.router import Router
 from podling.programs.node.kernel_services import KernelServices
 from podling.proxy.failover import Failover
@@ -67,7 +69,7 @@ class Node:
         callers = Callers(
             failover=Failover(False), pod_sources=network.pod_source_socket, traffic=self.traffic
         )
-        self.relay = Listeners(OwnSockets(), lambda *_: None, callers)
+        self.relay = Listeners(OwnSockets(network.router.socket_for), lambda *_: None, callers)
         stack.push_async_callback(self.relay.close)
 
     async def start(self, enabled=True):
@@ -113,8 +115,8 @@ class Node:
     async def call(self, kind=TCP, caller="client", seconds=30):
         try:
             async with asyncio.timeout(seconds):
-                with await self.connect(kind, caller) as connection:
-                    return await ask(connection)
+                # It stays open, or a later call might get its port, and so continue its UDP flow.
+                return await ask(await self.connect(kind, caller))
         except ConnectionRefusedError:
             return "refused"
         except TimeoutError:
@@ -245,6 +247,27 @@ async def test_a_local_node_port_shows_its_own_pod_to_every_endpoint(node):
     node.kernel.follow({Frontend(*node_port): node.route("far", local=True)})
     assert await ask(await node.connect(TCP, address=node_port)) == "far"
     assert node.callers == [node.addresses["client"]]
+
+
+@KINDS
+async def test_a_pod_without_a_namespace_reaches_every_endpoint(node, kind):
+    for name in ("near", "process", "outside"):
+        await node.serve(name)
+        with socket.socket(type=kind | socket.SOCK_NONBLOCK) as calling:
+            calling.bind((node.addresses["process"], 0))
+            await asyncio.wait_for(asyncio.get_running_loop().sock_connect(calling, SERVICE), 30)
+            assert await ask(calling) == name
+
+
+async def test_a_pod_calls_itself_after_docker_has_loaded_the_bridge_filter(node):
+    keeper = RouteKeeper(node.network)
+    await keeper.start()
+    node.stack.push_async_callback(keeper.stop)
+    await node.serve("client")
+    assert await node.call() == "client"
+    with node.network.router.namespace.entered():
+        set_sysctls({"bridge/bridge-nf-call-iptables": 1})
+    assert await node.call(seconds=60) == "client"
 
 
 async def test_a_cluster_ip_answers_no_ping(node):

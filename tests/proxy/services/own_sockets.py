@@ -11,12 +11,14 @@ from podling.proxy.services.routing_table import Frontend
 class OwnSockets:
     """`ProxySockets` of a proxy that shares nothing."""
 
-    def __init__(self) -> None:
+    def __init__(self, socket_for=addresses.socket_for) -> None:
+        self._socket_for = socket_for
         self.affinities = Affinities(memoryview(bytearray(AFFINITY_BYTES)))
         self.ports: PortMap = {}
 
     async def listen(self, frontend: Frontend) -> socket.socket:
-        return addresses.listen(*frontend)
+        with self._socket_for(frontend.address, addresses.SOCKET_TYPES[frontend.protocol]) as made:
+            return addresses.listen(*frontend, unbound=made)
 
     async def release(self, frontend: Frontend) -> None:
         """Closing the socket was all there is to do."""

@@ -1,0 +1,80 @@
+import socket
+
+import pytest
+
+from podling.aiokit.addresses import client_ports, listen
+from podling.aiokit.moved_ports import MovedPorts, substitute
+from tests.ports import free_ports
+
+API, POD = "127.9.0.1", "127.9.64.2"
+
+
+def moved_ports(folder, *recorded, may_move=False):
+    for name in recorded:
+        (folder / name).touch()
+    return MovedPorts(folder, API, lambda *_: may_move)
+
+
+def test_substitutes_are_unprivileged_and_leave_redis_its_second_port():
+    ports = 22, 5432, 6379, 55535, 55536, 65535
+    assert list(map(substitute, ports)) == [10022, 15432, 16380, 65535, 1024, 11023]
+
+
+@pytest.mark.parametrize(("protocol", "other"), [("TCP", "UDP"), ("UDP", "TCP")])
+def test_a_port_that_the_machine_had_stays_moved_for_every_process(tmp_path, protocol, other):
+    (port,) = free_ports(1)
+    ports = MovedPorts(tmp_path, API, lambda *asked: asked == (port, protocol))
+    with listen("127.0.0.1", port, protocol):
+        assert ports.actual(POD, port, protocol) == port
+    with listen("0.0.0.0", port, protocol):
+        assert ports.actual(POD, port, protocol) == substitute(port)
+        assert ports.actual(POD, port, other) == port
+    assert moved_ports(tmp_path).actual(POD, port, protocol) == substitute(port)
+    assert ports.recorded() == [(port, protocol)]
+
+
+def test_nothing_moves_without_the_folder_or_without_permission(tmp_path):
+    with listen("0.0.0.0", 0, "TCP") as server:
+        port = server.getsockname()[1]
+        assert moved_ports(tmp_path / "absent", may_move=True).actual(POD, port, "TCP") == port
+        assert moved_ports(tmp_path).actual(POD, port, "TCP") == port
+        assert moved_ports(tmp_path, may_move=True).actual(POD, port, "TCP") != port
+
+
+def test_a_udp_client_is_not_taken_for_a_server(tmp_path):
+    with socket.socket(type=socket.SOCK_DGRAM) as client:
+        client.bind(("", 0))
+        port = client.getsockname()[1]
+        assert port in client_ports()
+        assert moved_ports(tmp_path, may_move=True).actual(POD, port, "UDP") == port
+
+
+@pytest.mark.parametrize(
+    ("address", "moving"),
+    [
+        (POD, [53, 443, 6443]),
+        ("127.9.0.10", [53, 443, 6443]),
+        (API, [53, 443]),
+        ("127.9.254.1", [53]),
+        ("127.9.253.1", []),
+        ("127.9.255.1", []),
+        ("127.90.64.2", []),
+        ("127.0.0.1", []),
+    ],
+)
+def test_only_pods_services_and_dns_move(tmp_path, address, moving):
+    ports = moved_ports(tmp_path, "53-TCP", "443-TCP", "6443-TCP")
+    for port in (0, 53, 443, 6443):
+        assert (ports.actual(address, port, "TCP") != port) == (port in moving)
+        assert ports.originals(address, port + 10000, "TCP") == [port] * (port in moving)
+
+
+def test_a_record_of_format_1_is_read_in_both_directions(tmp_path):
+    names = "8080-TCP", "18080-TCP", "6379-TCP", "60000-TCP", "5353-UDP", "notes.txt"
+    ports = moved_ports(tmp_path, *names)
+    assert len(ports.recorded()) == 5
+    for actual, originals in ((28080, [8080, 18080]), (16380, [6379]), (5488, [60000])):
+        assert ports.originals(POD, actual, "TCP") == originals
+        assert {ports.actual(POD, each, "TCP") for each in (*originals, actual)} == {actual}
+    assert ports.originals(POD, 16379, "TCP") == ports.originals(POD, 15353, "TCP") == []
+    assert ports.actual(POD, 8080, "SCTP") == 8080
