@@ -36,7 +36,7 @@ def test_machines_with_different_servers_reach_each_other_s_pods(lan):
     first, second = Servers(ports=[5432, 9000]), Servers(ports=[8080, 9000])
     with first.beside(one.pid), second.beside(two.pid):
         for name, node in (("a", one), ("b", two)):
-            one.apply(pod(name, node.name, ports), service(name, name, ports))
+            one.apply(pod(name, f"node-{node.name}", ports), service(name, name, ports))
         for caller, called in ("ab", "ba", "aa"):
             expect(one, caller, called, ports, called, address_of(one, f"pod/{called}"))
         assert first.take_calls() == second.take_calls() == []
@@ -48,6 +48,8 @@ def test_the_machine_gets_every_port_that_a_private_cluster_uses(lan):
     machine("podling up --replicas 1 --nodes 1 --network private")
     plain = pod("plain", "node-1", [7000])
     plain["spec"]["runtimeClassName"] = "sandboxed"
+    level = {"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "handler": "sandboxed"}
+    machine.apply(level | {"metadata": {"name": "sandboxed"}})
     machine.apply(pod("db", "node-1"), service("db", "db"), plain)
     expect(machine, "plain", "db", PORTS, "db")
     with (servers := Servers()).beside(machine.pid):

@@ -14,9 +14,16 @@ from collections import OrderedDict
 from collections.abc import Callable
 
 from podling.aiokit import addresses, kept_listeners
-from podling.aiokit.low_ports import moved_port
+from podling.aiokit.low_ports import moved_port, original_ports
 from podling.aiokit.relay.udp import BATCH, DATAGRAM_MAX, FLOWS_MAX
 from podling.node.network.peers.frames import Address, Listener
+
+
+def _aliases(listener: Listener) -> set[Listener]:
+    """Return the other listeners that have the same real port on this machine."""
+    address, port, protocol = listener
+    ports = {moved_port(*listener), *original_ports(*listener)} - {port}
+    return {(address, each, protocol) for each in ports}
 
 
 class Mirrors:
@@ -65,9 +72,7 @@ class Mirrors:
             except OSError as error:
                 with contextlib.suppress(OSError):
                     self._servers[listener] = self._take(listener, move=True)
-                actual = listener[0], moved_port(*listener), listener[2]
-                is_mirrored = actual != listener and actual in announced
-                if listener not in self._announced and not is_mirrored:
+                if listener not in self._announced and announced.isdisjoint(_aliases(listener)):
                     failed[listener] = error
         self._announced = announced
         return failed
