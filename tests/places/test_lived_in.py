@@ -143,6 +143,12 @@ def machine(request):
         machine.assert_undisturbed()
 
 
+@pytest.fixture(autouse=True)
+def _no_calls_remain(machine):
+    yield
+    machine.assert_undisturbed()
+
+
 def test_a_pod_reaches_the_machine_by_its_name(machine):
     network = machine.field(".status.podIP", "pod/caller").rsplit(".", 2)[0]
     machine.expect("machine", "host.podling.internal", allowed=(f"{network}.253.1", "127.0.0.1"))
@@ -159,7 +165,6 @@ def test_an_in_cluster_client_reaches_the_api(machine):
 def test_getting_started(machine):
     port = 8080 if machine.place.is_privileged else 18080
     machine.reader.follow(GUIDE[DEPLOY:STOP].replace("$WEB:8080", f"$WEB:{port}"))
-    machine.assert_undisturbed()
 
 
 def test_a_pod_with_probes_and_its_service_have_all_the_machine_s_ports(machine):
@@ -200,19 +205,6 @@ def test_nobody_answers_a_pod_a_proxy_or_a_probe_where_a_pod_does_not_listen(mac
     machine.until(lambda: "Readiness probe failed" in machine.kubectl("events", "--for=pod/deaf"))
 
 
-def test_the_machine_s_servers_get_their_ports_back_after_a_pause(machine):
-    machine.servers.stop()
-    try:
-        machine.apply(pod("late", "node-3"), service("late", "late"))
-        machine.expect("late", "late")
-    finally:
-        machine.servers.start()
-    machine.expect("late", "late")
-    answers = json.loads(machine.run(*PEER, "call", "60", listed(PORTS), gateway.MACHINE_ADDRESS))
-    assert set(answers.values()) == {"machine"}
-    machine.assert_undisturbed(allowed=[gateway.MACHINE_ADDRESS])
-
-
 def test_a_service_survives_a_killed_node(machine):
     machine.until(lambda: machine.kubectl("label", "nodes", "node-2", "node-3", "mortal=yes"))
     machine.apply(deployment("moving"), service("moving", "moving"))
@@ -226,3 +218,17 @@ def test_a_service_survives_a_killed_node(machine):
     machine.expect("nobody", lost)
     machine.field(".items[0].status.podIP", *pods, f"--field-selector=spec.nodeName!={node}")
     machine.expect("moving", "moving")
+
+
+def test_the_machine_s_servers_get_their_ports_back_after_a_pause(machine):
+    """This comes last, because a failure leaves the servers stopped."""
+    machine.servers.stop()
+    try:
+        machine.apply(pod("late", "node-1"), service("late", "late"))
+        machine.expect("late", "late")
+    finally:
+        machine.servers.start()
+    machine.expect("late", "late")
+    answers = json.loads(machine.run(*PEER, "call", "60", listed(PORTS), gateway.MACHINE_ADDRESS))
+    assert set(answers.values()) == {"machine"}
+    machine.assert_undisturbed(allowed=[gateway.MACHINE_ADDRESS])
