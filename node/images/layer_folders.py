@@ -9,6 +9,7 @@ which synced nothing. Such a layer is compared with its archive before it is sea
 """
 
 import contextlib
+import errno
 import hashlib
 import os
 import stat
@@ -18,6 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from podling.aiokit import durable_files, file_trees
+from podling.node import layer_deletions
 from podling.node.images import descriptors
 
 FOLDER_NAME: Final = 16
@@ -64,6 +66,10 @@ class LayerFolders:
             new.chmod(0o755)
             unpack(new)
             seal = _seal(new)
+            # Earlier releases listed no opaque directories. Their layer may be in use, so mend it.
+            if layer_deletions.are_listed(new):
+                with contextlib.suppress(OSError):
+                    os.link(new / layer_deletions.NAME, folder / layer_deletions.NAME)
             if folder.exists() and _fingerprint(folder, read=True) != _fingerprint(new, read=True):
                 self._remove(folder)
             # Before the rename, so that a layer that has its name is complete.
@@ -91,8 +97,13 @@ class LayerFolders:
             durable_files.sync_folder(self._seals)
         # Under another name, so that no half of a layer is ever taken for the whole.
         doomed = Path(tempfile.mkdtemp(prefix=".old-", dir=self._layers))
-        with contextlib.suppress(FileNotFoundError):
+        try:
             folder.rename(doomed)
+        except OSError as error:
+            if error.errno == errno.EXDEV:  # The store came with the image of a container.
+                file_trees.remove_tree(folder)
+            elif error.errno != errno.ENOENT:
+                raise
         file_trees.remove_tree(doomed)
 
 

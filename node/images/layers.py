@@ -1,8 +1,10 @@
 """Unpacks a layer archive into a directory that overlayfs can stack on lower layers.
 
 An archive marks a deleted file with an entry `.wh.NAME`, and an opaque directory with
-`.wh..wh..opq`. Overlayfs needs a character device 0/0 and an extended attribute instead. Archives
-are untrusted: nothing is ever written outside the target directory.
+`.wh..wh..opq`. Overlayfs needs a character device 0/0 and an extended attribute instead. For a disk
+that refuses those, see `layer_deletions`.
+
+Archives are untrusted: nothing is ever written outside the target directory.
 """
 
 import contextlib
@@ -15,12 +17,12 @@ import stat
 import sys
 import tarfile
 import zlib
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from pathlib import Path
 from typing import BinaryIO, Final, cast
 
 from podling.aiokit.file_trees import remove_tree
-from podling.node import rootless
+from podling.node import layer_deletions, rootless
 from podling.node.images.descriptors import InvalidImage
 from podling.node.images.overlay import (
     OPAQUE_ATTRIBUTES,
@@ -28,6 +30,7 @@ from podling.node.images.overlay import (
     Parts,
     is_directory,
     is_whiteout,
+    listed_deletions,
     resolve,
 )
 
@@ -95,10 +98,10 @@ def flatten(layers: Sequence[Path], folder: Path) -> None:
 
     Owners, setuid bits, special files and unreadable files are left out. Raises OSError.
     """
-    waiting = [(folder, list(layers))]
+    waiting, deleted = [(folder, list(layers))], listed_deletions(layers)
     while waiting:
         target, sources = waiting.pop()
-        for name, (top, *lower) in _stacked(sources).items():
+        for name, (top, *lower) in _stacked(sources, deleted).items():
             mode = top.lstat().st_mode
             if stat.S_ISDIR(mode):
                 (target / name).mkdir()
@@ -109,15 +112,17 @@ def flatten(layers: Sequence[Path], folder: Path) -> None:
                 shutil.copyfile(top, target / name).chmod(mode & 0o755 | stat.S_IRUSR)
 
 
-def _stacked(directories: Sequence[Path]) -> dict[str, list[Path]]:
+def _stacked(directories: Sequence[Path], deleted: Set[str]) -> dict[str, list[Path]]:
     """The entries of one directory in all layers that contribute to it, by name."""
     found: dict[str, list[Path]] = {}
-    for directory in directories:
+    for number, directory in enumerate(directories):
         readable = directory.is_dir() and os.access(directory, os.R_OK | os.X_OK)
         if directory.is_symlink() or not readable:
             break
         for path in directory.iterdir():
-            found.setdefault(path.name, []).append(path)
+            is_deleted = any(f"{above}/{path.name}" in deleted for above in directories[:number])
+            if not is_deleted and path.name != layer_deletions.NAME:
+                found.setdefault(path.name, []).append(path)
         if any(name in OPAQUE_ATTRIBUTES for name in os.listxattr(directory)):
             break
     return found
@@ -169,7 +174,9 @@ class _Layer:
         self._below = Overlay(below)
         self._folders: dict[str, tuple[int, float]] = {}
         """The mode and time of each directory, which are set last because it may be read-only."""
-        self._opaque: set[str] = set()
+        self._hidden: set[str] = set()
+        """The opaque directories, and the deleted files that have no whiteout."""
+        self._needs_list = not layer_deletions.can_hold_whiteouts(self._folder)
         self._root = os.geteuid() == 0
 
     def add(self, entry: tarfile.TarInfo, archive: tarfile.TarFile) -> None:
@@ -185,17 +192,27 @@ class _Layer:
         elif is_directory(path):
             self._hide_below(path)
         elif not os.path.lexists(path):
-            os.mknod(path, stat.S_IFCHR, os.makedev(0, 0))
+            self._delete(path)
 
     def finish(self) -> None:
+        # Overlayfs ignores that the top of a layer is opaque.
+        if self._needs_list and (paths := self._hidden - {self._folder}):
+            layer_deletions.write(self._folder, (os.path.relpath(p, self._folder) for p in paths))
         for path in sorted(self._folders, key=len, reverse=True):
             mode, time = self._folders[path]
             os.chmod(path, mode & 0o7777)
             os.utime(path, (time, time))
 
     def _hide_below(self, directory: str) -> None:
-        _set_opaque(directory)
-        self._opaque.add(directory)
+        if not self._needs_list:
+            _set_opaque(directory)
+        self._hidden.add(directory)
+
+    def _delete(self, path: str) -> None:
+        if self._needs_list:
+            self._hidden.add(path)
+        else:
+            layer_deletions.make_whiteout(path)
 
     def _make_directory(self, path: str) -> bool:
         """Create a directory, and return whether it is new. One that replaces a file is made
@@ -248,6 +265,9 @@ class _Layer:
             os.mkfifo(path)
             return True
         if not (entry.ischr() or entry.isblk()) or not rootless.is_real_root():
+            return False
+        if self._needs_list and entry.ischr() and entry.devmajor == entry.devminor == 0:
+            self._delete(path)  # Some builders leave whiteouts as they found them.
             return False
         kind = stat.S_IFCHR if entry.ischr() else stat.S_IFBLK
         os.mknod(path, kind | 0o600, os.makedev(entry.devmajor, entry.devminor))
@@ -307,7 +327,7 @@ class _Layer:
         path = self._folder
         for part in parts:
             path = os.path.join(path, part)
-            if is_whiteout(path) or path in self._opaque:
+            if is_whiteout(path) or path in self._hidden:
                 return None
         return self._below.visible(parts)
 

@@ -3,10 +3,11 @@
 import errno
 import os
 import stat
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 from pathlib import Path
 from typing import Final
 
+from podling.node import layer_deletions
 from podling.node.images.descriptors import InvalidImage
 
 LINK_LIMIT: Final = 40
@@ -23,13 +24,14 @@ class Overlay:
     def __init__(self, layers: Sequence[Path]) -> None:
         """`layers` are the directories of the layers, the highest first."""
         self._stacks: dict[Parts, list[str]] = {(): [*map(os.path.realpath, layers)]}
+        self._deleted = listed_deletions(self._stacks[()])
 
     def visible(self, parts: Parts) -> str | None:
         """The entry of the highest layer that has one, unless a layer above it hides it."""
         for length in range(1, len(parts) + 1):
             if parts[:length] not in self._stacks:
                 self._stacks[parts[:length]] = _stack(
-                    self._stacks[parts[: length - 1]], parts[length - 1]
+                    self._stacks[parts[: length - 1]], parts[length - 1], self._deleted
                 )
         return next(iter(self._stacks[parts]), None)
 
@@ -62,6 +64,11 @@ def resolve(name: str, link_at: Callable[[Parts], str | None]) -> Parts:
     return tuple(way)
 
 
+def listed_deletions(layers: Sequence[str | Path]) -> set[str]:
+    """Return the paths in the layers at which their lists hide the layers below."""
+    return {f"{layer}/{path}" for layer in layers for path in layer_deletions.read(layer)}
+
+
 def is_whiteout(path: str) -> bool:
     try:
         status = os.lstat(path)
@@ -75,16 +82,18 @@ def is_directory(path: str) -> bool:
     return os.path.isdir(path) and not os.path.islink(path)
 
 
-def _stack(parents: Sequence[str], name: str) -> list[str]:
+def _stack(parents: Sequence[str], name: str, deleted: Set[str]) -> list[str]:
     """Return the directories that overlayfs merges under one name, or the one file that has it."""
     found: list[str] = []
     for parent in filter(is_directory, parents):
         path = os.path.join(parent, name)
         if not os.path.lexists(path):
+            if path in deleted:
+                break
             continue
         if not is_directory(path):
             return found if found or is_whiteout(path) else [path]
         found.append(path)
-        if any(each in OPAQUE_ATTRIBUTES for each in os.listxattr(path)):
+        if path in deleted or any(each in OPAQUE_ATTRIBUTES for each in os.listxattr(path)):
             break
     return found

@@ -13,6 +13,7 @@ from typing import Any
 
 from podling.aiokit.backoff import Backoff
 from podling.aiokit.tasks import TaskSet
+from podling.node import layer_deletions
 from podling.node.runtime.shim import protocol
 from podling.node.runtime.shim.protocol import (
     ExecResult,
@@ -87,6 +88,11 @@ class ShimClient:
             spec = replace(spec, name_servers=())
         if spec.host_network and not self._lenient and "guards_low_ports" in self.capabilities:
             spec = replace(spec, guards_low_ports=True)
+        if self.capabilities and "reads_deletions" not in self.capabilities:
+            layers = [layer for each in (spec.root, *spec.binds) for layer in each.layers]
+            if any(map(layer_deletions.are_listed, layers)):
+                text = "the node's shim is too old to hide the files that this image deletes"
+                raise ShimError("start_failed", f"{text}; run: podling down; podling up")
         answer = await self._call("start", id=process_id, spec=spec)
         return protocol.record_from_json(answer["process"])
 

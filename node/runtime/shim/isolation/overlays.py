@@ -7,12 +7,12 @@ import contextlib
 import errno
 import os
 import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from podling.node import rootless
+from podling.node import layer_deletions, rootless
 from podling.node.runtime.shim import linux, process_table
 from podling.node.runtime.shim.isolation import mount_plan
 from podling.node.runtime.shim.isolation.mount_plan import NodeFiles, NodeTree, Step
@@ -42,20 +42,22 @@ class Overlays:
             # Not so the node's own files: to them, the pod's root is an ordinary user.
             store = os.path.dirname(self._spec.root.layers[0])
             linux.attach_tree(self._sandbox.clone_tree(store), store)
+        layers = self._spec.root.layers
+        image = _lower_layers(layers, f"{self.root}.layers") if layers else ""
         try:
-            self._mount(node)
+            self._mount(node, image)
         except OSError as error:
             if error.errno not in (errno.EINVAL, errno.ELOOP):
                 raise
             # The node's disk cannot hold an upper layer: it is an overlay itself, or NFS.
             linux.mount("tmpfs", self._changes, "tmpfs", data="mode=700")
             self.writable.clear()
-            self._mount(node)
+            self._mount(node, image)
 
-    def _mount(self, node: NodeFiles) -> None:
+    def _mount(self, node: NodeFiles, image: str) -> None:
         os.mkdir(self.root)
         if layers := self._spec.root.layers:
-            self._overlay(_lower_layers(layers), self._new_layer(layers[0]), self.root)
+            self._overlay(image, self._new_layer(layers[0]), self.root)
             return
         programs = mount_plan.programs_in_tmp(self._spec, os.path.exists)
         mounts = process_table.mounts()
@@ -114,11 +116,12 @@ class Overlays:
                 os.chmod(f"{work}/{name}", 0o700)
 
 
-def mount_image(layers: Sequence[str], target: str) -> None:
+def mount_image(layers: Sequence[str], target: str, sandbox: Sandbox) -> None:
     """Mount an image read-only at the new directory `target`."""
     os.makedirs(target)
     # An overlay without an upper layer needs two lower ones: the empty target is the last.
-    options = f"lowerdir={_lower_layers(layers)}:{_escaped(target)}"
+    options = f"lowerdir={_lower_layers(layers, f'{target}.layers')}:{_escaped(target)}"
+    options += ",userxattr" if sandbox.rootless else ""
     linux.mount("overlay", target, "overlay", linux.MS_RDONLY | linux.MS_NODEV, options)
 
 
@@ -131,12 +134,37 @@ def make_mount_point(path: str, *, is_file: bool) -> None:
         os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644))
 
 
-def _lower_layers(layers: Sequence[str]) -> str:
+def _lower_layers(layers: Sequence[str], scratch: str) -> str:
     """Change into the layers' directory and return their relative names, which must fit in a
-    page.
+    page. If some list their deletions, that is the new directory `scratch`.
     """
+    if any(map(layer_deletions.are_listed, layers)):
+        os.mkdir(scratch)
+        linux.mount("tmpfs", scratch, "tmpfs", data="mode=700")
+        os.chdir(scratch)
+        return ":".join(_with_whiteouts(layers))
     os.chdir(os.path.dirname(layers[0]))
     return ":".join(os.path.basename(layer) for layer in layers)
+
+
+def _with_whiteouts(layers: Sequence[str]) -> Iterator[str]:
+    """Link each layer into this directory, above one with its whiteouts, and yield their names.
+
+    A whiteout below a directory makes it opaque. That needs no extended attributes, which tmpfs
+    denies to users before Linux 6.6.
+    """
+    _make_like("top", layers[0])
+    layer_deletions.make_whiteout(f"top/{layer_deletions.NAME}")
+    yield "top"
+    for number, layer in enumerate(layers):
+        os.symlink(layer, str(number))
+        yield str(number)
+        for path in (paths := layer_deletions.read(layer)):
+            with contextlib.suppress(FileExistsError, NotADirectoryError):  # A parent is deleted.
+                os.makedirs(os.path.dirname(f"w{number}/{path}"), exist_ok=True)
+                layer_deletions.make_whiteout(f"w{number}/{path}")
+        if paths:
+            yield f"w{number}"
 
 
 def _escaped(path: str) -> str:

@@ -60,7 +60,7 @@ def enter(spec: ProcessSpec, sandbox: Sandbox, node: NodeFiles) -> None:
     layers.mount(replace(node, covered=tuple(map(os.path.realpath, covered))))
     for number, bind in enumerate(spec.binds):
         if bind.layers:
-            volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}"))
+            volumes.append(_image_volume(bind, f"{spec.root.changes}/image-{number}", sandbox))
     kernel_files.mount(layers.root, spec, sandbox)
     declared = declared_volumes.create(spec)
     linux.pivot_root(layers.root)
@@ -131,8 +131,8 @@ def _node_volume(bind: Bind, spec: ProcessSpec, sandbox: Sandbox, node: NodeFile
     return _Volume(bind, tree, tuple(mount_plan.seen_through(bind, secret)))
 
 
-def _image_volume(bind: Bind, directory: str) -> _Volume:
-    overlays.mount_image(bind.layers, directory)
+def _image_volume(bind: Bind, directory: str, sandbox: Sandbox) -> _Volume:
+    overlays.mount_image(bind.layers, directory, sandbox)
     source = os.path.realpath(os.path.join(directory, bind.source))
     if not mount_plan.is_in(source, os.path.realpath(directory)) or not os.path.exists(source):
         raise _cannot_mount(bind, "the image has no such path")

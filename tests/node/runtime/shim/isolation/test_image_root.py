@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from podling.node import layer_deletions
 from podling.node.images import descriptors, layers
 from podling.node.isolation_levels import MASKED_PATHS, READ_ONLY_PATHS
 from podling.node.runtime.shim.protocol import Bind, ExecSpec, Root, SandboxSpec, ShimError
@@ -119,3 +120,13 @@ async def test_a_volume_that_is_not_there_is_a_failed_start(
         await watcher.client.start_process(
             "c1", spec("sh", env=ENVIRONMENT, sandbox="s", root=root, binds=(Bind("/gone", "/a"),))
         )
+
+
+async def test_a_shim_that_would_show_deleted_files_is_not_asked(
+    watcher: Watcher, folder: Path
+) -> None:
+    layer_deletions.write(str(folder), ["secret"])
+    del watcher.client.capabilities["reads_deletions"]
+    root = root_of((str(folder),), folder)
+    with pytest.raises(ShimError, match="podling down; podling up"):
+        await watcher.client.start_process("c1", spec("sh", sandbox="s", root=root))
