@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
-from podling.aiokit import portable
+from podling.aiokit import os_errors, portable
 
 UNFINISHED = ".new"
 """The suffix of the temporary file beside the target, which remains only after a kill."""
@@ -33,7 +33,7 @@ def replacing(path: Path, *, durable: bool = False) -> Iterator[BinaryIO]:
     """
     descriptor, beside = tempfile.mkstemp(UNFINISHED, f".{path.name}.", path.parent)
     try:
-        with open(descriptor, "w+b") as file:
+        with os_errors.naming("write", path), open(descriptor, "w+b") as file:
             yield file
             if durable:
                 file.flush()
@@ -65,13 +65,14 @@ def sync_file_system(folder: Path) -> None:
     with _opened(folder) as descriptor:
         if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
             number = ctypes.get_errno()
-            raise OSError(number, os.strerror(number), str(folder))
+            raise OSError(number, os.strerror(number))
 
 
 @contextlib.contextmanager
 def _opened(folder: Path) -> Iterator[int]:
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        yield descriptor
+        with os_errors.naming("sync", folder):
+            yield descriptor
     finally:
         os.close(descriptor)

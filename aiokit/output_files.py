@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
-from podling.aiokit import portable
+from podling.aiokit import os_errors, portable
 from podling.aiokit.durable_files import replacing
 from podling.aiokit.file_trees import is_mount_point
 
@@ -27,7 +27,7 @@ def writing(path: Path, *, keep_access: bool = False) -> Iterator[BinaryIO]:
     A regular file gets the mode 0600, unless it exists and `keep_access` is set.
     """
     if not is_replaceable(path):
-        with _in_place(path, keep_access) as file:
+        with os_errors.naming("write", path), _in_place(path, keep_access) as file:
             yield file
         return
     target = path.resolve()

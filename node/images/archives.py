@@ -18,6 +18,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import IO, Any, BinaryIO, Final
 
+from podling.aiokit import os_errors
 from podling.node.images import descriptors, layers, overlay, references
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import NAME, Image, ImageStore
@@ -122,7 +123,7 @@ def _extract(file: BinaryIO, folder: Path) -> None:
             elif entry.isreg() and (content := archive.extractfile(entry)):
                 path = folder.joinpath(*parts)
                 path.parent.mkdir(parents=True, exist_ok=True)
-                with path.open("wb") as target:
+                with os_errors.naming("extract", path), path.open("wb") as target:
                     shutil.copyfileobj(content, target, 1024 * 1024)
     # `docker save` writes a layer that occurs twice as a link.
     for parts in links:

@@ -25,7 +25,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, BinaryIO, Final, cast
 
-from podling.aiokit import durable_files
+from podling.aiokit import durable_files, os_errors
 from podling.aiokit.file_trees import remove_tree
 from podling.node import disk_usage
 from podling.node.images import descriptors, layers, references
@@ -306,7 +306,8 @@ class ImageStore:
                 try:
                     with self.blob(blob.digest).open("rb") as archive:
                         unpack = partial(layers.unpack, archive, below=below, diff_id=diff_id)
-                        self._layers.make(folder, unpack)
+                        with os_errors.naming("unpack", folder):
+                            self._layers.make(folder, unpack)
                 except InvalidImage:
                     self.discard_if_damaged(blob.digest)
                     raise

@@ -21,6 +21,7 @@ from collections.abc import Sequence, Set
 from pathlib import Path
 from typing import BinaryIO, Final, cast
 
+from podling.aiokit import os_errors
 from podling.aiokit.file_trees import remove_tree
 from podling.node import layer_deletions, rootless
 from podling.node.images.descriptors import InvalidImage
@@ -72,7 +73,8 @@ def unpack(archive: BinaryIO, folder: Path, below: Sequence[Path], diff_id: str)
                     raise InvalidImage(f"the layer {diff_id} unpacks to over {limit >> 20} MiB")
                 check_room(folder, entry.size)
                 stream.allowed = entry.size + HEADER_LIMIT
-                layer.add(entry, entries)
+                with os_errors.naming("unpack", f"{folder}/{entry.name}"):
+                    layer.add(entry, entries)
                 stream.allowed = HEADER_LIMIT
                 entry.pax_headers = {}  # `tarfile` keeps every entry.
         layer.finish()
@@ -90,7 +92,9 @@ def check_room(folder: Path, size: int) -> None:
     few_inodes = disk.f_files and disk.f_favail < FREE_INODES
     if few_inodes or disk.f_bavail * disk.f_frsize - size < FREE_BYTES:
         reserve = f"{FREE_BYTES >> 20} MiB and {FREE_INODES} inodes are kept free"
-        raise OSError(errno.ENOSPC, f"no space left on device for the image ({reserve})")
+        raise OSError(
+            errno.ENOSPC, f"no space left on device for the image ({reserve})", str(folder)
+        )
 
 
 def flatten(layers: Sequence[Path], folder: Path) -> None:

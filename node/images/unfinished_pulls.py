@@ -16,6 +16,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from podling.aiokit import os_errors
 from podling.node.images.descriptors import Descriptor, InvalidImage
 from podling.node.images.image_store import INGEST, ImageStore
 from podling.node.images.references import Reference
@@ -33,7 +34,10 @@ async def partial_blob(store: ImageStore, digest: str) -> AsyncIterator[BinaryIO
     path = store.folder / INGEST / store.blob(digest).name
     while not store.has_blob(digest):
         path.parent.mkdir(mode=0o700, exist_ok=True)
-        with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+b") as file:
+        with (
+            os_errors.naming("download to", path),
+            os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+b") as file,
+        ):
             if _lock(file, path) and not store.has_blob(digest):
                 file.seek(0, os.SEEK_END)
                 yield file

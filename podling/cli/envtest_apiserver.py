@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from podling.aiokit import os_errors
 from podling.cluster.errors import LauncherError
 from podling.launcher.forking.preloading import fast_imports, without_system_authorities
 from podling.programs.standalone.envtest import flags
@@ -42,7 +43,7 @@ def main(parent: str, *arguments: str) -> int | str:
     except click.ClickException as error:
         return f"kube-apiserver: {error.format_message()}"
     except LauncherError as error:
-        return f"kube-apiserver: {error}"
+        return f"kube-apiserver: {os_errors.describe(error)}"
 
 
 def _use_certificate_in_directory(values: dict[str, str]) -> None:

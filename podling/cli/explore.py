@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from podling.aiokit import os_errors
 from podling.aiokit.clock import system_wall_clock
 from podling.cli import verdicts
 from podling.cli.options import duration, output_format
@@ -167,7 +168,7 @@ def explore(
     try:
         explorer = Explorer(_scenario(file, options), timelines, _repeat, system_wall_clock)
     except (ExploreError, OSError) as error:
-        raise click.UsageError(str(error)) from None
+        raise click.UsageError(os_errors.describe(error)) from None
     verdicts.prepare_outputs(junit, timelines)
 
     def work() -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import click
 
+from podling.aiokit import os_errors
 from podling.aiokit.file_trees import remove_tree
 from podling.cli import image_mapping
 from podling.cli.image_context import registries, reported, say_where, warn_about_use
@@ -124,7 +125,7 @@ def save(layout: Layout, names: tuple[str, ...], output: Path) -> None:
     store = ImageStore(layout.image_store)
     with reported():
         found = [_find(store, name) for name in names]
-        with output.open("wb") as file:
+        with os_errors.naming("write", output), output.open("wb") as file:
             archives.save(store, found, file)
             file.flush()
             if output.is_file():  # It may be a pipe.

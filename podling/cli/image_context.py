@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 
 import click
 
+from podling.aiokit import os_errors
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.state import cluster_file
@@ -74,4 +75,4 @@ def reported() -> Iterator[None]:
         RegistryError,
         OSError,
     ) as error:
-        raise click.ClickException(str(error)) from None
+        raise click.ClickException(os_errors.describe(error)) from None

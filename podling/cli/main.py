@@ -6,6 +6,7 @@ from typing import Any
 import click
 
 import podling
+from podling.aiokit import os_errors
 from podling.cli.commands import COMMANDS, INSTEAD, SECTIONS
 from podling.cli.lazy_group import LazyGroup
 from podling.cli.value_types import UserPath
@@ -60,7 +61,7 @@ class MainGroup(LazyGroup):
             text = outdated.explain(ctx.obj, error) if ctx.obj else str(error)
             raise click.ClickException(text) from error
         except (LauncherError, OSError) as error:
-            raise click.ClickException(str(error)) from error
+            raise click.ClickException(os_errors.describe(error)) from error
 
 
 def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> None:

@@ -8,6 +8,7 @@ from typing import NoReturn
 
 import click
 
+from podling.aiokit import os_errors
 from podling.cli.options import directory, output_format
 from podling.cli.value_types import Timeout, UserPath
 from podling.cluster.errors import LauncherError
@@ -85,7 +86,7 @@ def preview(
         elif not failure or report.objects or report.pods:
             click.echo(str(report))
     except (LauncherError, ApiError, TransportError, OSError) as error:
-        raise _Unknown(secrecy.command(str(error))) from None
+        raise _Unknown(secrecy.command(os_errors.describe(error))) from None
     except Exception:  # noqa: BLE001 - Python's own status, 1, would claim a result
         trace = secrecy.output(traceback.format_exc())
         raise _Unknown(f"the preview has failed:\n{trace}") from None

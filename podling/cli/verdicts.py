@@ -11,6 +11,7 @@ from typing import NoReturn
 
 import click
 
+from podling.aiokit import os_errors
 from podling.cli import progress
 from podling.cli.value_types import UserPath
 from podling.cluster import waiting
@@ -44,7 +45,7 @@ def prepare_outputs(junit: Path | None, timelines: Path | None) -> None:
         if timelines:
             timelines.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise click.UsageError(str(error)) from None
+        raise click.UsageError(os_errors.describe(error)) from None
 
 
 def interrupt_on_signals() -> None:
@@ -63,7 +64,7 @@ def attempt(work: Callable[[], object], doing: Callable[[], str]) -> str:
     except KeyboardInterrupt:
         return f"interrupted while {doing()}"
     except (LauncherError, ValueError, OSError) as error:
-        return str(error)
+        return os_errors.describe(error)
     except Exception:  # noqa: BLE001 - Python's own status, 1, would claim findings
         return traceback.format_exc()
     return ""
@@ -77,7 +78,7 @@ def conclude(text: str, xml: bytes, junit: Path | None, status: int) -> NoReturn
         finally:
             click.echo(text)
     except OSError as error:
-        click.echo(f"Error: cannot write the results: {error}", err=True)
+        click.echo(f"Error: cannot write the results: {os_errors.describe(error)}", err=True)
         sys.exit(2)
     sys.exit(status)
 

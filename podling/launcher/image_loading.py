@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from podling.aiokit import os_errors
 from podling.cluster.errors import LauncherError
 from podling.cluster.layout import Layout
 from podling.cluster.user_ids import id_mode, user_namespace
@@ -91,4 +92,4 @@ def _import(layout: Layout, folder: Path, name: str, repository: str) -> list[Im
     try:
         return archives.load_folder(ImageStore(layout.image_store), folder, name, repository)
     except (InvalidImage, InvalidReference, OSError) as error:
-        raise LauncherError(str(error)) from None  # `call` passes on no other kind.
+        raise LauncherError(os_errors.describe(error)) from None  # `call` passes on no other kind.

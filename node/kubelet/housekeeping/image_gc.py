@@ -10,6 +10,7 @@ import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from podling.aiokit import os_errors
 from podling.node.cripb import api_pb2 as cri
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache
 from podling.node.kubelet.cri.runtime_client import RuntimeCallError, RuntimeClient
@@ -64,7 +65,7 @@ class ImageCollector:
                 excess = await self._excess()
                 freed = await self.collect(excess)
             except (OSError, RuntimeCallError) as error:
-                warn("ImageGCFailed", str(error))
+                warn("ImageGCFailed", os_errors.describe(error))
                 continue
             if freed < excess and self._last_used:
                 warn(

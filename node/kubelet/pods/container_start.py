@@ -2,6 +2,7 @@
 
 from functools import partial
 
+from podling.aiokit import os_errors
 from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
@@ -75,7 +76,7 @@ class ContainerStart:
                 await self._run(container_id)
             await self._post_start(container_id)
         except (MissingReferenceError, ApiError, TransportError, OSError) as error:
-            raise self._failed(CONFIG_ERROR, str(error)) from None
+            raise self._failed(CONFIG_ERROR, os_errors.describe(error)) from None
         finally:
             await tools.refresh(self._sandbox.id)
 

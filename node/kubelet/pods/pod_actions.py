@@ -9,6 +9,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from podling.aiokit import os_errors
 from podling.kube.client.transport import TransportError
 from podling.kube.objects import meta
 from podling.kube.objects.errors import ApiError
@@ -63,7 +64,7 @@ class PodActions:
             await self._tools.events.refresh(sandbox_id)
         except (RuntimeCallError, ApiError, TransportError, OSError, HostnameError) as error:
             self._handler = None  # Its RuntimeClass may be replaced by one that works.
-            message = f"Failed to create pod sandbox: {error}"
+            message = f"Failed to create pod sandbox: {os_errors.describe(error)}"
             self._tools.event(pod, WARNING, "FailedCreatePodSandBox", message)
             raise ActionFailedError(Waiting("ContainerCreating", message)) from None
         self._tools.report_limitations(pod, handler)

@@ -111,7 +111,7 @@ def unmount(target: Path) -> None:
     """
     with _mounting:
         _mount("", target, MS_PRIVATE | MS_REC)
-        _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), target)
+        _check(_libc.umount2(bytes(target), MNT_DETACH | UMOUNT_NOFOLLOW), "umount", target)
 
 
 def release(pod_directory: Path) -> bool:
@@ -244,10 +244,10 @@ def _mount(source: str, target: Path, flags: int, options: str = "") -> None:
     """Call mount(2) with type tmpfs, which the kernel ignores for binds and propagation changes."""
     arguments = source.encode(), bytes(target), b"tmpfs", ctypes.c_ulong(flags), options.encode()
     with _mounting:
-        _check(_libc.mount(*arguments), target)
+        _check(_libc.mount(*arguments), "mount", target)
 
 
-def _check(result: int, path: Path) -> None:
+def _check(result: int, call: str, path: Path) -> None:
     if result != 0:
         number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number), str(path))
+        raise OSError(number, f"{call}: {os.strerror(number)}", str(path))

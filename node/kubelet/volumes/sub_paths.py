@@ -11,6 +11,7 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
+from podling.aiokit import os_errors
 from podling.node.kubelet.containers.references import MissingReferenceError
 from podling.node.kubelet.volumes import node_mounts
 
@@ -27,7 +28,7 @@ def opened(volume: Path, below: str, *, create: bool) -> Iterator[int]:
     if not real.is_relative_to(volume):
         raise escapes
     mode = stat.S_IMODE(volume.stat().st_mode)
-    with contextlib.ExitStack() as stack:
+    with os_errors.naming("open", real), contextlib.ExitStack() as stack:
         descriptor = os.open(volume, os.O_PATH)
         stack.callback(os.close, descriptor)
         for name in real.relative_to(volume).parts:

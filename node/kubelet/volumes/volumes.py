@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 
+from podling.aiokit import os_errors
 from podling.aiokit.file_trees import remove_tree
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
@@ -95,7 +96,8 @@ class Volumes:
                 volume_types.set_up(self.directory(meta.uid(pod), volume["name"]), given)
                 done.add(volume["name"])
             except (OSError, MissingReferenceError) as error:
-                failures.append(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}')
+                why = os_errors.describe(error)
+                failures.append(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {why}')
         if failures:
             raise VolumeError(failures[0])
 
@@ -129,7 +131,7 @@ class Volumes:
                     except (OSError, MissingReferenceError) as error:
                         raise MissingReferenceError(
                             f'failed to prepare subPath for volumeMount "{entry["name"]}" of '
-                            f'container "{spec["name"]}": {error}'
+                            f'container "{spec["name"]}": {os_errors.describe(error)}'
                         ) from None
                 found.append(mount)
             for entry, mount in zip(spec.get("volumeMounts") or [], found, strict=True):

@@ -29,6 +29,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from podling.aiokit import os_errors
 from podling.node import lasting_volumes, real_images, rootless
 from podling.node.cripb import api_pb2 as cri
 from podling.node.images import references, users
@@ -226,7 +227,8 @@ class ContainerImages:
             text = f"{error}; to run a program of this machine under that name: {remedy}"
             raise CriError("not_found", text) from None
         except (ImageRefused, InvalidImage, InvalidReference, RegistryError, OSError) as error:
-            raise CriError("unknown", f'failed to pull image "{name}": {error}') from None
+            text = f'failed to pull image "{name}": {os_errors.describe(error)}'
+            raise CriError("unknown", text) from None
         stored, logins = self.find(name, level), self._logins(name, level)
         is_foreign = logins and credentials.fingerprint(reference) not in logins
         if is_foreign or not (stored or self._is_local(name)):

@@ -14,6 +14,7 @@ import grpc
 import grpc.aio
 from google.protobuf.message import Message
 
+from podling.aiokit import os_errors
 from podling.aiokit.tasks import TaskSet
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.cri.cri_errors import CriError
@@ -106,7 +107,7 @@ async def _outcome(call: Call, request: Message) -> Any:
         return error
     except OSError as error:
         log.error("%s failed: %s", call.__name__, error, exc_info=error)
-        return CriError("unknown", str(error))
+        return CriError("unknown", os_errors.describe(error))
 
 
 async def _abort(context: "grpc.aio.ServicerContext[Any, Any]", error: CriError) -> None:

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePath
 from typing import Final
 
+from podling.aiokit import os_errors
 from podling.aiokit.file_trees import remove_tree, walk
 from podling.node import rootless
 from podling.node.cripb import api_pb2 as cri
@@ -195,9 +196,10 @@ class StandIn:
         # Not `os.walk`, which looks where the symlinks to volumes lead, and would hang with them.
         below = ((each.name, each.parent) for each in walk(self._root) if each.is_directory)
         for name, parent in itertools.chain(below, [(str(self._root), None)]):
-            os.chmod(name, 0o755, dir_fd=parent)
-            if rootless.is_real_root():
-                os.chown(name, self._user, -1, dir_fd=parent)
+            with os_errors.naming(f"hand over {name} in", self._root):
+                os.chmod(name, 0o755, dir_fd=parent)
+                if rootless.is_real_root():
+                    os.chown(name, self._user, -1, dir_fd=parent)
         if not self._at("/bin").exists():
             return
         self._add_variables({"PATH": self._search_path})

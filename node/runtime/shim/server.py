@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from podling.aiokit import os_errors
 from podling.aiokit.tasks import TaskSet, contain
 from podling.node.runtime.shim import protocol
 from podling.node.runtime.shim.protocol import ProcessRecord, ProtocolError, ShimError
@@ -201,7 +202,7 @@ class _Connection:
             self._refuse(number, "invalid", f"{type(error).__name__}: {error}")
         except OSError as error:
             log.error("call %s failed: %s", message.get("do"), error, exc_info=error)
-            self._refuse(number, "internal", str(error))
+            self._refuse(number, "internal", os_errors.describe(error))
 
     def _refuse(self, number: int, code: protocol.ErrorCode, text: str) -> None:
         self.send({"call": number, "error": {"code": code, "message": text}})

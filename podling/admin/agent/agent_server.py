@@ -11,6 +11,7 @@ from aiohttp.typedefs import Handler
 from podling.admin.agent.registrar import Registrar
 from podling.admin.agent.reporter import Reporter
 from podling.admin.encryption.key_file import KeyFile
+from podling.aiokit import os_errors
 from podling.aiokit.tls_contexts import common_name
 from podling.aiokit.web_server import WebServer
 from podling.cluster.identity.credentials import ADMINISTRATOR, MACHINE_UID, MACHINES, MASTERS
@@ -175,7 +176,7 @@ async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
     except PermissionError as error:
         status, message = HTTPStatus.FORBIDDEN, str(error)
     except (MachineError, OSError, ValueError, msgspec.DecodeError) as error:
-        status, message = HTTPStatus.BAD_REQUEST, str(error)
+        status, message = HTTPStatus.BAD_REQUEST, os_errors.describe(error)
     return _json({"message": message}, status)
 
 

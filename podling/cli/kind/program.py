@@ -15,7 +15,7 @@ import click
 
 import podling
 from podling.admin.kind import clusters, configuration
-from podling.aiokit import architectures
+from podling.aiokit import architectures, os_errors
 from podling.cli.launching import advise_on_proxy
 from podling.cli.options import duration
 from podling.cli.progress import say
@@ -50,7 +50,7 @@ def run(arguments: Sequence[str], *, strict: bool = False) -> int:
         except click.ClickException as error:
             say(f"ERROR: {error.format_message()}")
         except (LauncherError, ApiError, OSError) as error:
-            say(f"ERROR: {error}")
+            say(f"ERROR: {os_errors.describe(error)}")
     return 1
 
 

@@ -1,6 +1,8 @@
 """`podling image load` from pipes and container engines."""
 
 import io
+import random
+import re
 import subprocess
 import sys
 import tarfile
@@ -83,3 +85,20 @@ def test_an_image_for_another_processor_gets_a_warning(tmp_path: Path) -> None:
     saved = archive(tmp_path, {"shop:1": foreign})
     done = subprocess.run(command, input=saved, capture_output=True, check=True)
     assert b"shop:1 is for linux/s390x" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("content", "expected"),
+    [
+        (bytes(1 << 20), r"unpack /\S+/layers/\S+/bin/app"),
+        (random.Random(0).randbytes(1 << 20), r"write /\S+/blobs/sha256/\w+"),
+    ],
+    ids=["layer", "blob"],
+)
+def test_a_failed_write_names_its_file(tmp_path: Path, content: bytes, expected: str) -> None:
+    image = made_images.image([made_images.layer({"bin/app": content})])
+    made_images.write_layout(tmp_path / "layout", {"shop:1": image})
+    script = 'ulimit -f 500; "$0" -m podling --dir c image load layout 2>&1 || true'
+    said = subprocess.check_output(["sh", "-c", script, sys.executable], cwd=tmp_path, text=True)
+    assert re.search(f"Error: {expected}: File too large", said), said
