@@ -99,6 +99,7 @@ machines/test_add_kubelet.py::the_script_gives
 places/test_pod_network.py::each_pod
 places/test_pod_network.py::below_another_listener
 machines/test_rootless_images.py
+machines/test_limits_after_su.py
 machines/test_images_on_overlayfs.py::they_are_loaded_pulled_run_saved_and_removed[subordinate]
 machines/test_subordinate_ids.py::users_groups_and_owners
 machines/test_subordinate_ids.py::a_mapped_command_reads

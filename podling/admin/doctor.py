@@ -119,10 +119,7 @@ def _try_as_shim(layout: Layout, cluster: Cluster | None) -> dict[str, str]:
     may_get_ids = cluster is None or layout.user_ids.exists()
     if tried["mount_namespace"] == "user" and may_get_ids and not machine_limits.ids_problem():
         tried["mount_namespace"] = "subordinate"
-    with contextlib.suppress(OSError):
-        controllers = delegation.offered_controllers(f"podling-doctor-{os.getpid()}")
-        tried["cgroup_controllers"] = " ".join(controllers)
-    return tried
+    return tried | delegation.offer(f"podling-doctor-{os.getpid()}")
 
 
 def _gets_private_network(rng: random.Random, reasons: list[str]) -> bool:

@@ -140,7 +140,8 @@ def find(abilities: Abilities, system: System) -> Iterator[Limit]:
         yield Limit("user IDs", effect, system.add_capabilities("SETUID", "SETGID"), cause)
     if abilities.unenforced:
         effect = f"cgroups do not enforce the {abilities.unenforced} limits of pods"
-        yield Limit("cgroups", effect, system.delegate_cgroups())
+        cause = tried.get("cgroup_reason", "")
+        yield Limit("cgroups", effect, system.delegate_cgroups(cause), cause)
     if abilities.loopback:
         yield Limit("network", SHARED_NETWORK, system.private_network(abilities.namespaces))
     for feature, check in _SOCKET_CHECKS.items():

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final, Literal, Self
 
 from podling.cluster.user_ids import subordinate_ids
+from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.shim.protocol import OTHER_LISTENER
 
 RESTART: Final = "podling down; podling up"
@@ -146,16 +147,24 @@ class System:
             return f"remove that range from the file, then: {commands}"
         return commands
 
-    def delegate_cgroups(self) -> str:
-        """Return how to get cgroups that enforce the limits of pods."""
+    def delegate_cgroups(self, cause: str = "") -> str:
+        """Return how to get cgroups that enforce the limits of pods, given why there are none."""
         if self.place != "machine":
             return self.gain_privileges()
         if self.is_root:
             return "mount /sys/fs/cgroup writable, with the controllers cpu, memory and pids"
-        remedy = (
-            f"{self.gain_privileges()}, or log in through systemd with `Delegate=cpu memory pids` "
-            "set for user@.service"
-        )
+        bus = self.install("dbus-user-session", "dbus-broker")
+        steps = {
+            delegation.ONLY_V1: "boot with systemd.unified_cgroup_hierarchy=1 cgroup_no_v1=all",
+            delegation.NO_SYSTEMD: "boot with systemd",
+            delegation.NO_USER_MANAGER: "start your systemd instance: "
+            f"sudo loginctl enable-linger $(id -un) && {RESTART}",
+            delegation.NO_USER_BUS: f"give your systemd instance a bus: {bus}, and reboot",
+            delegation.NOT_DELEGATED: "set `Delegate=cpu memory pids` for user@.service",
+        }
+        fitting = (step for known, step in steps.items() if known in cause)
+        step = next(fitting, "start it from a login of your own, as with ssh")
+        remedy = f"{self.gain_privileges()}, or {step}"
         if "microsoft" in self.kernel:
             remedy += (
                 r"; if WSL does not run systemd: printf '[boot]\nsystemd=true\n' | "

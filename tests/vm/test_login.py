@@ -13,7 +13,7 @@ def test_pods_with_subordinate_ids_get_cgroups_from_the_users_systemd(machine):
     machine.until("test -S /run/user/$(id -u)/bus", "ada")
     up = f"podling up --replicas 1 --nodes 1 --timeout {PATIENCE}"
     try:
-        machine.run(f"XDG_RUNTIME_DIR=/run/user/$(id -u) {up}", "ada")
+        machine.run(f"env -u XDG_RUNTIME_DIR -u DBUS_SESSION_BUS_ADDRESS {up}", "ada")
         command = ["sh", "-c", "chown 999 /mnt && exec tail /dev/zero"]
         limits = {"limits": {"memory": "32Mi"}}
         greedy = diary_pod("greedy", {"emptyDir": {}}, command=command, resources=limits)

@@ -15,8 +15,10 @@ import contextlib
 import os
 import select
 import subprocess
+from collections.abc import Collection
 from pathlib import Path, PurePath
 
+from podling.aiokit import os_errors
 from podling.node import rootless
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, CORE, Cgroup
 from podling.node.runtime.cgroups.values import Limits
@@ -26,6 +28,12 @@ UNIFIED = ""
 LEAF = "podling-daemons"
 SYSTEMD_SECONDS = 3.0
 POLL_SECONDS = 0.005
+# The causes of missing limits that have remedies of their own.
+NOT_DELEGATED = "cgroup controllers are not delegated"
+ONLY_V1 = "the controllers are in cgroup v1, which only root can use"
+NO_SYSTEMD = "systemd is not running"
+NO_USER_MANAGER = "this user has no running systemd instance"
+NO_USER_BUS = "this user's systemd instance has no D-Bus socket"
 
 
 def find_parent(name: str) -> Cgroup:
@@ -38,15 +46,28 @@ def find_parent(name: str) -> Cgroup:
     return found if isinstance(found, Cgroup) else _with_controllers(found)
 
 
-def offered_controllers(name: str) -> frozenset[str]:
-    """Return the controllers that `find_parent` would provide, without creating a cgroup.
+def offer(name: str) -> dict[str, str]:
+    """Return the `report` of what `find_parent` would provide, without creating a cgroup.
 
-    This may move the calling process into a systemd scope, but no other process. Raises OSError.
+    This may move the calling process into a systemd scope, but no other process.
     """
-    found = _find(name)
-    if isinstance(found, Cgroup):
-        return frozenset(found.controllers)
-    return frozenset(Path(found, "cgroup.controllers").read_text().split())
+    try:
+        found = _find(name)
+        if isinstance(found, Cgroup):
+            return report(found.controllers)
+        return report(Path(found, "cgroup.controllers").read_text().split())
+    except OSError as error:
+        return report((), os_errors.describe(error))
+
+
+def report(controllers: Collection[str], failure: str = "") -> dict[str, str]:
+    """Return the capabilities that say which controllers a node has, and why it lacks others."""
+    missing = [each for each in CONTROLLERS if each not in controllers]
+    reason = failure or f"{NOT_DELEGATED}: {', '.join(missing)}"
+    with contextlib.suppress(OSError):
+        if not rootless.is_real_root() and _own_cgroups().keys() & missing:
+            reason = ONLY_V1
+    return {"cgroup_controllers": " ".join(controllers), "cgroup_reason": reason if missing else ""}
 
 
 def _find(name: str) -> Cgroup | str:
@@ -58,7 +79,7 @@ def _find(name: str) -> Cgroup | str:
     if UNIFIED not in own:
         raise OSError("no cgroup hierarchy is writable")
     directory = own[UNIFIED].removesuffix(f"/{LEAF}")
-    refusal = ""
+    refusal = f", and {NO_SYSTEMD}"
     if _is_delegated(directory):
         return directory
     if os.path.isdir("/run/systemd/system"):
@@ -134,10 +155,10 @@ def _is_delegating_service(directory: str) -> bool:
     manager = "--user" if "/user@" in os.path.dirname(directory) else "--system"
     command = ["systemctl", manager, "show", "--property=Delegate", os.path.basename(directory)]
     try:
-        answer = subprocess.run(command, capture_output=True, timeout=SYSTEMD_SECONDS, check=False)
+        answer = _ask_systemd(command)
     except (OSError, subprocess.TimeoutExpired):
         return False
-    return answer.stdout.strip() == b"Delegate=yes"
+    return answer.stdout.strip() == "Delegate=yes"
 
 
 def _with_controllers(directory: str) -> Cgroup:
@@ -170,14 +191,29 @@ def _enter_scope(unit: str) -> str:
         "CollectMode", "s", "inactive-or-failed",
         "0",
     ]  # fmt: skip
-    answer = subprocess.run(
-        command, capture_output=True, text=True, timeout=SYSTEMD_SECONDS, check=False
-    )
+    answer = _ask_systemd(command)
     if answer.returncode:
-        raise OSError(answer.stderr.strip())
+        if rootless.is_real_root() or os.path.exists(f"{_runtime_directory()}/bus"):
+            raise OSError(answer.stderr.strip())
+        is_running = os.path.exists(f"{_runtime_directory()}/systemd/private")
+        raise OSError(NO_USER_BUS if is_running else NO_USER_MANAGER)
     # The answer only says that the job is queued.
     for _ in range(round(SYSTEMD_SECONDS / POLL_SECONDS)):
         if (directory := _own_cgroups()[UNIFIED]).endswith(f"/{unit}"):
             return directory
         select.select([], [], [], POLL_SECONDS)
     raise OSError(f"{unit} did not start")
+
+
+def _ask_systemd(command: list[str]) -> subprocess.CompletedProcess[str]:
+    env, own = dict(os.environ), _runtime_directory()
+    # After `su` or `sudo -u` these variables are missing, or another user's.
+    if os.path.exists(f"{own}/bus"):
+        env |= {"XDG_RUNTIME_DIR": own, "DBUS_SESSION_BUS_ADDRESS": f"unix:path={own}/bus"}
+    return subprocess.run(
+        command, env=env, capture_output=True, text=True, timeout=SYSTEMD_SECONDS, check=False
+    )
+
+
+def _runtime_directory() -> str:
+    return f"/run/user/{rootless.machine_uid()}"

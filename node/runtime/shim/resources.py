@@ -5,8 +5,9 @@ import json
 import os
 import resource
 
+from podling.aiokit import os_errors
 from podling.node.runtime.cgroups import delegation
-from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
+from podling.node.runtime.cgroups.cgroup import Cgroup
 from podling.node.runtime.shim import linux
 from podling.node.runtime.shim.process_files import ProcessFiles
 from podling.node.runtime.shim.protocol import ProcessSpec, Resources
@@ -26,13 +27,8 @@ def create_node_cgroup(files: ProcessFiles, marker: str) -> dict[str, str]:
         files.save_cgroup(node.directories)  # First, so that no crash can leave it behind.
         node.create(delegation.node_limits(), leaf=False)
     except OSError as error:
-        return no_cgroup(str(error))
-    missing = ", ".join(each for each in CONTROLLERS if each not in node.controllers)
-    return {
-        "cgroup": json.dumps(node.directories),
-        "cgroup_controllers": " ".join(node.controllers),
-        "cgroup_reason": missing and f"cgroup controllers are not delegated: {missing}",
-    }
+        return no_cgroup(delegation.report((), os_errors.describe(error))["cgroup_reason"])
+    return {"cgroup": json.dumps(node.directories), **delegation.report(node.controllers)}
 
 
 def no_cgroup(reason: str) -> dict[str, str]:

@@ -3,6 +3,7 @@
 import pytest
 
 from podling.launcher.setup_commands import RESTART, System
+from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.shim.protocol import OTHER_LISTENER
 
 CLONE = "kernel.unprivileged_userns_clone"
@@ -30,7 +31,9 @@ WSL = System(kernel="6.6-microsoft-standard-WSL2")
         (System(has_network_helper=True), System.private_network, ["user"], "IDs", "passt"),
         (ROOT, System.grant_ids, [""], "capabilities", "uidmap"),
         (ROOT, System.delegate_cgroups, [], "/sys/fs/cgroup", "systemd"),
-        (System(), System.delegate_cgroups, [], "Delegate=", "WSL"),
+        (System(), System.delegate_cgroups, [delegation.NOT_DELEGATED], "Delegate=", "WSL"),
+        (System(), System.delegate_cgroups, [delegation.ONLY_V1], "unified", "Delegate="),
+        (System(), System.delegate_cgroups, ["Access denied"], "login", "Delegate="),
         (WSL, System.delegate_cgroups, [], "systemd=true", RESTART),
     ],
 )
