@@ -13,8 +13,11 @@ import os
 import signal
 import struct
 import sys
+import traceback
 from collections.abc import Iterable, Iterator
 from typing import NoReturn
+
+from podling.aiokit import os_errors
 
 PR_SET_PDEATHSIG = 1
 PR_GET_DUMPABLE = 3
@@ -373,7 +376,12 @@ def describe(error: BaseException) -> str:
     if not isinstance(error, OSError):
         return f"{type(error).__name__}: {error}"
     text = error.strerror or str(error)
-    return f"{text}: {error.filename}" if error.filename else text
+    text += f": {error.filename}" if error.filename else ""
+    if os_errors.is_plain(error) and (frames := [*traceback.walk_tb(error.__traceback__)]):
+        # Not `os_errors.describe`, which would read source files from the container's root.
+        code = frames[-1][0].f_code
+        text += f" (in {code.co_name}, {os.path.basename(code.co_filename)}:{frames[-1][1]})"
+    return text
 
 
 def _copy_memory(
