@@ -89,7 +89,7 @@ class ShimClient:
         if spec.host_network and not self._lenient and "guards_low_ports" in self.capabilities:
             spec = replace(spec, guards_low_ports=True)
         if self.capabilities and "reads_deletions" not in self.capabilities:
-            layers = [layer for each in (spec.root, *spec.binds) for layer in each.layers]
+            layers = [*spec.root.layers, *(layer for bind in spec.binds for layer in bind.layers)]
             if any(map(layer_deletions.are_listed, layers)):
                 text = "the node's shim is too old to hide the files that this image deletes"
                 raise ShimError("start_failed", f"{text}; run: podling down; podling up")
