@@ -13,7 +13,7 @@ MISSING = "No such file or directory"
 
 def test_the_failed_call_is_named_with_its_files():
     with pytest.raises(FileNotFoundError) as caught, naming("move", "other"):
-        Path("/no/a").rename("/no/b")
+        os.rename("/no/a", "/no/b")
     assert describe(caught.value) == f"rename /no/a to /no/b: {MISSING}"
 
 
@@ -48,3 +48,11 @@ def test_a_file_is_not_blamed_for_the_network():
 def test_a_full_disk_names_the_output():
     with pytest.raises(OSError, match="/dev/full"), output_files.writing(Path("/dev/full")) as file:
         file.write(b"a")
+
+
+def test_an_error_that_no_call_raised_is_described_too():
+    error = OSError(errno.ENOENT, MISSING, "/a")
+    assert describe(error) == str(error)
+    with pytest.raises(FileNotFoundError):
+        raise error
+    assert describe(error).endswith(f"described_too /a: {MISSING}")
