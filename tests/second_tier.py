@@ -66,6 +66,7 @@ machines/test_at_most_one.py
 machines/test_strict.py::nothing_is_hidden_until_the_switch_is_turned_off[1235]
 machines/test_loopback_sockets.py
 machines/test_ping.py
+machines/test_firewalls.py::status_and_doctor_notice
 node/runtime/shim/sockets/test_pod_sockets.py
 node/runtime/cri/test_stand_in_rules.py
 node/runtime/cri/test_container_images.py::a_directory_in_a_volume_of_the_image

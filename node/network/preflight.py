@@ -1,12 +1,18 @@
-"""Checks whether network namespaces would work on this machine, before a cluster needs them."""
+"""Checks whether a private network works on this machine, before and while a cluster uses it."""
 
 import contextlib
 import errno
+import os
 import re
+import selectors
+import shutil
 import socket
+import subprocess
+from collections.abc import Mapping
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
+from podling.node.network.firewall_advice import FORWARD, INPUT, OUTPUT, Blockage, Rulesets, explain
 from podling.node.network.kernel.namespaces import set_sysctls
 from podling.node.network.kernel.rtnetlink import LOCAL_TABLE, Route, RouteSocket
 from podling.node.network.router import UPLINK, Router
@@ -16,6 +22,7 @@ _WELL_KNOWN = {32, 42, 43, 88, 89, *range(96, 112), 128, 152}
 MicroK8s.
 """
 CANDIDATES = [IPv4Network((10 << 24 | n << 16, 16)) for n in range(16, 200) if n not in _WELL_KNOWN]
+LISTING_SECONDS = 10.0
 PROBE_SECONDS = 0.25
 PROBES = 6
 """The number of probe packets: enough to span the second after which a lost ARP is repeated."""
@@ -37,38 +44,85 @@ def networks_in_use() -> list[IPv4Network]:
 def check(router: Router) -> None:
     """Send test traffic as pods would. Raises OSError, with the remedy if a firewall blocks it."""
     router.add_bridge("probe")
-    if not _probe_arrives(router, socket.socket(type=socket.SOCK_DGRAM), router.host_address):
-        raise _blocked("INPUT", "iptables -I INPUT -i podling+ -j ACCEPT")
-    if not _forwards(router):
-        raise _blocked("FORWARD", "iptables -I FORWARD -i podling+ -j ACCEPT")
+    if blockage := find_blockage(router):
+        raise OSError(errno.EHOSTUNREACH, str(blockage))
 
 
-def _forwards(router: Router) -> bool:
-    """Whether the machine passes on a packet: from the router, to an address routed back to it."""
+def find_blockage(router: Router) -> Blockage | None:
+    """Try each path through the machine's firewall, on the router's link only. Raises OSError.
+
+    Any number of processes may do this at once, while pods run.
+    """
+    with contextlib.ExitStack() as sockets:
+        machine = sockets.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        # If the link loses its routes meanwhile, the packets must not take the default route.
+        machine.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, router.link.name.encode())
+        machine.bind((str(router.host_address), 0))
+        pod = sockets.enter_context(router.transparent_socket(socket.SOCK_DGRAM))
+        pod.bind((str(router.address), 0))
+        beyond = sockets.enter_context(router.transparent_socket(socket.SOCK_DGRAM))
+        beyond.bind((str(_route_back(router)), 0))
+        hooks = _lost({INPUT: (pod, machine), OUTPUT: (machine, pod), FORWARD: (pod, beyond)})
+    return explain(hooks, _rulesets()) if hooks else None
+
+
+def _route_back(router: Router) -> IPv4Address:
+    """Return an address that stands for another host, but that the machine forwards to the router.
+
+    The route stays until the link goes, because another process may be using it.
+    """
     address = router.address + 1
     back = Route(IPv4Network(address), router.link.index, router.address, table=LOCAL_TABLE)
     router.host.put_route(back)
     with router.namespace.entered():
         set_sysctls({f"ipv4/conf/{UPLINK}/accept_local": 1, f"ipv4/conf/{UPLINK}/rp_filter": 0})
+    return address
+
+
+def _lost(paths: Mapping[str, tuple[socket.socket, socket.socket]]) -> list[str]:
+    """Return the names of the paths on which no packet gets from the first socket to the second.
+
+    Only the kernel has to work, and rounds are counted instead of time, so load does not matter.
+    """
+    with selectors.DefaultSelector() as waiting:
+        for name, (_, receiver) in paths.items():
+            waiting.register(receiver, selectors.EVENT_READ, name)
+        lost = dict(paths)
+        for _round in range(PROBES):
+            for sender, receiver in lost.values():
+                with contextlib.suppress(PermissionError):  # It was dropped in OUTPUT.
+                    sender.sendto(b"probe", receiver.getsockname())
+            while lost and (arrived := waiting.select(PROBE_SECONDS)):
+                for key, _events in arrived:
+                    waiting.unregister(key.fileobj)
+                    del lost[key.data]
+    return list(lost)
+
+
+def _rulesets() -> Rulesets:
+    # `iptables` is a link to one of the others, and the kernel applies the rules of both.
+    variants = {_find(name): name for name in ("iptables-legacy", "iptables-nft", "iptables")}
+    saved = {name: _output(f"{name}-save") for name in variants.values()}
+    listed = _output("nft", "--terse", "list", "ruleset")
+    # firewalld does not need the program nft, but asking firewalld itself is slow.
+    is_running = not listed and _output("firewall-cmd", "--state") == "running\n"
+    return Rulesets(saved, listed, is_running or "table inet firewalld {" in listed)
+
+
+def _find(program: str) -> str | None:
+    found = shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
+    return found and os.path.realpath(found)
+
+
+def _output(*command: str) -> str:
+    """Return what a program prints, or "" if it is missing or fails."""
     try:
-        return _probe_arrives(router, router.transparent_socket(socket.SOCK_DGRAM), address)
-    finally:
-        router.host.delete_route(back)
-
-
-def _probe_arrives(router: Router, receiver: socket.socket, address: IPv4Address) -> bool:
-    with router.namespace.entered():
-        sender = socket.socket(type=socket.SOCK_DGRAM)
-    with sender, receiver:
-        receiver.bind((str(address), 0))
-        receiver.settimeout(PROBE_SECONDS)
-        for _ in range(PROBES):
-            sender.sendto(b"probe", receiver.getsockname())
-            with contextlib.suppress(TimeoutError):
-                return bool(receiver.recv(16))
-    return False
-
-
-def _blocked(chain: str, remedy: str) -> OSError:
-    text = f"the machine's firewall drops packets of pods in {chain}; allow them: `{remedy}`"
-    return OSError(errno.EHOSTUNREACH, text)
+        return subprocess.check_output(
+            command,
+            executable=_find(command[0]),
+            stderr=subprocess.DEVNULL,
+            errors="replace",
+            timeout=LISTING_SECONDS,
+        )
+    except (OSError, subprocess.SubprocessError):
+        return ""

@@ -42,6 +42,31 @@ def acquire(network: IPv4Network, folder: Path) -> Router:
     return router
 
 
+def borrow(network: IPv4Network, folder: Path) -> Router | None:
+    """Return root's router for a moment's use, or None if no process holds it.
+
+    This neither creates a router nor waits for the lock. Raises PermissionError.
+    """
+    refusal = None
+    for note in folder.iterdir() if folder.exists() else ():
+        with contextlib.ExitStack() as undo:
+            try:
+                namespace, table = _copy_descriptors(note)
+            except PermissionError as error:
+                refusal = error
+            except (OSError, ValueError):  # That holder has ended, or the file is the lock.
+                continue
+            else:
+                undo.callback(os.close, namespace)
+                owner = undo.enter_context(socket.socket(fileno=table))
+                router = Router(network, Namespace(namespace), owner)
+                undo.pop_all()
+                return router
+    if refusal is not None:
+        raise refusal
+    return None
+
+
 def enter_host(folder: Path) -> None:
     """Move this thread into the router's host namespace, if any process holds the router."""
     for note in folder.glob("[0-9]*"):

@@ -18,6 +18,7 @@ from podling.cluster import real_nodes
 from podling.cluster.clients import kubectl_program
 from podling.cluster.config.settings import STAND_INS_FIRST
 from podling.cluster.layout import Layout
+from podling.cluster.network import pod_paths
 from podling.cluster.network.cluster_network import AUTO, ClusterNetwork
 from podling.cluster.state import cluster_file
 from podling.cluster.state.cluster_file import Cluster
@@ -29,6 +30,7 @@ from podling.node.images.logins import Credentials
 from podling.node.images.registry_http import RegistryHttp
 from podling.node.images.registry_settings import Endpoint, RegistrySettings
 from podling.node.isolation_levels import CONTAINER, PROCESS, SANDBOXED
+from podling.node.network.firewall_advice import INPUT, OUTPUT
 from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.shim.isolation import capabilities
 
@@ -85,6 +87,8 @@ def examine(layout: Layout, image: str, rng: random.Random) -> Iterator[Finding]
         found["isolation"] = replace(found["isolation"], remedy=RESTART)
     if firewall and now.namespaces == "root":
         found["network"] = replace(found["network"], summary="".join(firewall))
+    if cluster:
+        found |= {each.check: each for each in _of_paths(pod_paths.observe(layout, cluster), found)}
     yield from map(found.pop, ("isolation", "cgroups", "low ports", "network"))
     yield _disk(layout)
     yield asyncio.run(_registry(image, cluster.registries if cluster else RegistrySettings()))
@@ -111,6 +115,19 @@ def of_abilities(abilities: Abilities, system: System) -> dict[str, Finding]:
         texts.setdefault(check, []).append(f"{effect} ({cause})" if cause else effect)
         found[check] = Finding(check, False, "; ".join(texts[check]), remedy)
     return found
+
+
+def _of_paths(paths: pod_paths.PodPaths, found: dict[str, Finding]) -> Iterator[Finding]:
+    """Yield the findings that the trial of the pods' paths changes."""
+    if paths.blockage:
+        yield Finding("network", False, paths.blockage.summary, paths.blockage.remedy)
+        if {INPUT, OUTPUT}.intersection(paths.blockage.hooks):
+            yield Finding("DNS", False, "pods cannot reach the name server", "see `network` above")
+    elif paths.not_checked:
+        yield from (Finding(check, False, paths.not_checked) for check in ("network", "DNS"))
+    elif paths.is_down:
+        note = "the firewall was not checked, because the cluster is down"
+        yield replace(found["network"], summary=f"{found['network'].summary}; {note}")
 
 
 def _try_as_shim(layout: Layout, cluster: Cluster | None) -> dict[str, str]:

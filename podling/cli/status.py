@@ -19,6 +19,7 @@ from podling.cluster.config import optional_parts
 from podling.cluster.identity import secret_keys
 from podling.cluster.layout import Layout
 from podling.cluster.machines import membership, roster
+from podling.cluster.network import pod_paths
 from podling.cluster.state import clock_file, cluster_file
 from podling.cluster.state.cluster_file import HOLLOW_NODES, Cluster
 from podling.kube.objects.errors import ApiError
@@ -39,9 +40,8 @@ def status(layout: Layout, output: str, check: bool) -> None:
     strays.check_none(layout)
     seen, cluster = observe(layout), cluster_file.load(layout.cluster_file)
     host = health.observe(layout, cluster)
-    problems = list(health.host_problems(host, seen.directory))
-    problems += filter(None, [secret_keys.problem(layout)])
-    problems += stored_images.problems(layout)
+    paths = pod_paths.observe(layout, cluster)
+    problems = list(_of_this_machine(layout, seen, host, paths))
     fields, entrances = _entrances(cluster)
     content, lines = seen.to_json() | fields, [_text(seen), "", *entrances]
     exceptions = cluster.exceptions_to_strict() if cluster.strict else []
@@ -52,9 +52,7 @@ def status(layout: Layout, output: str, check: bool) -> None:
     if offset:
         lines += [f"the cluster's clock is {durations.show(offset)} ahead of real time", ""]
     if cluster.machine is None:
-        problems += health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
-        if schedule.is_overdue(layout, system_wall_clock()):
-            problems.append(OVERDUE)
+        problems += _of_single_machine(layout, cluster, seen, host)
         well = "nothing is wrong"
     else:
         machines = diagnosis.observe(layout, cluster)
@@ -74,10 +72,29 @@ def status(layout: Layout, output: str, check: bool) -> None:
     content |= {"version": podling.__version__, "problems": problems}
     content["limits"] = machine_limits.limits(abilities)
     lines += machine_limits.describe(abilities)
-    text = "\n".join([*lines, *health.notes(host), *(problems or [well])])
+    content["not_checked"] = not_checked = [paths.not_checked] if paths.not_checked else []
+    text = "\n".join([*lines, *health.notes(host), *not_checked, *(problems or [well])])
     click.echo(json.dumps(content, indent=2) if output == "json" else text)
     if check and problems:
         raise click.exceptions.Exit(1)
+
+
+def _of_this_machine(
+    layout: Layout, seen: ClusterStatus, host: health.Host, paths: pod_paths.PodPaths
+) -> Iterator[str]:
+    """Yield the problems that this machine can have, whether or not there are others."""
+    yield from health.host_problems(host, seen.directory)
+    yield from filter(None, [paths.problem, secret_keys.problem(layout)])
+    yield from stored_images.problems(layout)
+
+
+def _of_single_machine(
+    layout: Layout, cluster: Cluster, seen: ClusterStatus, host: health.Host
+) -> Iterator[str]:
+    """Yield the problems that the agents would report if there were several machines."""
+    yield from health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
+    if schedule.is_overdue(layout, system_wall_clock()):
+        yield OVERDUE
 
 
 def _of_machines(layout: Layout, cluster: Cluster, states: list[MachineState]) -> Iterator[str]:

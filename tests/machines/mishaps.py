@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from podling.cluster.identity.certificates import validity
+from tests.machines.firewalls import follow
 from tests.machines.lan import HOME, join_line, until
 from tests.waiting import eventually
 
@@ -82,10 +83,17 @@ def blocked_port(rng, victim, observer):
 
 
 def blocked_forwarding(rng, victim, observer):
-    """As when Docker is installed. Only a plain route needs the machine to forward."""
-    if not victim.root("ip route show proto static dev eth0 | grep /24 || true"):
+    """As when Docker is installed."""
+    if "podling" not in victim.root("ip link"):
         return
     victim.root("iptables -A FORWARD -j DROP")
+    follow(victim, named(observer, f"on {victim.name}, the machine.s firewall"))
+    observer.wait_until_well()
+    victim.root("iptables -F FORWARD")
+    # Only a call to another machine, by a plain route, meets a rule for one interface.
+    if not victim.root("ip route show proto static dev eth0 | grep /24 || true"):
+        return
+    victim.root("iptables -A FORWARD -o eth0 -j DROP")
     advice = named(observer, f"pods on {victim.name} cannot reach.*iptables")
     victim.root(re.search("iptables .*", advice)[0])
     observer.wait_until_well()

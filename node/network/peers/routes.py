@@ -120,7 +120,10 @@ class Routes:
         if route.gateway != peer.address:
             return f"allow UDP port {firewall.VXLAN_PORT} between the machines"
         rule = f"iptables -I FORWARD -i {router.link.name} -j ACCEPT"
-        return f"if a firewall on {self._own.address} drops forwarded packets, run there: {rule}"
+        return (
+            f"if a firewall on {self._own.address} drops forwarded packets, run there, now and at "
+            f"each boot: {rule}"
+        )
 
     async def _probe(self, peer: Peer) -> None:
         if self._router.host.route_to(peer.pods[1]).gateway != peer.address:

@@ -24,7 +24,7 @@ from podling.cluster.layout import Layout
 from podling.cluster.machines import membership
 from podling.cluster.machines.machine_messages import PATHS_SOCKET, Hello, Link, NodeReport, Report
 from podling.cluster.machines.roster import Machine
-from podling.cluster.network import addresses
+from podling.cluster.network import addresses, pod_paths
 from podling.cluster.state.cluster_file import AGENT, Cluster
 from podling.kube.client.client import Client
 from podling.kube.client.transport import TransportError
@@ -37,6 +37,8 @@ from podling.node.runtime.shim import protocol
 
 LINK_SECONDS = 2.0
 DIAL_SECONDS = 4.0
+FIREWALL_SECONDS = 6.0
+"""Less than `podling status` waits for a report."""
 LARGE = "x" * 8192
 
 
@@ -72,11 +74,12 @@ class Reporter:
     async def report(self, *, with_links: bool) -> Report:
         uid = membership.entry(self.cluster).uid
         others = [each for each in self.monitor.roster.machines if with_links and each.uid != uid]
-        links, role, version, node = await asyncio.gather(
+        links, role, version, node, firewall = await asyncio.gather(
             asyncio.gather(*map(self._link, others)),
             self._store_role(),
             self._cluster_version(),
             self._node_report(with_links),
+            self._firewall(with_links),
         )
         names = self.cluster.process_names
         return Report(
@@ -94,7 +97,18 @@ class Reporter:
             disk_free=shutil.disk_usage(self.layout.root).free,
             pod_paths=node.pod_paths,
             taken_ports=node.taken_ports,
+            firewall=firewall,
         )
+
+    async def _firewall(self, is_wanted: bool) -> str:
+        if not is_wanted:
+            return ""
+        trial = asyncio.to_thread(pod_paths.observe, self.layout, self.cluster)  # noqa: TID251 - it blocks
+        try:
+            paths = await asyncio.wait_for(trial, FIREWALL_SECONDS)
+        except TimeoutError:
+            return "the pods' paths were not checked in time; run `podling status` there"
+        return paths.problem or paths.not_checked
 
     async def _node_report(self, is_wanted: bool) -> NodeReport:
         """Have the node try its paths. The result is empty if the node does not answer."""

@@ -7,6 +7,7 @@ from pathlib import Path
 _OTHERWISE = {
     r"(another|cluster with) --dir": r"\1 --name",
     r"make the cluster with --network loopback": "leave out podSubnet and serviceSubnet",
+    r"namespaces and --strict": "namespaces and strict mode",
     r"; name a /16 with --network": "",
     r"give it one with --name": "tag it, and use that tag instead of its ID",
     r"^--(?=[a-z-]+: )": "",

@@ -110,7 +110,7 @@ def problems(
             if state.machine.has_node and state.ready != "True" and has_asked_api:
                 node = state.machine.node_name
                 yield f"{node} is not Ready; see: podling kubectl describe node {node}"
-        if name != here:  # `health` has these for the local machine.
+        if name != here:  # The command finds these itself for the local machine.
             yield from _of_host(name, report)
         yield from _neglected(name, report, now)
         yield from _broken_links(name, report, reports)
@@ -179,6 +179,8 @@ def _of_host(name: str, report: Report) -> Iterator[str]:
     if report.disk_free is not None and report.disk_free < health.DISK_FREE_MIN:
         free = f"{report.disk_free >> 20} MiB are free"
         yield f"the disk of {name} is full or nearly so ({free}): free some space there"
+    if report.firewall:
+        yield f"on {name}, {report.firewall}"
     for member in dict.fromkeys(map(member_of, report.paused)):
         yield f"{member} is paused on {name}; run there: podling chaos resume {member}"
 
@@ -194,6 +196,8 @@ def _pod_paths(states: list[MachineState]) -> Iterator[str]:
         link = running[one].links.get(other.name, Link())
         problem = running[one].pod_paths.get(other.node_name)
         if link.error or link.closed_ports or link.loses_large_packets:
+            continue
+        if running[one].firewall or running[other].firewall:
             continue
         if problem is None:
             yield (

@@ -111,6 +111,8 @@ class Report:
     """For each other node that was tried, what keeps the pods' traffic from it, or ""."""
     taken_ports: tuple[str, ...] = ()
     """The addresses and ports at which another program keeps the node's proxies from listening."""
+    firewall: str = ""
+    """What the machine's firewall keeps its pods from, with the remedy, or ""."""
 
 
 @dataclass(frozen=True, slots=True)

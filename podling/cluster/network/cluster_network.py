@@ -6,6 +6,7 @@ Without root, it is in a namespace that those processes enter, and `podling up` 
 """
 
 import contextlib
+import errno
 import functools
 import random
 from collections.abc import Callable, Iterator
@@ -35,7 +36,7 @@ class ClusterNetwork:
 
     def __init__(self, layout: Layout, rng: random.Random, say: Callable[[str], None]) -> None:
         self._layout = layout
-        self._folder = _folder(layout)
+        self._folder = router_folder(layout)
         self._rng = rng
         self._say = say
         self._router: Router | None = None
@@ -126,7 +127,7 @@ def router(layout: Layout, network: str) -> Router | None:
 
     Without root, the calling thread leaves the machine's network. Raises LauncherError.
     """
-    return _acquire_once(_folder(layout), network)
+    return _acquire_once(router_folder(layout), network)
 
 
 def route_subnets(found: Router | None, cluster: Cluster) -> None:
@@ -167,9 +168,9 @@ def enter(layout: Layout) -> None:
     """Move this process, which must have one thread, into the cluster's rootless network, if it
     has one and is running. Raises LauncherError.
     """
-    if user_namespace.is_outside(layout) and _folder(layout).exists():
+    if user_namespace.is_outside(layout) and router_folder(layout).exists():
         user_namespace.enter(layout)
-        shared_router.enter_host(_folder(layout))
+        shared_router.enter_host(router_folder(layout))
 
 
 def check_pool(text: str) -> None:
@@ -205,7 +206,8 @@ def _try_rootless(network: IPv4Network, folder: Path) -> str:
     return str(network)
 
 
-def _folder(layout: Layout) -> Path:
+def router_folder(layout: Layout) -> Path:
+    """Return the directory through which the cluster's processes share its router."""
     return layout.root / "run" / "network"
 
 
@@ -237,7 +239,9 @@ _acquire_once = functools.cache(_acquire)
 def _unavailable(network: str, error: OSError) -> LauncherError:
     what = "a private network" if network == PRIVATE_NETWORK else f"the cluster's network {network}"
     remedy = "run as root" if isinstance(error, PermissionError) else "remove that obstacle"
+    if error.errno == errno.EHOSTUNREACH:  # The text has the firewall's remedy.
+        remedy = "then try again"
     return LauncherError(
-        f"cannot set up {what}: {error.strerror}; "
-        f"{remedy}, or make the cluster with --network {LOOPBACK}"
+        f"cannot set up {what}: {error.strerror}; {remedy}, or make the cluster with "
+        f"--network {LOOPBACK}, which gives up the pods' network namespaces and --strict"
     )

@@ -181,7 +181,7 @@ def test_clusters_get_networks_that_the_machine_does_not_use(
     assert all(network.subnet_of(IPv4Network("10.128.0.0/9")) for network in chosen)
 
 
-@pytest.mark.parametrize(("chain", "hook"), [("INPUT", 1), ("FORWARD", 2)])
+@pytest.mark.parametrize(("chain", "hook"), [("INPUT", 1), ("FORWARD", 2), ("OUTPUT", 3)])
 def test_behind_a_firewall_a_cluster_falls_back_to_loopback(
     machine: Namespace, tmp_path: Path, chain: str, hook: int
 ) -> None:

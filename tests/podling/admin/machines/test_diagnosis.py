@@ -57,6 +57,7 @@ def states(**changes: dict[str, Any] | None) -> list[MachineState]:
         ),
         ({"n": {"certificates_expire": 13 * DAY}}, ["certificates of n expire at 1970-01-14"]),
         ({"b": {"taken_ports": ("a:80/TCP",)}}, ["another program on b uses a:80/TCP"]),
+        ({"b": {"firewall": "ufw drops", "pod_paths": {}}}, ["on b, ufw drops"]),
         ({"b": {"disk_free": 0}}, ["the disk of b is full"]),
         ({"b": {"paused": ("node-b",), "pod_paths": {}}}, ["podling chaos resume node-b"]),
         ({"a": {"pod_paths": PATHS | {"node-c": "why"}}}, ["on a cannot reach those on c: why"]),
