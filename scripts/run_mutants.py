@@ -6,168 +6,29 @@ lines each test runs, and each mutant then replaces the code of its function in 
 """
 
 import argparse
-import ast
 import contextlib
-import difflib
 import gc
 import importlib
-import inspect
+import itertools
 import os
 import pickle
-import random
-import re
 import resource
 import signal
 import sys
 import tempfile
-import threading
 import time
-from collections import Counter
-from collections.abc import Callable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from types import CodeType, FunctionType
+from types import FunctionType
 
-import libcst as cst
-import libcst.matchers as match
+import mutant_choice
 import pytest
-from libcst.metadata import MetadataWrapper, WhitespaceInclusivePositionProvider
-from mutmut.mutation.mutators import mutation_operators
+from mutants import Mutant
 
 MEMORY_BYTES = 4 << 30
-NOISY_OPERATORS = {"argument.removal", "assignment", "match", "string.lower", "string.upper"}
-"""Nearly all of their mutants crash at once, or repeat another one."""
-LEFT_ALONE = (cst.Annotation, cst.Assert, cst.Decorator, cst.Parameters, cst.Raise)
-LOGGING = match.Call(match.Attribute(match.Name("log") | match.Name("logger")))
-OPPOSITES = {"any": "all", "all": "any", "min": "max", "max": "min"}
-
-
-def slips(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
-    """What mutmut lacks: a forgotten check, step or half of a condition, and a wrong built-in."""
-    match node:
-        case cst.If():
-            yield node.test, cst.Name("False")
-        case cst.CompIf():
-            yield node.test, cst.Name("True")
-        case cst.BooleanOperation():
-            for half in (node.left, node.right):
-                yield node, half.with_changes(lpar=[cst.LeftParen()], rpar=[cst.RightParen()])
-        case cst.Expr() if match.findall(node, match.Name("super")):
-            # Code can only be replaced by code with the same closure, which this name keeps.
-            yield node, cst.Expr(cst.Name("super"))
-        case (
-            cst.Expr(value=cst.Call() | cst.Await() | cst.Yield())
-            | cst.Del()
-            | cst.Assign(targets=[cst.AssignTarget(target=cst.Attribute() | cst.Subscript())])
-        ):
-            yield node, cst.Pass()
-        case cst.Name(value=name) if name in OPPOSITES:
-            yield node, cst.Name(OPPOSITES[name])
-
-
-def changes(node: cst.CSTNode) -> Iterator[tuple[cst.CSTNode, cst.CSTNode]]:
-    """Yield parts of a tree, each with a replacement. Messages and the log stay as they are."""
-    is_message = isinstance(node, cst.SimpleString) and " " in node.value
-    is_logging = isinstance(node, cst.Expr) and match.matches(node.value, LOGGING)
-    if is_message or is_logging or isinstance(node, LEFT_ALONE):
-        return
-    for kind, name, operator in mutation_operators:
-        if isinstance(node, kind) and name not in NOISY_OPERATORS:
-            yield from ((node, replacement) for replacement in operator(node))
-    yield from slips(node)
-    for child in node.children:
-        yield from changes(child)
-
-
-def outer_functions(code: CodeType) -> Iterator[CodeType]:
-    """The functions and methods of a module, in the order of their definitions."""
-    for inner in code.co_consts:
-        if isinstance(inner, CodeType) and not inner.co_name.startswith("<"):
-            yield from [inner] if inner.co_flags & inspect.CO_NEWLOCALS else outer_functions(inner)
-
-
-@dataclass
-class Mutant:
-    text: str
-    line: int
-    lines_to_run: set[int]
-    constant: str = ""
-
-
-class Source:
-    """A file to mutate, and the module that was imported from it."""
-
-    def __init__(self, argument: str) -> None:
-        self.name, _, span = argument.partition(":")
-        self.first = int(span.split("-")[0] or 1)
-        self.last = int(span.split("-")[-1] or sys.maxsize)
-        parts = Path(self.name).with_suffix("").parts
-        self.module = importlib.import_module(
-            ".".join(("podling", *parts[parts[0] == "podling" :]))
-        )
-        self.path = self.module.__file__
-        self.text = Path(self.path).read_text()
-        self.code = compile(self.text, self.path, "exec")
-        self.functions = [
-            each
-            for each in gc.get_objects()
-            if type(each) is FunctionType and each.__code__.co_filename == self.path
-        ]
-
-    def mutants(self) -> Iterator[Mutant]:
-        tree = cst.parse_module(self.text)
-        wrapper = MetadataWrapper(tree, unsafe_skip_copy=True)
-        spans = wrapper.resolve(WhitespaceInclusivePositionProvider)
-        statements = [each for each in ast.walk(ast.parse(self.text)) if isinstance(each, ast.stmt)]
-        lines = self.text.splitlines(keepends=True)
-        for node, replacement in changes(tree):
-            line = spans[node].start.line
-            if not self.first <= line <= self.last:
-                continue
-            end = spans[node].end
-            head = "".join(lines[: line - 1]) + lines[line - 1][: spans[node].start.column]
-            tail = "".join(lines[end.line - 1 :])[end.column :]
-            text = head + tree.code_for_node(replacement) + tail
-            around = [each for each in statements if each.lineno <= line <= each.end_lineno]
-            if any(isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef) for each in around):
-                yield Mutant(text, line, set(range(around[-1].lineno, line + 1)))
-            elif constant := assigned_name(around[0]):
-                uses = {number for number, each in enumerate(lines, 1) if constant in each}
-                yield Mutant(text, line, uses, constant)
-
-    def describe(self, mutant: Mutant) -> str:
-        versions = (list(map(str.strip, each.splitlines())) for each in (self.text, mutant.text))
-        difference = list(difflib.unified_diff(*versions, n=0))[2:]
-        old, new = (" ".join(line[1:] for line in difference if line[0] == sign) for sign in "-+")
-        return f"{old}  =>  {new}"
-
-    def plant(self, mutant: Mutant) -> None:
-        if mutant.constant:
-            self._plant_constant(mutant.constant, mutant.text)
-            return
-        mutated = outer_functions(compile(mutant.text, self.path, "exec"))
-        for original, changed in zip(outer_functions(self.code), mutated, strict=True):
-            for function in self.functions:
-                if function.__code__ == original and original.co_freevars == changed.co_freevars:
-                    function.__code__ = changed
-
-    def _plant_constant(self, name: str, text: str) -> None:
-        original = getattr(self.module, name)
-        body = [each for each in ast.parse(text).body if assigned_name(each) == name]
-        exec(compile(ast.Module(body, []), self.path, "exec"), vars(self.module))  # noqa: S102
-        for module_name, module in list(sys.modules.items()):
-            if (
-                module_name.startswith(("podling.", "tests."))
-                and vars(module).get(name) is original
-            ):
-                setattr(module, name, getattr(self.module, name))
-
-
-def assigned_name(statement: ast.stmt) -> str:
-    match statement:
-        case ast.Assign(targets=[ast.Name(name)]) | ast.AnnAssign(target=ast.Name(name)):
-            return name
-    return ""
 
 
 @dataclass
@@ -176,6 +37,11 @@ class Test:
     lines: set[tuple[str, int]]
     cpu_seconds: float
     wall_seconds: float
+
+    @property
+    def seconds(self) -> float:
+        """Its cost. Waiting counts little, because a busy machine makes every test wait."""
+        return max(self.cpu_seconds, self.wall_seconds / 8)
 
 
 def in_fork(work: Callable[[Callable[[object], None]], None]) -> tuple[bool, list]:
@@ -208,12 +74,10 @@ def in_fork(work: Callable[[Callable[[object], None]], None]) -> tuple[bool, lis
 class Mutation:
     """A pytest plugin that runs the tests once for each mutant."""
 
-    def __init__(self, options: argparse.Namespace) -> None:
+    def __init__(self, options: argparse.Namespace, mutants: list[Mutant]) -> None:
         self.options = options
+        self.mutants = mutants
         self.pid = os.getpid()
-        self.again = None
-        if options.again:
-            self.again = set(re.findall(r"(?m)^\w+ (\S+):\d+: (.*)$", options.again.read_text()))
         self.output = os.fdopen(os.dup(1), "w", buffering=1)
         self.kills: Counter[int] = Counter()
 
@@ -238,15 +102,30 @@ class Mutation:
         self.items = [item for item in session.items if not item.get_closest_marker("xfail")]
         for index in range(len(self.items)) if self.options.warm else ():
             self.run(index)
-        gc.unfreeze()  # Frozen functions could not be found.
-        sources = [Source(argument) for argument in self.options.files]
-        gc.freeze()
-        passed, tests = in_fork(lambda note: self.trace({each.path for each in sources}, note))
-        if not passed:
-            pytest.exit(f"{self.items[len(tests)].nodeid} fails without a mutant", 1)
-        for source in sources:
-            self.mutate(source, tests)
+        self.load_sources()
+        tests: list[Test] = []
+        while len(tests) < len(self.items):
+            passed, ran = in_fork(partial(self.trace, len(tests)))
+            tests += ran
+            if not passed:
+                self.say(
+                    f"{self.items.pop(len(tests)).nodeid} fails without a mutant, and is left out"
+                )
+        self.mutate(tests)
         return True
+
+    def load_sources(self) -> None:
+        sources = {mutant.source for mutant in self.mutants}
+        for source in sources:
+            importlib.import_module(source.module_name)
+        gc.unfreeze()  # Frozen functions could not be found.
+        functions = defaultdict(list)
+        for each in gc.get_objects():
+            if type(each) is FunctionType:
+                functions[each.__code__.co_filename].append(each)
+        gc.freeze()
+        for source in sources:
+            source.load(functions)
 
     def run(self, index: int, following: int | None = None) -> None:
         item = self.items[index]
@@ -254,67 +133,58 @@ class Mutation:
             item=item, nextitem=None if following is None else self.items[following]
         )
 
-    def trace(self, paths: set[str], note: Callable[[Test], None]) -> None:
-        lines = set()
-
-        def tracer(frame, event, argument):
-            if frame.f_code.co_filename not in paths:
-                return None
-            lines.add((frame.f_code.co_filename, frame.f_lineno))
-            return tracer
-
-        threading.settrace(tracer)
-        for index in range(len(self.items)):
+    def trace(self, first: int, note: Callable[[Test], None]) -> None:
+        lines: set[tuple[str, int]] = set()
+        for source, mutants in itertools.groupby(self.mutants, lambda each: each.source):
+            source.watch({line for each in mutants for line in each.statements}, lines)
+        for index in range(first, len(self.items)):
             lines.clear()
             cpu = time.process_time()
             wall = time.perf_counter()
-            sys.settrace(tracer)
             self.run(index)
-            sys.settrace(None)
             note(Test(index, lines, time.process_time() - cpu, time.perf_counter() - wall))
 
-    def mutate(self, source: Source, tests: list[Test]) -> None:
-        mutants = list(source.mutants())
-        count = min(self.options.sample or len(mutants), len(mutants))
-        chosen = random.Random(self.options.seed).sample(mutants, count)
-        outcomes: Counter[str] = Counter()
-        for mutant in sorted(chosen, key=lambda each: each.line):
-            change = source.describe(mutant)
-            if self.again is not None and (source.name, change) not in self.again:
-                continue
-            outcome = self.judge(source, mutant, self.choose(source, mutant, tests))
-            outcomes[outcome] += 1
+    def mutate(self, tests: list[Test]) -> None:
+        scores: dict[str, Counter[str]] = defaultdict(Counter)
+        for mutant in self.mutants:
+            outcome = self.judge(mutant, self.choose(mutant, tests))
+            scores[mutant_choice.package_of(mutant.source.name)][outcome] += 1
             if outcome != "killed":
-                self.say(f"{outcome} {source.name}:{mutant.line}: {change}")
-        counts = ", ".join(
-            f"{outcomes[each]} {each}" for each in ("killed", "survived", "unreached")
-        )
-        self.say(f"{source.name} has {len(mutants)} mutants; of {outcomes.total()} tried, {counts}")
+                self.say(f"{outcome} {mutant.source.name}:{mutant.line}: {mutant.describe()}")
+        scores["total"] = sum(scores.values(), Counter())
+        for package, score in scores.items():
+            self.say(
+                f"{package}: {score['killed']} of {score.total() - score['invalid']} killed, "
+                f"{score['survived']} survived, {score['unreached']} unreached"
+            )
 
-    def choose(self, source: Source, mutant: Mutant, tests: list[Test]) -> list[Test]:
-        """The tests that run the mutant's line, with the most promising first."""
-        wanted = {(source.path, line) for line in mutant.lines_to_run}
+    def choose(self, mutant: Mutant, tests: list[Test]) -> list[Test]:
+        """The tests that run the mutant's statement, with the most promising first."""
+        wanted = {(mutant.source.name, line) for line in mutant.statements}
         reaching = [test for test in tests if test.lines & wanted]
         if mutant.constant and not reaching:
             reaching = tests  # Only other modules read it.
-        reaching = sorted(
-            reaching, key=lambda test: test.cpu_seconds / (1 + self.kills[test.index])
-        )
+
+        def cost(test: Test) -> float:
+            nearness = mutant_choice.nearness(mutant.source.name, self.items[test.index].nodeid)
+            return test.seconds / (1 + self.kills[test.index]) / 4**nearness
+
+        reaching = sorted(reaching, key=cost)
         chosen = []
         seconds = 0.0
         for test in reaching:
-            seconds += test.cpu_seconds
+            seconds += test.seconds
             if seconds <= self.options.seconds or not chosen:
                 chosen.append(test)
         return chosen
 
-    def judge(self, source: Source, mutant: Mutant, tests: list[Test]) -> str:
+    def judge(self, mutant: Mutant, tests: list[Test]) -> str:
         def work(note: Callable[[int], None]) -> None:
-            source.plant(mutant)
+            mutant.source.plant(mutant)
             for test, following in zip(tests, [*tests[1:], None], strict=True):
                 note(test.index)
                 # Either signal ends the fork: one if it spins, the other if it waits forever.
-                signal.setitimer(signal.ITIMER_PROF, 2 + 3 * test.cpu_seconds)
+                signal.setitimer(signal.ITIMER_PROF, 5 + 3 * test.cpu_seconds)
                 signal.setitimer(signal.ITIMER_REAL, 20 + 5 * test.wall_seconds)
                 self.run(test.index, following and following.index)
 
@@ -331,17 +201,26 @@ class Mutation:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/mutate")
-    parser.add_argument("files", nargs="+")
+    parser.add_argument("files", nargs="*")
+    parser.add_argument("--since")
+    parser.add_argument("--draw", type=int)
     parser.add_argument("--sample", type=int)
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--seconds", type=float, default=float("inf"))
     parser.add_argument("--again", type=Path)
     parser.add_argument("--warm", action="store_true")
-    split = sys.argv.index("--")
-    plugin = Mutation(parser.parse_args(sys.argv[1:split]))
+    split = [*sys.argv, "--"].index("--")
+    options = parser.parse_intermixed_args(sys.argv[1:split])
+    gc.disable()  # Collections would take a large part of the time for parsing.
+    mutants = mutant_choice.choose(options)
+    gc.enable()
+    gc.collect()
+    if not mutants:
+        parser.exit(0, "There is nothing to mutate.\n")
+    tests = sys.argv[split + 1 :] or ["-m", "not e2e", *mutant_choice.find_tests(mutants)]
     quiet = ["-qq", "--timeout=0", "-p", "no:cacheprovider", "-o", "console_output_style=classic"]
     # pytest would rewrite each function that has an `assert`, and `plant` would not find it.
-    return pytest.main([*quiet, "--assert=plain", *sys.argv[split + 1 :]], plugins=[plugin])
+    return pytest.main([*quiet, "--assert=plain", *tests], plugins=[Mutation(options, mutants)])
 
 
 if __name__ == "__main__":

@@ -52,8 +52,8 @@ def test_a_udp_client_is_not_taken_for_a_server(tmp_path):
 @pytest.mark.parametrize(
     ("address", "moving"),
     [
-        (POD, [53, 443, 6443]),
-        ("127.9.0.10", [53, 443, 6443]),
+        (POD, [53, 443, 6443, 6444]),
+        ("127.9.0.10", [53, 443, 6443, 6444]),
         (API, [53, 443]),
         ("127.9.254.1", [53]),
         ("127.9.253.1", []),
@@ -63,8 +63,8 @@ def test_a_udp_client_is_not_taken_for_a_server(tmp_path):
     ],
 )
 def test_only_pods_services_and_dns_move(tmp_path, address, moving):
-    ports = moved_ports(tmp_path, "53-TCP", "443-TCP", "6443-TCP")
-    for port in (0, 53, 443, 6443):
+    ports = moved_ports(tmp_path, "53-TCP", "443-TCP", "6443-TCP", "6444-TCP", "0-TCP")
+    for port in (0, 53, 443, 6443, 6444):
         assert (ports.actual(address, port, "TCP") != port) == (port in moving)
         assert ports.originals(address, port + 10000, "TCP") == [port] * (port in moving)
 

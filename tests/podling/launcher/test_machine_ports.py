@@ -39,8 +39,13 @@ def cluster():
 def test_the_servers_at_the_start_keep_their_ports_until_moving_ends(layout, cluster):
     ports = MachinePorts(layout, cluster)
     wide, narrow = free_ports(2)
-    with listen("0.0.0.0", wide, "TCP"), listen("127.0.0.1", narrow, "TCP"):
+    with (
+        listen("0.0.0.0", wide, "TCP"),
+        listen("127.0.0.1", narrow, "TCP"),
+        listen("0.0.0.0", 0, "TCP") as passing,
+    ):
         ports.begin_moving()
+        assert (passing.getsockname()[1], "TCP") not in ports.moved.recorded()
     assert ports.from_shell(cluster.dns_address, wide)[1] != wide
     assert ports.from_shell(cluster.dns_address, narrow) == (cluster.dns_address, narrow)
     ports.end_moving()
@@ -58,6 +63,7 @@ def test_dns_stays_where_an_earlier_conflict_has_put_it(layout, cluster):
 
 @pytest.mark.parametrize(("record", "begins"), [("{} 0.2.1 7", False), (None, False), (" ", True)])
 def test_nothing_moves_beside_an_earlier_shim(layout, cluster, record, begins):
+    layout.lock(shim_of("node-2")).touch()
     layout.version(SHIM).unlink()
     if record:
         layout.version(SHIM).write_text(record.format(os.getpid()))

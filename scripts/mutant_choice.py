@@ -1,0 +1,111 @@
+"""Chooses the mutants of a run of `scripts/mutate`, and finds their tests."""
+
+import argparse
+import os
+import random
+import re
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Container, Iterator
+from pathlib import Path
+
+from mutants import Mutant, Source
+
+CORE = (
+    "controlplane/apiserver/authentication",
+    "controlplane/apiserver/authorization",
+    "controlplane/apiserver/frontends/grpc",
+    "controlplane/controllers",
+    "controlplane/raft",
+    "controlplane/replica",
+    "controlplane/scheduler",
+    "controlplane/store",
+    "controlplane/wal",
+    "node/kubelet",
+    "node/network",
+    "proxy/dns",
+    "proxy/services",
+)
+PRODUCT = ("aiokit", "controlplane", "kube", "node", "podling", "proxy")
+SIMULATIONS = {
+    "tests/podling/simulate/store": ("raft", "replica", "store", "wal"),
+    "tests/podling/simulate/cluster": ("controllers", "scheduler"),
+}
+"""The tests that run packages of the control plane without importing them."""
+ALL_LINES = range(sys.maxsize)
+
+
+def choose(options: argparse.Namespace) -> list[Mutant]:
+    """Return the mutants in the order of their files and lines. Each has the same chance."""
+    listed = set()
+    if options.again:
+        listed = set(re.findall(r"(?m)^\w+ (\S+):\d+: (.*)$", options.again.read_text()))
+    named = options.files or sorted({name for name, _ in listed})
+    places = _changed(options.since, named or PRODUCT) if options.since else _named(named or CORE)
+    sources = [Source(name, lines) for name, lines in places if _is_written(name)]
+    changes = [(source, change) for source in sources for change in source.changes]
+    random.Random(options.seed).shuffle(changes)
+    chosen: list[Mutant] = []
+    counts: Counter[Source] = Counter()
+    for source, change in changes:
+        if len(chosen) == options.draw or counts[source] == options.sample:
+            continue
+        mutant = source.mutant(*change)
+        if mutant and (not options.again or (source.name, mutant.describe()) in listed):
+            chosen.append(mutant)
+            counts[source] += 1
+    return sorted(chosen, key=lambda each: (each.source.name, each.line))
+
+
+def package_of(name: str) -> str:
+    return next((each for each in CORE if name.startswith(f"{each}/")), os.path.dirname(name))
+
+
+def find_tests(mutants: list[Mutant]) -> list[str]:
+    """Return the files that mirror a mutant's package, simulate it, or import its module."""
+    packages = {package_of(each.source.name) for each in mutants}
+    folders = [f"tests/{package}/" for package in packages if "/" in package]
+    for folder, simulated in SIMULATIONS.items():
+        if any(f"controlplane/{each}" in packages for each in simulated):
+            folders.append(folder)
+    modules = {each.source.module_name.rpartition(".") for each in mutants}
+    imports = re.compile(
+        "|".join(
+            rf"from {parent}(\.| import [(\s]*(\w+,\s+)*){name}\b" for parent, _, name in modules
+        )
+    )
+    files = (file for top in PRODUCT for file in sorted(Path("tests", top).rglob("test_*.py")))
+    return [
+        str(file)
+        for file in files
+        if str(file).startswith(tuple(folders)) or imports.search(file.read_text())
+    ]
+
+
+def nearness(source: str, test: str) -> int:
+    """Return how many parts of its path a source file has in common with the ID of a test."""
+    mirrored = test.partition("::")[0].removeprefix("tests/").replace("/test_", "/")
+    return len(Path(os.path.commonpath([source, mirrored])).parts)
+
+
+def _is_written(name: str) -> bool:
+    return name.endswith(".py") and not name.endswith(("_pb2.py", "_pb2_grpc.py", "__.py"))
+
+
+def _named(arguments: list[str]) -> Iterator[tuple[str, Container[int]]]:
+    for argument in arguments:
+        name, _, span = argument.partition(":")
+        ends = span.split("-")
+        lines = range(int(ends[0]), int(ends[-1]) + 1) if span else ALL_LINES
+        files = sorted(Path(name).rglob("*.py")) if os.path.isdir(name) else [name]
+        yield from ((str(file), lines) for file in files)
+
+
+def _changed(commit: str, paths: list[str]) -> Iterator[tuple[str, Container[int]]]:
+    command = ["git", "diff", "--unified=0", "--no-prefix", "--diff-filter=d", commit, "--", *paths]
+    for difference in subprocess.check_output(command, text=True).split("\n+++ ")[1:]:
+        lines = set()
+        for first, count in re.findall(r"(?m)^@@ \S+ \+(\d+),?(\d*)", difference):
+            lines.update(range(int(first), int(first) + int(count or 1)))
+        yield difference.partition("\n")[0], lines
