@@ -11,15 +11,16 @@ import pytest
 
 from tests.docs.guide_runner import PATIENCE_SECONDS, Reader
 from tests.places import gateway
+from tests.places.bundle import CHECKOUT
 from tests.places.catalog import PLACES
 from tests.places.servers import PORTS, Servers
-from tests.places.test_first_steps import GUIDE
 from tests.places.visit import obstacle, visit
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 PEER = ["python", "-c", Path(__file__).with_name("peer.py").read_text()]
+GUIDE = (CHECKOUT / "docs/guide/getting-started.md").read_text()
 DEPLOY, STOP = GUIDE.index("## Deploy a web server"), GUIDE.index("## Stop the cluster")
 PROBE = {"periodSeconds": 1, "timeoutSeconds": 30}
 
