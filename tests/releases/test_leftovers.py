@@ -6,6 +6,8 @@ import subprocess
 import pytest
 
 from podling.cluster import ownership
+from podling.cluster.layout import Layout
+from podling.cluster.state import cluster_file, faults
 from podling.drill import scenario
 from podling.node.runtime.official_images.catalogue import IMAGES
 from podling.node.runtime.official_images.written_volumes import WrittenVolumes
@@ -49,3 +51,25 @@ def test_a_linked_cluster_is_hidden_from_the_others(left, monkeypatch):
 def test_a_drill_scenario_that_the_release_has_run_is_read(path):
     read = scenario.load(path, {})
     assert (read.namespace, read.check, read.request_timeout) == ("drilled", "true", 30)
+
+
+def test_a_drill_scenario_with_requests_and_a_check_in_a_pod_is_read():
+    read = scenario.load(HERE / "formats/drill-scenario-1-requests.yaml", {})
+    assert (read.in_pod, read.require_all) == ("busybox", True)
+    assert read.requests()[1].data == '{"item": 1}'
+    (shared,) = scenario.load(HERE / "formats/drill-scenario-1-body.yaml", {}).requests()
+    assert (shared.source, shared.data) == ("PUT http://web/", "item=1")
+
+
+def test_settings_that_only_restored_and_strict_clusters_store_are_read():
+    cluster = cluster_file.load(HERE / "formats/cluster-1-real-images.yaml")
+    assert cluster.real_images.split() == ["docker.io/library/postgres:17", "example.com/loaded:1"]
+    assert not cluster.lenient_pods
+
+
+@pytest.mark.parametrize("path", sorted(HERE.glob("*/faults.json")))
+def test_a_silent_kill_stays_silent(path, tmp_path):
+    (tmp_path / "run").mkdir()
+    shutil.copy(path, tmp_path / "run")
+    found = faults.load(Layout(tmp_path)).faults
+    assert [fault.target for fault in found if fault.is_silent_kill] == ["node-1"]

@@ -26,6 +26,18 @@ def test_a_file_in_the_first_format_is_read():
     )
 
 
+def test_a_file_with_trials_and_an_upgrade_is_read():
+    assert scenario.load(FORMATS / "scenario-1-trials.yaml") == scenario.Scenario(
+        operator="./bin/manager",
+        steps=["kubectl apply -f site.yaml"],
+        trials=True,
+        upgrade_from=["./old/manager", "--leader-elect"],
+        skip=["*:change:*"],
+        require_all=True,
+        cwd=FORMATS,
+    )
+
+
 def test_a_file_with_a_sample_and_its_surroundings_is_read():
     assert scenario.load(FORMATS / "scenario-1-sample.yaml") == scenario.Scenario(
         operator="./bin/manager",

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import gzip
+import json
 from pathlib import Path
 from random import Random
 
@@ -19,11 +20,14 @@ from tests.proxy.api_line import Line
 from tests.proxy.conftest import api
 from tests.proxy.objects import service
 from tests.proxy.policy.objects import named, policy
+from tests.releases import RELEASES
+from tests.releases.record import NETWORK
 from tests.waiting import until
 
 __all__ = ["api"]
 
 FORMAT_1 = (Path(__file__).parents[3] / "releases/formats/node-1.view").read_bytes()
+VIEWS = sorted(view for path in RELEASES.values() for view in path.glob("*.view"))
 CONTAINER = {
     "name": "c",
     "image": "c",
@@ -89,6 +93,19 @@ async def test_format_1_is_read(path):
     path.write_bytes(FORMAT_1)
     async with node(Line(None), path) as informer:
         assert await until(informer(kinds.SERVICE).keys) == ["default/web"]
+
+
+@pytest.mark.parametrize("view", VIEWS)
+async def test_a_node_without_the_api_recalls_the_view_of_a_release(view, path):
+    owner = json.loads(gzip.decompress(view.read_bytes()))["owner"]
+    path.write_bytes(view.read_bytes())
+    async with node(Line(None), path, owner) as informer:
+        needed = kinds.SERVICE, kinds.ENDPOINT_SLICE, kinds.NETWORK_POLICY, kinds.POD
+        services, slices, policies, pods = map(informer, needed)
+        await until(lambda: all(each.keys() for each in (services, slices, policies, pods)))
+        assert services.get("kept/keeper")["spec"]["clusterIP"].startswith(NETWORK)
+        assert pods.get("kept/scratch")["status"]["podIP"].startswith(NETWORK)
+        assert policies.keys() == ["kept/closed"]
 
 
 UNUSABLE = {
