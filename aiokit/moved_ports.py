@@ -12,7 +12,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 from podling.aiokit.addresses import SOCKET_TYPES, client_ports, is_bound_everywhere
+from podling.aiokit.clock import WallClock
 
+FREE_SECONDS = 0.002
+"""How long a port counts as free. Trying it each time would slow a burst of connections by a tenth,
+and could not rule out either that a server starts between the trial and the call.
+"""
 _OFFSET = 10_000
 _UNPRIVILEGED_PORTS = 65536 - 1024
 _REDIS_PORT = 6379
@@ -35,7 +40,7 @@ class MovedPorts:
     """
 
     def __init__(
-        self, folder: Path, api_address: str, may_move: Callable[[int, str], bool]
+        self, folder: Path, api_address: str, may_move: Callable[[int, str], bool], clock: WallClock
     ) -> None:
         """`may_move` is asked about a port and protocol that some socket has on all addresses."""
         self._folder = str(folder)
@@ -44,6 +49,9 @@ class MovedPorts:
         self._nodes = f"{self._prefix}254."
         self._fixed = f"{self._prefix}253.", f"{self._prefix}255."
         self._may_move = may_move
+        self._clock = clock
+        self._free: set[tuple[int, str]] = set()
+        self._free_since = 0.0
 
     def has_address(self, address: str) -> bool:
         return address.startswith(self._prefix)
@@ -67,9 +75,15 @@ class MovedPorts:
         """Move a port if the machine has it now, and return whether it is moved."""
         if protocol not in SOCKET_TYPES or (protocol == "UDP" and port in client_ports()):
             return False  # Clients, also those in pods, have their UDP sockets on all addresses.
+        if abs((now := self._clock()) - self._free_since) >= FREE_SECONDS:
+            self._free.clear()
+            self._free_since = now
+        if (port, protocol) in self._free:
+            return False
         if self._is_recorded(port, protocol):
             return True
         if not is_bound_everywhere(port, SOCKET_TYPES[protocol]):
+            self._free.add((port, protocol))
             return False
         if not os.path.isdir(self._folder) or not self._may_move(port, protocol):
             return False
@@ -77,6 +91,7 @@ class MovedPorts:
         return True
 
     def record(self, port: int, protocol: str) -> None:
+        self._free.discard((port, protocol))
         with contextlib.suppress(OSError):  # On a full disk, it is moved while the machine has it.
             Path(self._folder, f"{port}-{protocol}").touch()
 

@@ -58,6 +58,8 @@ places/test_visit.py
 
 # A machine that has servers of its own
 places/test_lived_in.py
+machines/test_other_servers.py::machines_with_different
+machines/test_other_servers.py::a_taken_node_port_host_port_or_ingress_port_is_a_problem[1234
 
 # Nodes that fail alone, link faults, and strict clusters
 machines/test_failure_domains.py

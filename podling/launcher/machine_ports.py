@@ -34,7 +34,7 @@ class MachinePorts:
         self._cluster = cluster
         self._clock = clock
         self._refused: dict[tuple[int, str], float] = {}
-        self.moved = MovedPorts(layout.moved_ports, cluster.api_address, self._may_move)
+        self.moved = MovedPorts(layout.moved_ports, cluster.api_address, self._may_move, clock)
 
     def from_shell(self, address: str, port: int, protocol: str = "TCP") -> tuple[str, int]:
         """Return where this process, which is no pod, reaches a port of a pod or a Service."""

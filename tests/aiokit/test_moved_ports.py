@@ -12,7 +12,7 @@ API, POD = "127.9.0.1", "127.9.64.2"
 def moved_ports(folder, *recorded, may_move=False):
     for name in recorded:
         (folder / name).touch()
-    return MovedPorts(folder, API, lambda *_: may_move)
+    return MovedPorts(folder, API, lambda *_: may_move, lambda: 0.0)
 
 
 def test_substitutes_are_unprivileged_and_leave_redis_its_second_port():
@@ -23,10 +23,13 @@ def test_substitutes_are_unprivileged_and_leave_redis_its_second_port():
 @pytest.mark.parametrize(("protocol", "other"), [("TCP", "UDP"), ("UDP", "TCP")])
 def test_a_port_that_the_machine_had_stays_moved_for_every_process(tmp_path, protocol, other):
     (port,) = free_ports(1)
-    ports = MovedPorts(tmp_path, API, lambda *asked: asked == (port, protocol))
+    now = 100.0
+    ports = MovedPorts(tmp_path, API, lambda *asked: asked == (port, protocol), lambda: now)
     with listen("127.0.0.1", port, protocol):
         assert ports.actual(POD, port, protocol) == port
     with listen("0.0.0.0", port, protocol):
+        assert ports.actual(POD, port, protocol) == port
+        now += 0.003
         assert ports.actual(POD, port, protocol) == substitute(port)
         assert ports.actual(POD, port, other) == port
     assert moved_ports(tmp_path).actual(POD, port, protocol) == substitute(port)

@@ -252,8 +252,8 @@ def _neglected(name: str, report: Report, now: float) -> Iterator[str]:
         yield f"the certificates of {name} expire at {when}; see logs/machine.log there"
     if report.taken_ports:
         yield (
-            f"another program on {name} uses {', '.join(report.taken_ports)}, which Services or "
-            "Ingresses need: stop it, or have it listen on another address or port"
+            f"another program on {name} uses {', '.join(report.taken_ports)}, which Services, "
+            "Ingresses or hostPorts need: stop it, or have it listen on another address or port"
         )
     if report.backup_overdue:
         yield f"scheduled backups fail on {name}; see the log of its store"
