@@ -104,7 +104,7 @@ def _of_single_machine(
 ) -> Iterator[str]:
     """Yield the problems that the agents would report if there were several machines."""
     yield from health.cluster_problems(seen, host, has_stores=bool(cluster.stores))
-    yield from port_status.problems(layout)
+    yield from port_status.problems(layout, cluster)
     if schedule.is_overdue(layout, system_wall_clock()):
         yield OVERDUE
 

@@ -25,8 +25,8 @@ ASK_SECONDS = 1.0
 LOW_PORT = 80
 SHIFTED_PORTS = "outside of pods, Service ports below 1024 are 10000 higher (80 is 10080)"
 SHARED_NETWORK = (
-    "pods share the machine's loopback network, so they have no interface of their own, and cannot "
-    "use a port on which a server of the machine listens at 0.0.0.0"
+    "pods share the machine's loopback network, so they have no interface of their own, and "
+    "outside of pods, a port that the machine also uses has another number (see `podling status`)"
 )
 NO_IMAGES = "images cannot run, so a pod of a pulled or loaded image waits unless it is mapped"
 CHANGED_USER = (

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from ipaddress import ip_address, ip_network
 
 from podling.aiokit.low_ports import shifted_port
 from podling.aiokit.taken_ports import TakenPorts
@@ -11,6 +12,7 @@ from podling.cluster.state.cluster_file import Cluster
 from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.launcher.machine_ports import MachinePorts
+from podling.launcher.setup_commands import RESTART
 from podling.launcher.stuck_objects import ASK_SECONDS, LISTED_MAX
 
 ONLY_FOR_PODS = ("default/kubernetes", "kube-system/kube-dns")
@@ -28,11 +30,15 @@ class MovedPort:
     """The address and the port for the shell."""
 
 
-def problems(layout: Layout) -> Iterator[str]:
+def problems(layout: Layout, cluster: Cluster) -> Iterator[str]:
     if taken := TakenPorts(layout.taken_ports).current():
+        services = ip_network(cluster.service_network)
+        is_of_service = any(ip_address(each.rpartition(":")[0]) in services for each in taken)
+        restart = f". If Podling was upgraded, this may be enough: {RESTART}"
         yield (
             f"another program uses {', '.join(taken)}, which a Service, an Ingress or a hostPort "
             "needs: stop it, or give one of them another port. To find the program, run: ss -lntup"
+            + (restart if is_of_service else "")
         )
 
 
