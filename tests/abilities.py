@@ -39,6 +39,11 @@ KUBELET = Ability(
     "{ test -w /sys/fs/cgroup/cgroup.procs || test -w /sys/fs/cgroup/memory/cgroup.procs; } && "
     "head -c 0 /dev/kmsg && unshare --net --cgroup --pid --fork --mount-proc iptables -t nat -N a",
 )
+CGROUPS = Ability(
+    "limit memory with cgroups",
+    "test -w /sys/fs/cgroup/memory/cgroup.procs || "
+    "{ test -w /sys/fs/cgroup/cgroup.procs && grep -q memory /sys/fs/cgroup/cgroup.controllers; }",
+)
 OTHER_USERS = Ability(
     "act as another user", "setpriv --reuid=4320 --regid=4320 --clear-groups true"
 )

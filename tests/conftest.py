@@ -5,7 +5,7 @@ import gc
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import leaks, properties, quick, second_tier
+from tests import leaks, properties, quick, second_tier, skips
 
 SLOW_TEST_SECONDS = 900
 """When a slow test counts as hung. On a busy machine, one can take five times its usual time."""
@@ -18,11 +18,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--quick", action="store_true", help="run only what tests/quick.py allows")
     parser.addoption("--first-tier", action="store_true", help="leave skipped tests to the second")
     parser.addoption("--second-tier", action="store_true", help="run only tests/second_tier.py's")
+    parser.addoption("--no-skips", action="store_true", help="allow only tests/skips.py's skips")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(50_000, 20, 50)  # as in Podling's own processes
     config.pluginmanager.register(leaks)
+    config.pluginmanager.register(skips.Skips(strict=config.getoption("--no-skips")))
     if config.getoption("--quick"):
         config.pluginmanager.register(quick.QuickRun())
     if config.getoption("--first-tier"):

@@ -75,7 +75,7 @@ machines/test_firewalls.py::status_and_doctor_notice
 node/runtime/shim/sockets/test_pod_sockets.py
 node/runtime/cri/test_stand_in_rules.py
 node/runtime/cri/test_container_images.py::a_directory_in_a_volume_of_the_image
-node/runtime/cgroups/test_containers.py::without_cgroups
+node/runtime/cgroups/test_containers.py
 
 # The store and the controllers under faults, in the simulation
 controlplane/raft/exhaustive/test_safety.py::a_mistake
@@ -88,6 +88,10 @@ controlplane/controllers/batch/test_job_loops.py::a_job_whose_start_was_not_reco
 
 # Several machines
 machines/test_guide.py::the_guide_works_as_written[Three machines-1234]
+machines/test_joining.py::a_revoked_token
+machines/test_joining.py::a_machine_joins_once
+machines/test_joining.py::a_node_has_no_power
+machines/test_joining.py::a_token_does_not_give
 machines/test_faults.py::only_the_larger_side_of_a_cut_accepts_writes
 machines/test_mishaps.py::a_recreated_interface
 machines/test_faults.py::all_machines_reboot_at_once
@@ -175,6 +179,7 @@ e2e/test_watch_lag.py::with_a_lag_it_creates_twice
 # The guides
 docs/test_guides.py::testing_an_operator
 docs/test_guides.py::chaos
+docs/test_guides.py::the_readme_s_redis
 docs/test_guides.py::fault_injection
 docs/test_guides.py::learning
 
@@ -215,6 +220,7 @@ ui/test_without_quorum.py
 ui/test_traffic.py
 ui/test_timeline.py::markup_stays_text_and_secrets_stay_hidden_also_in_the_export
 test_leaks.py
+test_skips.py
 """
 ENTRIES = [line for line in CHOSEN.splitlines() if line and not line.startswith("#")]
 

@@ -17,6 +17,7 @@ import pytest
 
 from podling.testing.cluster import TestCluster
 from podling.testing.clusters import Clusters
+from tests import abilities
 from tests.e2e.echo_pods import CLIENT, ask, echo_pod, service
 from tests.e2e.shell import PODLING
 from tests.e2e.waiting import fetch
@@ -68,10 +69,11 @@ class Network:
 
 @pytest.fixture(scope="module", params=["auto", "loopback"])
 def network(request: pytest.FixtureRequest) -> Iterator[Network]:
+    if request.param == "auto":
+        abilities.require(abilities.MACHINES)
     with closing(Clusters()) as clusters:
         cluster = clusters.shared(1, 2, network=request.param)
-        if request.param == "auto" and cluster.launcher.load().network.startswith("127."):
-            pytest.skip("pods cannot have network namespaces here")
+        assert cluster.launcher.load().has_private_network == (request.param == "auto")
         yield Network(cluster)
 
 

@@ -9,6 +9,7 @@ from functools import partial
 import pytest
 
 from podling.testing.clusters import Clusters
+from tests import abilities
 from tests.e2e.echo_pods import REACH, ask, echo_pod
 from tests.e2e.policy_objects import DNS, HOST_PORT, NO, OBJECTS, PORT, YES, peers
 from tests.e2e.shell import Shell
@@ -68,10 +69,11 @@ class Network:
 
 @pytest.fixture(scope="module", params=["auto", "loopback"])
 def cluster(request) -> Iterator[Network]:
+    if request.param == "auto":
+        abilities.require(abilities.MACHINES)
     with closing(Clusters()) as clusters:
         made = clusters.shared(1, 2, network=request.param)
-        if request.param == "auto" and not made.launcher.load().has_private_network:
-            pytest.skip("pods cannot have network namespaces here")
+        assert made.launcher.load().has_private_network == (request.param == "auto")
         yield Network(made)
 
 

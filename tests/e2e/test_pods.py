@@ -10,7 +10,7 @@ import pytest
 from podling.cluster.layout import Layout
 from podling.cluster.state.cluster_file import shim_of
 from podling.testing.cluster import ClusterNamespace
-from tests import manifests
+from tests import abilities, manifests
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.podling(replicas=3, nodes=3)]
@@ -75,8 +75,7 @@ def test_a_pod_sees_its_own_files_and_not_the_clusters_keys(
 def test_no_container_can_change_the_executable_of_its_shim(
     podling_namespace: ClusterNamespace,
 ) -> None:
-    if "podling.io/isolation=process" in podling_namespace.kubectl("get", "no", "--show-labels"):
-        pytest.skip("needs mount namespaces")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     executable = Path(f"/proc/{podling_namespace.cluster.launcher.pid(shim_of('node-1'))}/exe")
     assert executable.exists()
     assert not os.access(executable, os.W_OK)

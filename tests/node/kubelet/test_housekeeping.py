@@ -10,6 +10,7 @@ from podling.node.images import archives
 from podling.node.images.image_store import ImageStore
 from podling.node.kubelet.housekeeping.image_gc import ImagePolicy, removals
 from podling.node.kubelet.housekeeping.log_rotation import LogPolicy
+from tests import abilities
 from tests.node.images import made_images
 from tests.node.images.registry import serving
 from tests.node.kubelet.builders import CIDR, pod
@@ -41,8 +42,7 @@ async def test_a_log_is_rotated_and_its_oldest_files_are_removed(real: Node) -> 
 async def test_only_images_that_are_unused_and_can_be_pulled_again_go(
     real: Node, tmp_path: Path
 ) -> None:
-    if not real.mounts_files:
-        pytest.skip("this node pulls no images")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     store, layers = ImageStore(real.directory / "images"), [made_images.programs("sleep")]
     made_images.write_layout(tmp_path, {"loaded:1": made_images.image(layers)})
     archives.load(store, tmp_path)

@@ -12,6 +12,7 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.logs.container_logs import LogRequestError
+from tests import abilities
 from tests.node.kubelet.builders import CIDR, container_spec, pod, shell
 from tests.node.kubelet.node_harness import Node, condition, phase_is, state_of
 
@@ -169,8 +170,7 @@ async def test_a_pod_without_anything_to_run_waits_with_a_reason(real: Node) -> 
 
 @pytest.mark.slow
 async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> None:
-    if not real.mounts_files:
-        pytest.skip("this machine lets nobody mount files")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     config_map = {
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -204,8 +204,7 @@ async def test_config_maps_are_mounted_and_follow_their_object(real: Node) -> No
 async def test_a_container_says_why_it_ended_and_leaves_nothing_on_the_host(
     real: Node, script: str, policy: str, message: str | None
 ) -> None:
-    if not real.mounts_files:
-        pytest.skip("this machine lets nobody mount files")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     before = set(os.listdir("/dev"))
     spec = shell(
         f"{script}; exit 1",
@@ -289,8 +288,7 @@ async def test_what_pods_use_is_measured(real: Node) -> None:
 
 @pytest.mark.slow
 async def test_a_pod_finds_itself_and_its_host_aliases(real: Node) -> None:
-    if not real.mounts_files:
-        pytest.skip("this node has no mount namespaces")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     spec = shell("getent hosts $(hostname) db.local >/dev/termination-log")
     aliases = [{"ip": "127.0.0.9", "hostnames": ["db.local"]}]
     await real.create(pod(container=spec, restartPolicy="Never", hostAliases=aliases))

@@ -1,6 +1,5 @@
 """A test's thread runs in a network namespace of its own, which stands for a machine."""
 
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing
@@ -8,6 +7,7 @@ from contextlib import closing
 import pytest
 
 from podling.node.network.kernel.namespaces import Namespace, set_sysctls
+from tests import abilities
 
 MACHINE, OUTSIDE = "192.168.7.1", "192.168.7.2"
 
@@ -21,12 +21,8 @@ def ip(*commands: str) -> str:
 
 @pytest.fixture
 def machine() -> Iterator[Namespace]:
-    if not shutil.which("ip"):
-        pytest.skip("there is no `ip` (iproute2)")
-    try:
-        namespace = Namespace.create()
-    except OSError as error:
-        pytest.skip(f"{error.strerror}; this takes root")
+    abilities.require(abilities.MACHINES)
+    namespace = Namespace.create()
     with closing(namespace), namespace.entered():
         set_sysctls({"ipv4/ip_forward": 0, "ipv4/conf/all/rp_filter": 1})
         ip("link set lo up")

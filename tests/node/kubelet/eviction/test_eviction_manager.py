@@ -4,6 +4,7 @@ import pytest
 
 from podling.kube import kinds
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
+from tests import abilities
 from tests.node.kubelet.builders import pod, shell
 from tests.node.kubelet.node_harness import NODE, Node, condition, phase_is
 
@@ -60,7 +61,7 @@ async def test_storage_limits_are_enforced(real: Node) -> None:
         await real.create(pod(name=name, container=shell(WRITE.format(to), resources=resources)))
     for name in ("files", "log"):
         assert "exceeds the total limit of containers 1Mi" in await message(real, name)
-    if real.mounts_files:
+    if abilities.PRIVATE_MOUNTS:
         spec = shell(WRITE.format("/mnt/file"), volumeMounts=[{"name": "v", "mountPath": "/mnt"}])
         await real.create(
             pod(container=spec, volumes=[{"name": "v", "emptyDir": {"sizeLimit": "1Mi"}}])

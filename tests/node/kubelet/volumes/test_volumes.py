@@ -367,8 +367,7 @@ def test_a_sub_path_that_is_swapped_for_a_link_still_means_what_was_checked(tmp_
     path = set_up(tmp_path, with_volume(emptyDir={}))
     of = with_volume({"subPath": "mine"}, emptyDir={})
     with volumes(tmp_path).mounts(of, of["spec"]["containers"][0], {}) as (mount,):
-        if mount.host_path == str(path / "mine"):
-            pytest.skip("this user may not mount")
+        abilities.require(abilities.MOUNT)
         (path / "mine").rename(path / "moved")
         (path / "mine").symlink_to("/etc")
         assert (path / "moved").samefile(mount.host_path)
@@ -444,8 +443,7 @@ def test_a_secret_is_kept_in_memory(tmp_path: Path) -> None:
     of = with_volume(secret={"secretName": "login"})
     try:
         made.set_up(of, SOURCES, FACTS)
-        if not (tmp_path / node_mounts.SECRETS).is_mount():
-            pytest.skip("this user may not mount")
+        abilities.require(abilities.MOUNT)
         assert node_mounts.release_node(tmp_path)  # As a restart of the machine does.
         assert not list(tmp_path.rglob("password"))
         made.set_up(of, SOURCES, FACTS)

@@ -14,6 +14,7 @@ from podling.node.runtime.cgroups import delegation
 from podling.node.runtime.cgroups.cgroup import CONTROLLERS, Cgroup
 from podling.node.runtime.shim.leftovers import kill_leftovers
 from podling.node.runtime.shim.process_files import ProcessFiles
+from tests import abilities
 from tests.node.runtime.launched import ShimProcess, alive
 from tests.node.runtime.served import Node
 from tests.waiting import until
@@ -26,9 +27,9 @@ HOLD_32_MIB = "dd if=/dev/zero bs=32M count=1 | sleep 600"
 @pytest.fixture
 def root(shim: ShimProcess) -> Cgroup:
     """The node's cgroup."""
+    abilities.require(abilities.CGROUPS)
     cgroup = Cgroup(ProcessFiles(shim.state_dir).load_cgroup())
-    if cgroup.controllers != list(CONTROLLERS):
-        pytest.skip("no cgroup with the controllers cpu, memory and pids is delegated")
+    assert cgroup.controllers == list(CONTROLLERS)
     return cgroup
 
 
@@ -88,8 +89,7 @@ async def test_commands_share_the_limits_of_their_container(node: Node, root: Cg
 async def test_a_container_sees_its_own_cgroup_and_cannot_change_it(
     node: Node, root: Cgroup
 ) -> None:
-    if len((await node.cri.Status(cri.StatusRequest())).runtime_handlers) <= 2:
-        pytest.skip("this machine allows no mount namespaces")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     container, _ = await run(node, root, "sleep 600", memory_limit_in_bytes=32 * MIB)
     file = "/sys/fs/cgroup/" + ("memory.max" if root.unified else "memory/memory.limit_in_bytes")
     script = f"echo 30M >{file}; cat {file}; cut -d: -f3 /proc/self/cgroup | uniq"
@@ -169,10 +169,8 @@ async def test_without_cgroups_rlimits_stop_a_runaway(bare: Node) -> None:
 
 @pytest.mark.slow
 async def test_without_cgroups_a_program_finds_its_memory_limit(bare: Node) -> None:
-    status = await bare.cri.Status(cri.StatusRequest(verbose=True))
+    abilities.require(abilities.PRIVATE_MOUNTS)
     file = delegation.memory_limit_file()
-    if not file or "sandboxed" not in status.info["capabilities"]:
-        pytest.skip("needs a cgroup file system and mount namespaces")
     container = await bare.run("sleep", "600", linux=limited(memory_limit_in_bytes=128 * MIB))
     assert int((await execute(bare, container, f"cat '{file}'")).stdout) == 128 * MIB
     more = cri.LinuxContainerResources(memory_limit_in_bytes=512 * MIB)

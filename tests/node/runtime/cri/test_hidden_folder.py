@@ -1,6 +1,5 @@
 """What containers see of the folder in which the node keeps its files, and the cluster its keys."""
 
-import json
 import os
 import signal
 from collections.abc import AsyncIterator
@@ -9,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from tests import abilities
 from tests.node.runtime.launched import ShimProcess
 from tests.node.runtime.served import Node
 from tests.waiting import until
@@ -21,11 +21,9 @@ async def node(folder: Path) -> AsyncIterator[Node]:
     assert shim.start(), shim.errors()
     served = Node(folder, shim)
     await served.start()
-    status = await served.cri.Status(cri.StatusRequest(verbose=True))
     (folder / "ca.key").write_text("s3cret\n")
     try:
-        if json.loads(status.info["capabilities"])["mount_namespace"] == "none":
-            pytest.skip("no mounts here")
+        abilities.require(abilities.PRIVATE_MOUNTS)
         yield served
     finally:
         await served.stop()

@@ -23,6 +23,8 @@ from tests.waiting import until
 NUMBERS = count()
 OWN_PIDS = {"pid": cri.CONTAINER}
 DEFAULT_SECCOMP = {"profile_type": cri.SecurityProfile.RuntimeDefault}
+ONLY_FOR_ROOT = {"ipc_sysctls", "privileges", "supplemental_groups", "user_namespace"}
+LACKING = {"root": (), "no-sys-admin": {"privileges", "user_namespace"}, "rootless": ONLY_FOR_ROOT}
 
 
 @pytest.fixture(
@@ -30,6 +32,7 @@ DEFAULT_SECCOMP = {"profile_type": cri.SecurityProfile.RuntimeDefault}
     params=["root", pytest.param("no-sys-admin", marks=pytest.mark.slow), "rootless"],
 )
 def shim(request: pytest.FixtureRequest) -> Iterator[ShimProcess]:
+    abilities.require(abilities.PRIVATE_MOUNTS)
     if request.param != "rootless":
         abilities.require(abilities.OTHER_USERS)
     # Outside /tmp, so that the upper layers lie in a lower one, as they do in a home directory.
@@ -45,7 +48,6 @@ async def node(shim: ShimProcess) -> AsyncIterator[Node]:
     served = Node(shim.state_dir.parent, shim)
     await served.start()
     try:
-        await require(served, "namespaces")
         yield served
     finally:
         for each in (await served.cri.ListPodSandbox(cri.ListPodSandboxRequest())).items:
@@ -53,10 +55,18 @@ async def node(shim: ShimProcess) -> AsyncIterator[Node]:
         await served.stop()
 
 
-async def require(node: Node, feature: str) -> None:
-    status = await node.cri.Status(cri.StatusRequest(verbose=True))
-    if feature in json.loads(status.info["capabilities"])["levels"].get("sandboxed", [feature]):
-        pytest.skip(f"this node lacks {feature}")
+@pytest.fixture
+def require(request):
+    """Return a function that skips the test if this kind of shim is not meant to have a feature."""
+    lacking = LACKING[request.node.callspec.params["shim"]]
+
+    def skip_without(feature):
+        if feature in lacking:
+            pytest.skip("a shim with fewer privileges lacks this feature by design")
+        if feature in LACKING["rootless"]:
+            abilities.require(abilities.CONTAINERS)
+
+    return skip_without
 
 
 async def new_sandbox(node: Node, level: str = "", sysctls: Any = None, **namespaces: int) -> str:
@@ -136,9 +146,9 @@ async def test_volumes_are_at_their_paths_in_a_read_only_root(node: Node) -> Non
     ],
 )  # fmt: skip
 async def test_the_security_context_holds_for_containers_and_their_commands(
-    node: Node, feature: str, security: Any, script: str, expected: str
+    node: Node, require, feature: str, security: Any, script: str, expected: str
 ) -> None:
-    await require(node, feature)
+    require(feature)
     sandbox = await new_sandbox(node)
     assert await output(node, sandbox, script, security) == expected
     assert await execute(node, await start(node, sandbox, "sleep 60", security), script) == expected
@@ -146,7 +156,6 @@ async def test_the_security_context_holds_for_containers_and_their_commands(
 
 @pytest.mark.parametrize("level", ["process", "sandboxed"])
 async def test_a_localhost_seccomp_profile_is_applied(node: Node, level: str) -> None:
-    await require(node, "seccomp")
     rule = {"names": ["mkdir", "mkdirat", "unknown"], "action": "SCMP_ACT_ERRNO", "errnoRet": 28}
     path = node.folder / "profile.json"
     path.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}))
@@ -251,10 +260,10 @@ async def test_a_pods_init_reveals_nothing_and_is_replaced_when_killed(node: Nod
     assert await output(node, sandbox, "echo $$") == "2"
 
 
-async def test_sysctls_change_the_pod_only(node: Node) -> None:
+async def test_sysctls_change_the_pod_only(node: Node, require) -> None:
     with pytest.raises(grpc.aio.AioRpcError, match="not namespaced for this pod"):
         await new_sandbox(node, sysctls={"kernel.ostype": "a"})
-    await require(node, "ipc_sysctls")
+    require("ipc_sysctls")
     sandbox = await new_sandbox(node, sysctls={"kernel.msgmax": "4321"})
     assert await output(node, sandbox, "cat /proc/sys/kernel/msgmax") == "4321"
     assert await output(node, await new_sandbox(node), "cat /proc/sys/kernel/msgmax") != "4321"
@@ -264,8 +273,9 @@ async def test_sysctls_change_the_pod_only(node: Node) -> None:
 
 async def test_root_of_a_user_namespace_owns_its_volumes_and_not_the_nodes_files(
     node: Node,
+    require,
 ) -> None:
-    await require(node, "user_namespace")
+    require("user_namespace")
     volume, ids = node.folder / "mapped", [{"host_id": 1 << 28, "length": 65536}]
     volume.mkdir(0o700)
     sandbox = await new_sandbox(node, userns_options={"uids": ids, "gids": ids})
@@ -277,8 +287,8 @@ async def test_root_of_a_user_namespace_owns_its_volumes_and_not_the_nodes_files
     assert await execute(node, container, "touch ~/a; stat -c %u ~/a /etc/passwd") == "7 65534"
 
 
-async def test_root_cannot_change_the_mode_of_the_nodes_devices(node: Node) -> None:
-    await require(node, "privileges")
+async def test_root_cannot_change_the_mode_of_the_nodes_devices(node: Node, require) -> None:
+    require("privileges")
     program = f"""import os
 for path in '/dev/null', '/dev/urandom', '/dev/stdin':
     shared = os.stat(path).st_dev == {os.stat(os.devnull).st_dev}
@@ -299,8 +309,9 @@ async def test_the_shims_executable_cannot_be_the_command(node: Node) -> None:
 @pytest.mark.slow
 async def test_a_pod_without_a_network_namespace_cannot_capture_the_nodes_packets(
     node: Node,
+    require,
 ) -> None:
-    await require(node, "privileges")
+    require("privileges")
     script = "python3 -c 'from socket import *; socket(AF_PACKET, SOCK_RAW)' 2>&-; echo $?"
     added = {"capabilities": {"add_capabilities": ["NET_RAW"]}}
     assert await output(node, await new_sandbox(node), script) == "1"

@@ -14,6 +14,7 @@ import pytest
 
 from podling.node.cripb import api_pb2 as cri
 from podling.node.runtime.shim.process_files import StateError
+from tests import abilities
 from tests.node.runtime.launched import ShimProcess, alive
 from tests.node.runtime.served import Node
 from tests.waiting import becomes, until
@@ -248,10 +249,7 @@ async def test_usage_is_counted(node: Node) -> None:
 
 @pytest.mark.slow
 async def test_pods_see_their_own_names(node: Node) -> None:
-    status = await node.cri.Status(cri.StatusRequest(verbose=True))
-    capabilities = json.loads(status.info["capabilities"])
-    if capabilities["mount_namespace"] == "none":
-        pytest.skip(capabilities["mount_namespace_reason"])
+    abilities.require(abilities.PRIVATE_MOUNTS)
     dns = cri.DNSConfig(
         servers=["127.77.0.10"], searches=["default.svc.cluster.local"], options=["ndots:5"]
     )
@@ -267,9 +265,7 @@ async def test_pods_see_their_own_names(node: Node) -> None:
 
 @pytest.mark.slow
 async def test_volumes_and_device_files_are_seen(node: Node) -> None:
-    status = await node.cri.Status(cri.StatusRequest(verbose=True))
-    if json.loads(status.info["capabilities"])["mount_namespace"] == "none":
-        pytest.skip("no mounts here")
+    abilities.require(abilities.PRIVATE_MOUNTS)
     (node.folder / "secret").mkdir()
     (node.folder / "secret" / "token").write_text("s3cret\n")
     (node.folder / "message").touch()

@@ -19,7 +19,7 @@ from podling.proxy.services.routing_table import Frontend
 from tests.podling.launcher.forking.rig import OWN
 from tests.waiting import eventually, until
 
-pytestmark = pytest.mark.skipif(not addresses.can_steer(), reason="this kernel cannot steer")
+pytestmark = pytest.mark.skipif(os.uname().release == "4.4.0", reason="gVisor cannot steer")
 
 AWAY, CUT_OFF, LOST, RECOVERING, GOOD = Contact
 OUTSIDE = "127.0.0.1"
