@@ -85,7 +85,9 @@ def _find(name: str) -> Cgroup | str:
     if os.path.isdir("/run/systemd/system"):
         try:
             return _enter_scope(f"{name}.scope")
-        except (OSError, subprocess.TimeoutExpired) as error:
+        except subprocess.TimeoutExpired:
+            refusal = f", and systemd did not answer within {SYSTEMD_SECONDS:g} s"
+        except OSError as error:
             refusal = f", and systemd delegates none ({error})"
     if not _writable(directory):
         raise OSError(f"cgroup {directory} is not writable{refusal}")
