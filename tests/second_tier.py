@@ -58,6 +58,7 @@ places/test_visit.py
 
 # A machine that has servers of its own
 places/test_lived_in.py
+node/network/test_preflight.py
 machines/test_other_servers.py::machines_with_different
 machines/test_other_servers.py::a_taken_node_port_host_port_or_ingress_port_is_a_problem[1234
 

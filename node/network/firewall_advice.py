@@ -82,6 +82,8 @@ def _firewalld(hook: str, rules: Rulesets) -> Iterator[_Step]:
 
 def _nftables(hook: str, listed: str) -> Iterator[_Step]:
     for table, body in re.findall(r"(?ms)^table ((?:ip|inet) \S+) \{(.*?)^\}", listed):
+        if re.match(r"ip podling\d+-\d+", table):  # It is a cluster's own.
+            continue
         texts = dict(re.findall(r"(?ms)^\tchain (\S+) \{(.*?)^\t\}", body))
         # The line of the policy comes first, but applies last.
         chains = {name: re.findall(r"(?m)^\t\t(?!type )(.*)", text) for name, text in texts.items()}

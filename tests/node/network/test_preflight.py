@@ -39,6 +39,7 @@ def test_many_trials_at_once_find_nothing(machine, tmp_path):
 def test_the_advice_opens_every_path(machine, tmp_path, script, commands):
     subprocess.check_call(["sh", "-ec", script])
     with closing(shared_router.acquire(NETWORK, tmp_path)) as router:
+        router.hide_machine(IPv4Network("10.44.65.0/24"))  # Its rules refuse packets too.
         (line,) = re.findall("`(.*)`", preflight.find_blockage(router).remedy)
         assert len(line.split("&&")) == commands, line
         subprocess.check_call(["sh", "-c", line])
