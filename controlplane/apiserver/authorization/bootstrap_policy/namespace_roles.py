@@ -19,7 +19,11 @@ _LOCKING = "system::leader-locking-"
 
 
 def _may_lock(name: str) -> Sequence[Object]:
-    return [allow("watch", CORE, "configmaps"), allow("get update", CORE, "configmaps", name)]
+    return [
+        allow("watch", CORE, "configmaps"),
+        allow("get update", CORE, "configmaps", name),
+        allow(f"create update {READ}", "coordination.k8s.io", "leases leasecandidates"),
+    ]
 
 
 ROLES: Mapping[tuple[str, str], Sequence[Object]] = {
@@ -51,6 +55,7 @@ ROLE_BINDINGS: Mapping[tuple[str, str], tuple[str, Sequence[str]]] = {
         [
             "User system:kube-controller-manager",
             "ServiceAccount kube-system/kube-controller-manager",
+            "ServiceAccount kube-system/leader-election-controller",
         ],
     ),
     (_SYSTEM, f"{_LOCKING}kube-scheduler"): (

@@ -113,7 +113,7 @@ def test_reconciling_twice_changes_nothing() -> None:
                 "create leases.coordination.k8s.io kube-system/",
                 "update leases.coordination.k8s.io kube-system/kube-scheduler",
             ],
-            ["create pods web/", "update leases.coordination.k8s.io kube-system/other"],
+            ["create pods web/", "update leases.coordination.k8s.io default/other"],
         ),
         (
             user("system:kube-controller-manager"),
