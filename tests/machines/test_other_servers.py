@@ -6,8 +6,8 @@ import shlex
 import pytest
 
 from tests.machines.lan import ROOTLESS, USER, skip_without_private_network, until
+from tests.places.peer_objects import PEER, listed, pod, service
 from tests.places.servers import PORTS, Servers
-from tests.places.test_lived_in import PEER, listed, pod, service
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]

@@ -14,43 +14,16 @@ from tests.docs.guide_runner import PATIENCE_SECONDS, Reader
 from tests.places import gateway
 from tests.places.bundle import CHECKOUT
 from tests.places.catalog import PLACES
+from tests.places.peer_objects import PEER, listed, pod, service
 from tests.places.servers import PORTS, Servers
 from tests.places.visit import obstacle, visit
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
-PEER = ["python", "-c", Path(__file__).with_name("peer.py").read_text()]
 GUIDE = (CHECKOUT / "docs/guide/getting-started.md").read_text()
 DEPLOY, STOP = GUIDE.index("## Deploy a web server"), GUIDE.index("## Stop the cluster")
 PROBE = {"periodSeconds": 1, "timeoutSeconds": 30}
-
-
-def listed(ports):
-    return ",".join(map(str, ports))
-
-
-def service(name, app, ports=PORTS, **spec):
-    spec["selector"] = {"app": app}
-    spec["ports"] = [
-        {"name": f"{protocol.lower()}-{port}", "port": port, "protocol": protocol}
-        for port in ports
-        for protocol in ("TCP", "UDP")
-    ]
-    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}
-
-
-def pod(name, node, ports=PORTS, **probes):
-    """A pod that answers with its name. It stays if its node is late on a busy machine."""
-    container = {"name": name, "image": "python", "command": [*PEER, "serve", name, listed(ports)]}
-    spec = {
-        "containers": [container | probes],
-        "nodeName": node,
-        "tolerations": [{"operator": "Exists"}],
-        "terminationGracePeriodSeconds": 1,
-    }
-    metadata = {"name": name, "labels": {"app": name}}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
 def deployment(name):
