@@ -148,6 +148,8 @@ class NodeLifecycleController(KeyController):
     def _node_changed(self, name: str) -> None:
         """Enqueue a node. A status that its kubelet has posted counts as a heartbeat."""
         node = self._nodes.view(name)
+        if node is not None and taints.ready_status(node) != "True":
+            self._unhealthy.add(name)  # A new leader must count them all before it taints one.
         ready = (conditions.of(each, "Ready") or {} for each in self._nodes.states(name))
         is_heard = len({each.get("lastHeartbeatTime") for each in ready}) > 1
         if node is not None and name in self._silent:
