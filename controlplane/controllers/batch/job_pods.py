@@ -187,7 +187,7 @@ def _restarted_too_often(job: Object, tally: Tally) -> bool:
 
 
 def _success_by_policy(job: Object, tally: Tally) -> End | None:
-    if not job["spec"].get("successPolicy"):
+    if not job["spec"].get("successPolicy") or not tally.succeeded_indexes:
         return None
     why = job_policies.success(job, tally.succeeded_indexes)
     return End(SUCCEEDING, "SuccessPolicy", why) if why else None
