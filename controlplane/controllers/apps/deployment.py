@@ -271,7 +271,7 @@ class DeploymentController(Controller):
             subresource="status",
         )
         if meta.generation(patched) == meta.generation(deployment):
-            deployment["metadata"] = patched["metadata"]
+            deployment.update(patched)  # Its status too may be newer than the cached one.
 
     async def _write_status(
         self,
