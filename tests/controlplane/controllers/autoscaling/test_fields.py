@@ -1,0 +1,254 @@
+"""What each field of a HorizontalPodAutoscaler does. The metrics APIs give fixed answers."""
+
+from podling.controlplane.controllers.autoscaling import autoscaler_limits
+from podling.kube.objects.timestamps import format_time
+from tests.controlplane.bench import on_bench
+from tests.controlplane.tables import check, given
+from tests.fields import fields_read, missing_rows
+from tests.twin import objects as a
+
+SCALER = "HorizontalPodAutoscaler"
+USUAL = a.autoscaler(None, 9)["spec"]
+ROOT = "GET /apis/{}.metrics.k8s.io"
+
+
+def metric(kind, source, **target):
+    [field] = target
+    target["type"] = {
+        "averageUtilization": "Utilization",
+        "averageValue": "AverageValue",
+        "value": "Value",
+    }[field]
+    return {"type": kind, kind[0].lower() + kind[1:]: source | {"target": target}}
+
+
+def measuring(kind, source, current, replicas, **target):
+    status = {"type": kind, kind[0].lower() + kind[1:]: source | {"current": current}}
+    return given(metrics=[metric(kind, source, **target)]).then(
+        replicas=replicas, currentMetrics=[status]
+    )
+
+
+def failing(kind, source):
+    row = given(metrics=[metric(kind, source, averageValue="1")])
+    reasons = [f"Warning FailedGet{kind}Metric", "Warning FailedComputeMetricsReplicas"]
+    return row.then(replicas=2, ScalingActive=f"False FailedGet{kind}Metric", events=reasons)
+
+
+def queue(value, **spec):
+    return given(metrics=[metric("External", LOAD, value=value)], **spec)
+
+
+LOAD, UNKNOWN = {"metric": {"name": "load"}}, {"metric": {"name": "unknown"}}
+NARROWED = {"metric": {"name": "load", "selector": {"matchLabels": {"verb": "get"}}}}
+OF_JOB = {"describedObject": {"apiVersion": "batch/v1", "kind": "Job", "name": "x"}}
+OF_NAMESPACE = {"describedObject": {"kind": "Namespace", "name": "default"}}
+AT_ONCE = {"stabilizationWindowSeconds": 0}
+BROKEN = metric("Pods", UNKNOWN, averageValue="1")
+LOOP = [
+    given().then(
+        replicas=3,
+        currentReplicas=2,
+        desiredReplicas=3,
+        observedGeneration=1,
+        scaled=True,
+        AbleToScale="True SucceededRescale",
+        ScalingActive="True ValidMetricFound",
+        ScalingLimited="False DesiredWithinRange",
+        ScaledToZero="False NotScaledToZero",
+        events=["Normal SuccessfulRescale"],
+        queries=[{"labelSelector": "app=web", "limit": "500"}],
+    ),
+    given(maxReplicas=2).then(
+        replicas=2,
+        scaled=False,
+        AbleToScale="True ReadyForNewScale",
+        ScalingLimited="True TooManyReplicas",
+    ),
+    given(maxReplicas=1).then(replicas=1, queries=[]),
+    given(minReplicas=5).when(replicas=1).then(replicas=5, queries=[]),
+    given()
+    .when(replicas=0)
+    .then(replicas=0, ScalingActive="False ScalingDisabled", AbleToScale="True SucceededGetScale"),
+    given(scaleTargetRef={"kind": "ReplicationController", "name": "x"}).then(
+        AbleToScale="False FailedGetScale", events=["Warning FailedGetScale"], desiredReplicas=0
+    ),
+    measuring(
+        "Resource",
+        {"name": "cpu"},
+        {"averageUtilization": 100, "averageValue": "2"},
+        4,
+        averageUtilization=50,
+    ),
+    measuring("Resource", {"name": "memory"}, {"averageValue": "6Mi"}, 3, averageValue="4Mi"),
+    measuring(
+        "ContainerResource",
+        {"name": "cpu", "container": "main"},
+        {"averageUtilization": 150, "averageValue": "1500m"},
+        3,
+        averageUtilization=100,
+    ),
+    measuring("Pods", LOAD, {"averageValue": "6"}, 3, averageValue="4"),
+    measuring("Object", LOAD | OF_JOB, {"value": "6"}, 3, value="5"),
+    measuring("Object", LOAD | OF_NAMESPACE, {"averageValue": "3"}, 3, averageValue="2"),
+    measuring("External", LOAD, {"averageValue": "6"}, 3, averageValue="5"),
+    given(metrics=[metric("Pods", NARROWED, averageValue="6")]).then(
+        queries=[{"labelSelector": "app=web", "metricLabelSelector": "verb=get"}]
+    ),
+    given(metrics=[metric("Object", NARROWED | OF_JOB, value="6")]).then(
+        queries=[{"metricLabelSelector": "verb=get"}]
+    ),
+    given(metrics=[metric("External", NARROWED, averageValue="5900m")]).then(
+        replicas=2, queries=[{"labelSelector": "verb=get"}]
+    ),
+    given(
+        metrics=[metric("External", {"metric": {"name": "load", "selector": {}}}, value="11")]
+    ).then(replicas=2, queries=[{}]),
+    failing("Pods", UNKNOWN),
+    failing("External", UNKNOWN),
+    failing("Object", UNKNOWN | OF_JOB),
+    failing("ContainerResource", {"name": "cpu", "container": "none"}),
+    given(metrics=[BROKEN, *queue("8").spec["metrics"]]).then(replicas=3, types=["", "External"]),
+    given(metrics=[BROKEN, *queue("12").spec["metrics"]]).then(
+        ScalingActive="True ValidMetricFound"
+    ),
+    given(metrics=[BROKEN, *queue("99").spec["metrics"]]).then(
+        ScalingActive="False FailedGetPodsMetric"
+    ),
+    queue("11", behavior={"scaleUp": {"tolerance": "0"}, "scaleDown": {}}).then(replicas=3),
+    queue("24", behavior={}).then(replicas=2, AbleToScale="True ScaleDownStabilized"),
+    queue("24", behavior={"scaleDown": AT_ONCE, "scaleUp": {}}).then(replicas=1),
+    queue("24", behavior={"scaleDown": AT_ONCE | {"tolerance": "0.5"}}).then(replicas=2),
+]
+TO_ZERO = queue("4", minReplicas=0, behavior={"scaleDown": AT_ONCE})
+
+
+def serve_metrics(bench):
+    """Two pods each request 2 CPUs, use 2 CPUs and 6Mi, and have a `load` of 6."""
+    usage = {"main": "1500m", "side": "500m"}
+    containers = [{"name": n, "image": "x", "resources": {"requests": {"cpu": "1"}}} for n in usage]
+    bench.create(a.deployment(2), *(a.pod(name, *containers) for name in "pq"))
+    for name in "pq":
+        bench.become("ready", name)
+    used = [{"name": name, "usage": {"cpu": cpu, "memory": "3Mi"}} for name, cpu in usage.items()]
+    sample = {"timestamp": format_time(bench.clock() + 99), "window": "15s", "containers": used}
+    loads = [{"describedObject": {"name": name}, "value": "6"} for name in "pq"]
+    bench.link.answers |= {
+        ROOT.format("custom"): (200, {"versions": [{"version": "v1beta2"}]}),
+        ROOT.format("external"): (200, {"versions": [{"version": "v1beta1"}]}),
+        "GET pods": (200, {"items": [sample | {"metadata": {"name": name}} for name in "pq"]}),
+        "GET pods/[*]/load": (200, {"items": loads}),
+        "GET load": (200, {"items": loads}),
+        "GET jobs.batch/x/load": (200, {"items": loads[:1]}),
+        "GET metrics/load": (200, {"items": loads[:1]}),
+        "GET *unknown": (200, {}),
+    }
+
+
+def size(bench):
+    return bench.get("Deployment")["spec"]["replicas"]
+
+
+@on_bench("horizontalpodautoscaling")
+def test_each_metric_and_bound_has_its_effect(bench):
+    def outcome(spec, replicas=2):
+        if size(bench) != replicas:
+            bench.change("Deployment", replicas=replicas)
+        bench.create(a.thing(SCALER, spec=USUAL | spec))
+        asked = [each for _, each in bench.link.requests if "metrics.k8s.io/" in each.path]
+        found = bench.status(SCALER) | bench.conditions(SCALER)
+        found |= {
+            "replicas": size(bench),
+            "events": list(bench.events),
+            "scaled": "lastScaleTime" in found,
+            "queries": [each.query for each in asked],
+            "types": [each.get("type") for each in found.get("currentMetrics") or ()],
+        }
+        bench.delete(SCALER)
+        bench.wait(15)
+        return found
+
+    serve_metrics(bench)
+    check(LOOP, outcome)
+
+
+@on_bench("horizontalpodautoscaling")
+def test_a_workload_shrinks_to_nothing_and_comes_back_within_its_policy(bench):
+    serve_metrics(bench)
+    busy, bench.link.answers["GET load"] = (
+        bench.link.answers["GET load"],
+        (200, {"items": [{"value": "0"}]}),
+    )
+    with bench.refusing("PUT deployments/*"):
+        bench.create(a.thing(SCALER, spec=USUAL | TO_ZERO.spec))
+    assert (*bench.events, *bench.sources) == ("Warning FailedRescale", "horizontal-pod-autoscaler")
+    assert bench.conditions(SCALER)["AbleToScale"] == "False FailedUpdateScale"
+    bench.rests_for(15)
+    assert (
+        bench.events["Normal SuccessfulRescale"] == "New size: 0; reason: All metrics below target"
+    )
+    assert bench.conditions(SCALER)["ScaledToZero"] == "True ScaledToZero"
+    bench.link.answers["GET load"] = busy
+    bench.change(SCALER, behavior={"scaleUp": {"policies": [PODS]}})
+    assert (
+        bench.events["Normal SuccessfulRescale"]
+        == "New size: 3; reason: external metric load(nil) above target"
+    )
+    bench.wait(30)
+    assert size(bench) == 4
+    bench.create(a.thing(SCALER, "rival", spec=USUAL))
+    assert bench.conditions(f"{SCALER}/rival")["ScalingActive"] == "False AmbiguousSelector"
+    assert "Warning AmbiguousSelector" in bench.events
+    bench.delete(f"{SCALER}/rival")
+    bench.wait(15)
+    assert bench.conditions(SCALER)["ScalingActive"] == "True ValidMetricFound"
+
+
+def limit(spec, current=10, earlier=None):
+    """Return where the metrics' wishes for 99 and for 0 lead. `earlier` was wished 30 s ago."""
+    found = {}
+    for direction, desired in (("up", 99), ("down", 0)):
+        history = autoscaler_limits.History([(0, earlier)] if earlier else [])
+        limited = autoscaler_limits.limit(
+            {"maxReplicas": 50} | spec, history, current, desired, 30, 300
+        )
+        why = limited.limit if limited.is_limited else limited.stable
+        found[direction] = f"{limited.replicas} {why.reason}"
+    return found
+
+
+def ruled(*policies, **rules):
+    return given(behavior=dict.fromkeys(("scaleUp", "scaleDown"), rules | {"policies": policies}))
+
+
+PODS = {"type": "Pods", "value": 2, "periodSeconds": 60}
+PERCENT = {"type": "Percent", "value": 31, "periodSeconds": 60}
+BY_TWO = {"up": "12 ScaleUpLimit", "down": "8 ScaleDownLimit"}
+LIMITS = [
+    given().then(up="20 ScaleUpLimit", down="1 TooFewReplicas"),
+    given().when(current=1).then(up="4 ScaleUpLimit"),
+    given(minReplicas=3, maxReplicas=20).then(up="20 TooManyReplicas", down="3 TooFewReplicas"),
+    ruled(PODS, PERCENT).then(up="14 ScaleUpLimit", down="6 ScaleDownLimit"),
+    ruled(PODS, PERCENT, selectPolicy="Min").then(**BY_TWO),
+    ruled(PODS, selectPolicy="Disabled").then(up="10 ScaleUpLimit", down="10 ScaleDownLimit"),
+    ruled(PODS).when(earlier=9).then(up="12 ScaleUpLimit", down="9 ScaleDownStabilized"),
+    ruled(PODS, stabilizationWindowSeconds=30).when(earlier=11).then(**BY_TWO),
+    ruled(PODS, stabilizationWindowSeconds=31)
+    .when(earlier=11)
+    .then(up="11 ScaleUpStabilized", down="10 ScaleDownStabilized"),
+]
+
+
+def test_each_rule_of_the_behavior_has_its_effect():
+    check(LIMITS, limit)
+
+
+def test_each_field_that_is_read_has_its_rows():
+    sources = ["controlplane/controllers/autoscaling"]
+    read = fields_read(
+        "autoscaling.v2.HorizontalPodAutoscalerSpec", sources=sources, opaque=["LabelSelector"]
+    )
+    invalid = ["HPAScalingRules.policies", "HPAScalingRules.selectPolicy"]
+    invalid += [f"MetricTarget.{each}" for each in ("averageUtilization", "averageValue", "value")]
+    specs = [row.spec for row in (*LOOP, TO_ZERO, *LIMITS)]
+    assert not missing_rows(read, specs, [f"{each} zero" for each in invalid])
