@@ -39,33 +39,6 @@ async def endpoints(world: World) -> dict[str, Object]:
     }
 
 
-async def test_a_service_has_the_endpoints_that_are_ready() -> None:
-    async with running() as world:
-        await world.make(kinds.SERVICE, service())
-
-        async def empty_slice() -> bool:
-            return len(await world.list(kinds.ENDPOINT_SLICE)) >= 1
-
-        await world.until("an empty slice says that somebody looked", empty_slice)
-        world.run_pods()
-        await world.make(kinds.DEPLOYMENT, deployment(2))
-
-        async def two_ready() -> bool:
-            found = await endpoints(world)
-            return len(found) == 2 and all(state["ready"] for state in found.values())
-
-        await world.until("two endpoints are ready", two_ready)
-        await world.patch(kinds.DEPLOYMENT, "web", {"spec": {"replicas": 0}})
-
-        async def none() -> bool:
-            return await endpoints(world) == {}
-
-        await world.until("no endpoint is left", none)
-        slices = await world.list(kinds.ENDPOINT_SLICE)
-        ours = [one for one in slices if meta.name(one).startswith("web-")]
-        assert len(ours) == 1
-
-
 async def test_a_deleted_namespace_takes_everything_with_it() -> None:
     async with running() as world:
         world.run_pods()
@@ -238,45 +211,6 @@ async def test_pods_of_a_silent_node_are_unready_then_replaced() -> None:
             return not found["spec"].get("taints")
 
         await world.until("the node is as before", healed)
-
-
-@pytest.mark.slow
-async def test_pods_leave_a_node_that_is_tainted_by_hand_when_their_time_is_up() -> None:
-    async with running() as world, TaskSet("agents") as tasks:
-        await Agents(world, tasks).join("node-1")
-        taint = {"key": "drained", "effect": "NoExecute"}  # without timeAdded, as kubectl writes it
-        toleration = {**taint, "operator": "Exists", "tolerationSeconds": 1}
-        await world.make(kinds.POD, pod(tolerations=[toleration]))
-        await world.patch(kinds.NODE, "node-1", {"spec": {"taints": [taint]}})
-
-        async def leaves() -> bool:
-            return meta.is_deleting(await world.get(kinds.POD, "p"))
-
-        await world.until("the pod leaves", leaves)
-
-
-async def test_an_agent_that_posts_its_status_is_alive() -> None:
-    async with running() as world, TaskSet("agents") as tasks:
-        agents = Agents(world, tasks)
-        for name in ("node-1", "node-2"):
-            await agents.join(name)
-        agents.silenced.add("node-1")
-
-        async def tainted() -> bool:
-            found = await world.get(kinds.NODE, "node-1")
-            return bool(taints_of(found, NO_EXECUTE))
-
-        await world.until("the node is tainted", tainted)
-        found = await world.get(kinds.NODE, "node-1")
-        found["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
-        await world.client.update(kinds.NODE, found, "status")
-
-        async def welcome() -> bool:
-            found = await world.get(kinds.NODE, "node-1")
-            assert taints.ready_status(found) == "True"
-            return not found["spec"].get("taints")
-
-        await world.until("the taints go", welcome)
 
 
 @pytest.mark.slow

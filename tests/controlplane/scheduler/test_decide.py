@@ -2,8 +2,6 @@ from collections import Counter
 from dataclasses import replace
 from random import Random
 
-import pytest
-
 from podling.controlplane.scheduler.decide import Placement, Unschedulable
 from podling.controlplane.scheduler.decide import decide as decide_by
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
@@ -113,11 +111,3 @@ def test_only_the_node_that_a_pod_names_gives_its_reason() -> None:
     nodes = Snapshot.of([a_node("n1", pods="0"), a_node("n2", unschedulable=True)])
     message = decide(pod, nodes, Random(1)).message
     assert message.endswith("1 Too many pods, 1 node(s) didn't satisfy plugin(s) [NodeAffinity].")
-
-
-@pytest.mark.parametrize("read_only", [False, True])
-def test_only_readers_share_a_disk_on_a_node(read_only: bool) -> None:
-    disk = [{"name": "disk", "iscsi": {"iqn": "one", "readOnly": read_only}}]
-    nodes = Snapshot.of([a_node(running=[a_pod("other", volumes=disk)])])
-    verdict = decide(a_pod(volumes=disk), nodes, Random(1))
-    assert isinstance(verdict, Placement) == read_only

@@ -180,3 +180,54 @@ def test_preemption_does_not_help_where_a_neighbour_or_a_label_is_missing(
 ) -> None:
     found = preempt(a_node("n1", [running("a", 1)]), **spec)
     assert found == "0/1 nodes are available: 1 Preemption is not helpful for scheduling."
+
+
+def since(name: str, day: int, priority: int = 1) -> PodInfo:
+    return running(name, priority, startTime=f"2030-01-0{day}T00:00:00Z")
+
+
+@pytest.mark.parametrize(
+    ("spared", "chosen"),
+    [
+        ([running("a", 1, **DB), running("b", 1)], [running("c", 5), running("d", 5)]),
+        ([running("a", 1), running("b", 5)], [running("c", 4), running("d", 4)]),
+        ([running("a", 3), running("b", 4)], [running("c", 2), running("d", 4)]),
+        ([running("a", -5), running("b", -5)], [a_pod("c", priority=-5, requests={"cpu": "2"})]),
+        ([since("a", 1), since("b", 9)], [since("c", 2), since("d", 3)]),
+        ([since("a", 1), since("b", 1)], [running("c", 1), running("d", 1)]),
+    ],
+    ids=["budgets", "highest priority", "sum", "count", "start", "no start"],
+)
+def test_the_criteria_for_a_node_in_their_order(spared, chosen) -> None:
+    nodes = [a_node("spared", spared, cpu="2"), a_node("chosen", chosen, cpu="2")]
+    for order in (nodes, nodes[::-1]):
+        assert preempt(*order, budgets=(NONE_MAY_GO,), requests={"cpu": "2"}).node_name == "chosen"
+
+
+@pytest.mark.parametrize(
+    ("budget", "violations"),
+    [
+        ({}, 2),
+        ({"allowed": 1}, 1),
+        ({"allowed": 2}, 0),
+        ({"namespace": "other"}, 0),
+        ({"selector": label_selectors.parse("")}, 0),
+        ({"selector": label_selectors.parse("app!=db")}, 0),
+    ],
+)
+def test_which_victims_violate_a_budget(budget, violations) -> None:
+    node = full("n1", running("a", 1, **DB), running("b", 1, **DB), running("unlabeled", 1))
+    found = preempt(node, budgets=(replace(NONE_MAY_GO, **budget),), requests={"cpu": "3"})
+    assert found.violations == violations
+
+
+@pytest.mark.parametrize(
+    ("candidates", "chosen"), [((1, 0), "1"), ((3, 25), "2"), ((1, 75), "2"), ((1, 100), "3")]
+)
+def test_the_search_ends_with_enough_candidates_of_which_one_keeps_the_budgets(
+    candidates, chosen
+) -> None:
+    nodes = [full(str(n), running(str(n), 5 - n, **{} if n else DB)) for n in range(4)]
+    profile = replace(a_profile(), preemption_candidates=candidates)
+    found = preemption.preempt(running("p", 9), Snapshot.of(nodes), profile, [NONE_MAY_GO])
+    assert found.node_name == chosen

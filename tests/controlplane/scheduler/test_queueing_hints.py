@@ -8,6 +8,7 @@ import pytest
 from podling.controlplane.scheduler.plugins.plugin import (
     Change,
     ClaimChange,
+    DeviceChange,
     NodeChange,
     PodChange,
 )
@@ -85,3 +86,52 @@ def test_its_own_change_wakes_a_pod_only_if_it_may_help() -> None:
     hints.record(a_pod(), a_profile(), frozenset({"TaintToleration"}))
     assert not hints.update(a_pod(image="other"))
     assert hints.update(a_pod(tolerations=[TAINT]))
+
+
+USES_GPU = {
+    "resourceClaims": [{"name": name, "resourceClaimName": name} for name in ("gpu", "nic")]
+}
+WAITING = {
+    **CLAIMS,
+    **USES_GPU,
+    **NEAR_CACHE,
+    "host_port": 1,
+    "requests": {"cpu": "1"},
+    "topologySpreadConstraints": [CACHE | {"nodeTaintsPolicy": "Honor"}],
+}
+BY_LABELS = f"VolumeBinding VolumeZone DynamicResources {NEAR} {SPREAD}"
+BY_VOLUMES = "VolumeBinding VolumeZone NodeVolumeLimits"
+
+
+@pytest.mark.parametrize(
+    ("change", "plugins"),
+    [
+        (
+            NodeChange(None, ZONED),
+            f"{BY_LABELS} {FIT} NodePorts NodeVolumeLimits VolumeRestrictions "
+            "NodeAffinity NodeUnschedulable TaintToleration",
+        ),
+        (NodeChange(PLAIN, ZONED), BY_LABELS),
+        (NodeChange(PLAIN, None), ""),
+        (NodeChange(PLAIN, a_node(pods="111").facts), FIT),
+        (NodeChange(PLAIN, a_node(memory="9Gi").facts), ""),
+        (ClaimChange(""), BY_VOLUMES),
+        (ClaimChange("default/data"), BY_VOLUMES),
+        (DeviceChange(""), "DynamicResources"),
+        (DeviceChange("default/gpu"), "DynamicResources"),
+        (DeviceChange("default/other"), ""),
+        (PodChange(OTHER, None), FIT),
+        (PodChange(OTHER, a_pod("other", tolerations=[TAINT])), ""),
+        (PodChange(OTHER, a_pod("other", labels={"new": "x"})), ""),
+        (PodChange(A_CACHE, a_pod("cache", labels={"app": "cache", "new": "x"})), ""),
+        (PodChange(a_pod(), a_pod(labels={"new": "x"})), f"{NEAR} DynamicResources"),
+        (
+            PodChange(a_pod(), a_pod(tolerations=[TAINT])),
+            f"{SPREAD} DynamicResources NodeUnschedulable TaintToleration",
+        ),
+    ],
+)
+def test_which_plugins_care_about_a_change(change: Change, plugins: str) -> None:
+    profile, pod = a_profile(), a_pod(**WAITING)
+    names = [each.plugin.name for each in profile.plugins if each.plugin.can_filter]
+    assert {name for name in names if profile.may_help(pod, [name], change)} == {*plugins.split()}

@@ -1,4 +1,4 @@
-"""What the scheduler writes and reports about preemption, volumes and devices, and what wakes it."""
+"""What the scheduler does about preemption, volumes and devices, and what wakes it."""
 
 from podling.kube.objects import meta
 from tests.controlplane.bench import on_bench

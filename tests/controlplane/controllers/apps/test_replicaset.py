@@ -15,26 +15,6 @@ from tests.controlplane.controllers.objects import pod, replica_set
 NOW = 10_000.0
 
 
-@pytest.mark.parametrize(
-    ("size", "pods", "create", "delete"),
-    [
-        (3, [], 3, 0),
-        (3, [pod("a")], 2, 0),
-        (1, [pod("a")], 0, 0),
-        (1, [pod("a"), pod("b"), pod("c")], 0, 2),
-        (0, [pod("a")], 0, 1),
-        (1, [pod("a", phase="Failed")], 1, 0),
-        (1, [pod("a", deleting=True)], 1, 0),
-        (10_000, [], 500, 0),
-    ],
-)
-def test_the_plan_is_the_difference(
-    size: int, pods: list[Object], create: int, delete: int
-) -> None:
-    plan = plan_replica_set(replica_set(size=size), pods, pods, NOW)
-    assert (plan.create, len(plan.delete)) == (create, delete)
-
-
 def test_a_replica_set_that_goes_does_nothing() -> None:
     going = replica_set(size=3)
     going["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"

@@ -21,6 +21,7 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     group,
     measured,
     replicas,
+    replicas_for_total,
     requests,
 )
 from podling.kube import kinds
@@ -302,3 +303,84 @@ async def test_the_version_of_the_target_does_not_matter() -> None:
         old["spec"]["minReplicas"] = 2
         await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, old)
         await world.until_counts("web", replicas=2)
+
+
+@pytest.mark.parametrize(
+    ("fields", "counts_as"),
+    [
+        ({"deleting": True}, ""),
+        ({"phase": "Failed"}, ""),
+        ({"startTime": None}, "unready"),
+        ({"status": {"conditions": []}}, "unready"),
+        (started(14), "unready"),
+        (started(15), "ready"),
+        (started(299) | {"ready": False, "ready_at": NOW - 99}, "unready"),
+        (started(300) | {"ready": False, "ready_at": NOW - 270}, "ready"),
+        (started(300) | {"ready": False, "ready_at": NOW - 271}, "unready"),
+    ],
+)
+def test_the_cpu_of_a_starting_pod_does_not_count(fields: Object, counts_as: str) -> None:
+    pods, metrics = [pod("b", **fields), pod("a")], dict.fromkeys("ab", PodMetric(1, NOW, 15))
+    found = group(pods, metrics, "cpu", AutoscalerConfig(), NOW)
+    assert ("b" in found.ready, "b" in found.unready) == (
+        counts_as == "ready",
+        counts_as == "unready",
+    )
+    assert not group(pods, metrics, "memory", AutoscalerConfig(), NOW).unready
+
+
+@pytest.mark.parametrize(
+    ("used", "other", "percent", "current", "expected"),
+    [
+        (450, "Failed", 50, 9, 9),
+        (550, "Failed", 50, 9, 9),
+        (500, "Running", 50, 3, 3),
+        (0, "Running", 50, 4, 2),
+        (400, "Running", 200, 4, 2),
+        (400, "Running", 50, 4, 4),
+        (0, "Running", 50, 1, 1),
+        (700, "Running", 50, 4, 4),
+        (570, "Running", 50, 9, 9),
+        (900, "Running", 50, 9, 9),
+        (700, "Pending", 50, 4, 4),
+        (400, "Pending", 50, 4, 3),
+    ],
+)
+def test_a_fourth_pod_without_metrics_never_turns_the_direction(
+    used, other, percent, current, expected
+) -> None:
+    pods = [*map(pod, "abc"), pod("d", phase=other)]
+    assert wanted(dict.fromkeys("abc", used), *pods, percent=percent, current=current) == expected
+
+
+@pytest.mark.parametrize(("window", "seconds"), [("250ms", 0.25), ("2m3.5s", 123.5), ("1m", 60)])
+def test_the_window_is_a_duration_of_go(window: str, seconds: float) -> None:
+    sample = {
+        "timestamp": timestamps.format_time(NOW),
+        "window": window,
+        "metadata": {"name": "a"},
+        "containers": [{"name": "main", "usage": {"cpu": "1"}}],
+    }
+    assert measured([sample], "cpu")["a"].window == seconds
+
+
+def test_the_requests_of_a_whole_pod_replace_those_of_its_containers() -> None:
+    pods = [pod("a", requests={"cpu": "1"}, resources={"requests": {"cpu": "3"}})]
+    assert (requests(pods, "cpu"), requests(pods, "cpu", "main")) == ({"a": 3000}, {"a": 1000})
+    for arguments in (["memory"], ["cpu", "absent"]):
+        with pytest.raises(MetricError):
+            requests(pods, *arguments)
+
+
+def test_a_total_is_shared_by_the_pods_that_run_and_are_ready() -> None:
+    pods = [pod("a"), pod("b", ready=False), pod("c", phase="Pending")]
+    target = {"type": "Value", "value": "2", "averageValue": "1"}
+    assert replicas_for_total(9000, target, pods, 3, TOLERANCES) == (5, {"value": "9"})
+    assert replicas_for_total(9000, target, [], 0, TOLERANCES) == (5, {"value": "9"})
+    assert replicas_for_total(9000, target | {"type": "AverageValue"}, [], 7, TOLERANCES) == (
+        9,
+        {"averageValue": "1286m"},
+    )
+    for useless in (target, {}):
+        with pytest.raises(MetricError):
+            replicas_for_total(9000, useless, [], 3, TOLERANCES)

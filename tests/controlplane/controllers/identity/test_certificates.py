@@ -18,6 +18,7 @@ from podling.controlplane.controllers.identity.certificate_authority import Cert
 from podling.kube import kinds
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
+from tests.controlplane.bench import Bench
 from tests.controlplane.controllers.world import CONFIG, running
 
 KEY = ec.generate_private_key(ec.SECP256R1())
@@ -140,3 +141,91 @@ async def test_requests_are_approved_signed_and_refused(root: tuple[bytes, bytes
 
         await world.until("the refusal", has_failed)
         assert not await is_signed("odd")
+
+
+def issued(root: tuple[bytes, bytes], usages: list[str], **spec: Any) -> x509.Certificate:
+    asked = request(rules.LEGACY, usages, **spec)
+    return x509.load_pem_x509_certificate(
+        CertificateAuthority(*root).sign(asked, rules.parse(asked), NOW)
+    )
+
+
+def test_a_certificate_lasts_from_ten_minutes_to_a_year_and_is_no_authority(root) -> None:
+    year = 365 * 86400
+    for asked, seconds in ((None, year), (1, 600), (2 * year, year)):
+        found = issued(root, SERVER, dns="n-1", expirationSeconds=asked)
+        assert found.not_valid_before_utc.timestamp() == NOW - 300
+        assert found.not_valid_after_utc.timestamp() == NOW + seconds
+    assert not found.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
+    assert {type(each.value): each.critical for each in found.extensions} == {
+        x509.BasicConstraints: True,
+        x509.KeyUsage: True,
+        x509.ExtendedKeyUsage: False,
+        x509.AuthorityKeyIdentifier: False,
+        x509.SubjectAlternativeName: False,
+    }
+
+
+def test_each_usage_has_its_bit_or_its_purpose_of_rfc_5280(root) -> None:
+    bits = [
+        "signing",
+        "content commitment",
+        "key encipherment",
+        "data encipherment",
+        "key agreement",
+        "cert sign",
+        "crl sign",
+    ]
+    for number, usage in enumerate(bits):
+        found = issued(root, [usage]).extensions.get_extension_for_class(x509.KeyUsage)
+        assert found.value.public_bytes()[3:] == bytes([0x80 >> number])
+    purposes = {"any": "37.0", "client auth": "3.2", "s/mime": "3.4", "timestamping": "3.8"}
+    found = issued(root, [*purposes]).extensions.get_extension_for_class(x509.ExtendedKeyUsage)
+    for purpose, end in zip(found.value, purposes.values(), strict=True):
+        assert purpose.dotted_string.endswith(end)
+
+
+def test_what_is_left_unsigned_and_when_requests_go(root) -> None:
+    kind = "CertificateSigningRequest"
+
+    def ask(name, signer, verdict="", usages=CLIENT):
+        bench.create(request(signer, usages) | {"kind": kind, "metadata": {"name": name}})
+        if verdict:
+            bench.patch(
+                f"{kind}/{name}/approval",
+                status={"conditions": [{"type": verdict, "status": "True"}]},
+            )
+
+    with Bench("csrsigning", root_ca=root[0].decode(), signing_key=root[1]).running() as bench:
+        bench.epoch = NOW  # The real authority is valid beyond this time.
+        bench.link.answers["POST subjectaccessreviews"] = 201, {"status": {"allowed": False}}
+        ask("forbidden", "kubernetes.io/kube-apiserver-client-kubelet")
+        wanted = {
+            "group": "certificates.k8s.io",
+            "resource": "certificatesigningrequests",
+            "verb": "create",
+            "subresource": "nodeclient",
+        }
+        who = {
+            "user": "kubernetes-admin",
+            "uid": "",
+            "groups": ["system:masters", "system:authenticated"],
+            "extra": {},
+        }
+        assert bench.sent("*") == [{"spec": who | {"resourceAttributes": wanted}}]
+        ask("unfit", rules.KUBELET_CLIENT, usages=SERVER)
+        assert not bench.writes
+        ask("foreign", "example.com/signer", "Approved")
+        assert not bench.writes
+        ask("denied", rules.API_CLIENT, "Denied")
+        assert not bench.writes
+        ask("failed", "kubernetes.io/kubelet-serving", "Approved")
+        assert bench.conditions(f"{kind}/failed")["Failed"] == "True SignerValidationFailure"
+        assert len(bench.writes) == 1
+        ask("signed", "kubernetes.io/kube-apiserver-client", "Approved")
+        assert len(bench.writes) == 1
+        bench.skip(3600)
+        assert bench.names(kind) == ["forbidden", "unfit", "foreign"]
+        bench.epoch += 86400
+        bench.wait(20)
+        assert not bench.all(kind)

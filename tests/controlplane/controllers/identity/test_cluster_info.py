@@ -9,6 +9,8 @@ import pytest
 from podling.controlplane.controllers.identity import cluster_info
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.world import World
 
 ID, SECRET = "abcdef", "0123456789abcdef"
@@ -53,12 +55,28 @@ async def test_the_cluster_is_told_and_signed(cluster: World) -> None:
     assert data[f"jws-kubeconfig-{ID}"] == cluster_info.signature(data["kubeconfig"], ID, SECRET)
 
 
-@pytest.mark.slow
-async def test_a_token_whose_time_is_over_goes(cluster: World) -> None:
-    old = token(expiration="2020-01-01T00:00:00Z")
-    await cluster.make(kinds.SECRET, old, namespace="kube-system")
+@on_bench("bootstrapsigner", api_server="https://api.invalid", root_ca="ca")
+def test_only_live_signing_tokens_of_the_system_namespace_sign(bench) -> None:
+    def secret(name: str, namespace: str = "kube-system", **data: str) -> Object:
+        metadata = {"name": f"bootstrap-token-{name}", "namespace": namespace}
+        return token(**{"token-id": name}, **data) | {"kind": "Secret", "metadata": metadata}
 
-    async def is_gone() -> bool:
-        return await cluster.gone(kinds.SECRET, f"bootstrap-token-{ID}", "kube-system")
-
-    await cluster.until("the token to go", is_gone)
+    bench.create(
+        secret("abroad", "default"),
+        secret("silent", **{"usage-bootstrap-signing": "false"}),
+        secret("nokey0", **{"token-secret": ""}),
+        secret("broken", expiration="soon"),
+        secret("first0", expiration=format_time(bench.clock() + 10)),
+        secret("second", expiration=format_time(bench.clock() + 99)),
+    )
+    data = bench.get("ConfigMap/cluster-info")["data"]
+    cluster = {"server": "https://api.invalid", "certificate-authority-data": "Y2E="}
+    assert json.loads(data.pop("kubeconfig")) == {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{"name": "", "cluster": cluster}],
+    }
+    assert data.keys() == {"jws-kubeconfig-first0", "jws-kubeconfig-second"}
+    bench.rests_for(9)
+    assert [name[-6:] for name in bench.names("Secret")] == ["abroad", "silent", "nokey0", "second"]
+    assert "jws-kubeconfig-first0" not in bench.get("ConfigMap/cluster-info")["data"]

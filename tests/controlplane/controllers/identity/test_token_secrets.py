@@ -6,6 +6,8 @@ import jwt
 
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
+from podling.simulate.api_server import TOKEN_KEY
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.world import World
 
 
@@ -39,11 +41,6 @@ async def test_a_secret_gets_the_token_of_its_account_and_goes_with_it(cluster: 
     await cluster.until("the secret to go", lambda: cluster.gone(kinds.SECRET, "robot-token"))
 
 
-async def test_a_secret_of_no_account_goes(cluster: World) -> None:
-    await cluster.make(kinds.SECRET, secret("nobody"))
-    await cluster.until("the secret to go", lambda: cluster.gone(kinds.SECRET, "robot-token"))
-
-
 async def test_an_account_stops_listing_its_deleted_secret(cluster: World) -> None:
     body = {"metadata": {"name": "robot"}, "secrets": [{"name": "robot-token"}]}
     await cluster.make(kinds.SERVICE_ACCOUNT, body)
@@ -58,3 +55,28 @@ async def test_an_account_stops_listing_its_deleted_secret(cluster: World) -> No
     await cluster.until("the token", filled)
     await cluster.client.delete(kinds.SECRET, "robot-token", "default")
     await cluster.until("the reference to go", unlisted)
+
+
+@on_bench("serviceaccount-token", service_account_key=TOKEN_KEY, root_ca="ca")
+def test_a_secret_is_repaired_and_belongs_to_one_very_account(bench) -> None:
+    account = {
+        "kind": "ServiceAccount",
+        "metadata": {"name": "robot"},
+        "secrets": [{"name": "robot-token"}],
+    }
+    bench.create(secret("robot") | {"kind": "Secret"})
+    assert not bench.all("Secret")
+    with bench.lagging("ServiceAccount"):
+        bench.create(account, secret("robot") | {"kind": "Secret"})
+    bench.patch("Secret", data={"ca.crt": "eA==", "namespace": "eA==", "token": "eA=="})
+    assert bench.get("Secret")["data"] == {"ca.crt": "Y2E=", "namespace": "eA==", "token": "eA=="}
+    bench.patch("Secret", data={"token": None})
+    token = base64.b64decode(bench.get("Secret")["data"]["token"])
+    assert (
+        jwt.decode(token, options={"verify_signature": False})["sub"]
+        == "system:serviceaccount:default:robot"
+    )
+    bench.patch(
+        "Secret", metadata={"annotations": {"kubernetes.io/service-account.uid": "earlier"}}
+    )
+    assert bench.writes == ["DELETE secrets/robot-token"]

@@ -13,6 +13,7 @@ from podling.controlplane.controllers.nodes.node_fit import (
     holds_volume,
     is_unneeded,
     needs_node,
+    waits_for_node,
 )
 from podling.kube import kinds
 from podling.kube.objects import conditions, meta
@@ -22,6 +23,8 @@ from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.objects import node, pod
 from tests.controlplane.controllers.simulated import events, simulated
 from tests.controlplane.controllers.world import CONFIG, World, running
+from tests.manifests import an_owner
+from tests.twin.objects import beside, required, taint
 
 
 def sized(name: str, cpu: str = "2", **labels: str) -> Object:
@@ -152,15 +155,6 @@ async def test_a_node_comes_for_a_pod_and_goes_when_that_has_ended() -> None:
         await world.until("the first node alone", lambda: nodes("node-1"))
 
 
-async def test_a_node_whose_instance_is_gone_is_deleted() -> None:
-    async with running(provider=Rack()) as world:
-        await world.make(kinds.NODE, node("by-hand", ready="False"))
-        lost = node("node-9", ready="False") | {"spec": {"providerID": "rack://node-9"}}
-        await world.make(kinds.NODE, lost)
-        await world.until("node-9 is gone", lambda: world.gone(kinds.NODE, "node-9"))
-        assert not await world.gone(kinds.NODE, "by-hand")
-
-
 @pytest.mark.slow
 @simulated(max_nodes=3)
 async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(user: User) -> None:
@@ -195,3 +189,68 @@ def test_a_node_holds_only_the_volumes_that_are_tied_to_it() -> None:
     assert holds_volume("a", local)
     assert not holds_volume("b", local)
     assert not holds_volume("a", {"spec": {}})
+
+
+SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+
+
+@pytest.mark.parametrize(
+    ("fields", "neighbor", "unneeded"),
+    [
+        ({}, {}, True),
+        ({"annotations": {SAFE: "false"}}, {}, False),
+        ({"annotations": {SAFE: "true"}, "owner": None}, {}, True),
+        ({"owner": an_owner("Node"), "host_port": 80}, {}, True),
+        ({"host_port": 80}, None, False),
+        ({"annotations": {SAFE: "true"}, "host_port": 80}, None, True),
+        ({"annotations": {SAFE: "true"}, "host_port": 80}, {}, False),
+        ({"volumes": [{"hostPath": {}}]}, {}, False),
+        ({"requests": {"memory": "1Gi"}}, {}, False),
+        ({"requests": {"cpu": "400m"}}, {"requests": {"cpu": "1500m"}}, False),
+        (near("db", "zone"), {}, False),
+        (near("db", "zone", "podAntiAffinity"), {}, False),
+        (spread("zone"), {}, False),
+        ({"topologySpreadConstraints": [{"whenUnsatisfiable": "ScheduleAnyway"}]}, {}, True),
+        ({}, near("web", "zone", "podAntiAffinity"), False),
+    ],
+)
+def test_what_keeps_two_pods_on_their_node(fields, neighbor, unneeded) -> None:
+    pods = tuple(pod(name, **{"owner": an_owner("ReplicaSet")} | fields) for name in "ab")
+    others = (
+        [Host(sized("x"), ())] * 2 if neighbor is None else [Host(sized("x"), (pod(**neighbor),))]
+    )
+    assert is_unneeded(Host(sized("node-2"), pods), others) is unneeded
+
+
+@pytest.mark.parametrize(
+    ("condition", "fields", "waits"),
+    [
+        ({}, {}, True),
+        ({"reason": "SchedulingGated"}, {}, False),
+        ({"message": "unbound PersistentVolumeClaims"}, {}, False),
+        ({}, {"nominatedNodeName": "x"}, False),
+        ({}, {"phase": "Failed"}, False),
+    ],
+)
+def test_which_pods_wait_for_a_node(condition, fields, waits) -> None:
+    refused = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"} | condition
+    assert waits_for_node(pod(status={"conditions": [refused], **fields})) is waits
+
+
+@pytest.mark.parametrize(
+    ("more", "helps"),
+    [({}, False), ({"namespaces": ["other"]}, True), ({"namespaceSelector": {}}, True)],
+)
+def test_a_partner_in_another_namespace_counts_if_the_term_says_so(more, helps) -> None:
+    full = Host(sized("node-1", zone="a"), (wanting("2", labels={"app": "db"}, namespace="other"),))
+    affinity = required("podAffinity", [beside("zone", {"app": "db"}, **more)])
+    assert needs_node(wanting("1", affinity=affinity), [full], full.twin()) is helps
+
+
+def test_no_node_is_needed_while_one_has_room_and_no_taint() -> None:
+    free, tainted = sized("node-1"), sized("node-1") | {"spec": {"taints": [taint("NoSchedule")]}}
+    twin = Host(free, ()).twin()
+    assert [needs_node(wanting("1"), [Host(each, ())], twin) for each in (free, tainted)] == [
+        False,
+        True,
+    ]

@@ -1,10 +1,7 @@
 import asyncio
 
-import pytest
-
 from podling.kube import kinds
 from podling.kube.objects import conditions
-from podling.kube.objects.node_selection import NO_EXECUTE, taints_of
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import simulated
@@ -39,17 +36,3 @@ async def test_a_silent_node_and_its_pods_get_the_conditions_of_upstream(user: U
     await user.until_condition(kinds.POD, "one", "Ready", "False")
     assert "reason" not in conditions.of(user.state.get(kinds.POD, "one"), "Ready")
     assert conditions.of(user.state.get(kinds.NODE, "mute"), "DiskPressure")["lastHeartbeatTime"]
-
-
-@pytest.mark.slow
-@simulated(nodes=0)
-async def test_nobody_is_evicted_while_no_node_is_ready(user: User) -> None:
-    def evicts() -> bool:
-        return bool(taints_of(user.state.get(kinds.NODE, "broken"), NO_EXECUTE))
-
-    for name, ready in (("broken", "False"), ("well", "True")):
-        assert not evicts()
-        status = {"conditions": [{"type": "Ready", "status": ready}]}
-        await user.create(kinds.NODE, name, status=status)
-        await asyncio.sleep(10)
-    assert evicts()

@@ -26,3 +26,26 @@ def node(zone, cpu="1", ready="True", role="worker"):
 def test_every_ready_worker_counts_and_needs_a_zone_and_cpus(third, shares):
     weights = map(topology_hints.node_weight, [node("a"), node("b"), third])
     assert topology_hints.zone_shares(weights) == shares
+
+
+@pytest.mark.parametrize(
+    ("zones", "cpus", "hinted"),
+    [
+        ("aaaa", (1, 1), "aabb"),
+        ("aaaaa", (1, 1), ""),
+        ("aab", (1, 1), ""),
+        ("aaaabbb", (1, 1), "aaaabbb"),
+        ("aaaaabb", (1, 1), "aaaabbb"),
+        ("aabb", (1, 3), "abbb"),
+        ("aaa", (1, 1, 1), "abc"),
+        ("aa", (1,), ""),
+        ("a-", (1, 1), ""),
+    ],
+)
+def test_endpoints_are_shared_by_cpus_unless_a_zone_would_be_overloaded(zones, cpus, hinted):
+    ready = {"addresses": [], "conditions": {"ready": True}, "hints": "stale"}
+    endpoints = [ready | ({} if zone == "-" else {"zone": zone}) for zone in zones]
+    shares = topology_hints.zone_shares(zip("abc", cpus, strict=False))
+    refusal = topology_hints.assign([*endpoints, {"conditions": {"ready": False}}], shares)
+    found = sorted(each["hints"]["forZones"][0]["name"] for each in endpoints if "hints" in each)
+    assert ("".join(found), bool(refusal)) == (hinted, not hinted)

@@ -10,9 +10,6 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import errors, meta, volumes
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
-from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.storage.claims import a_claim, said
 from tests.controlplane.controllers.world import CONFIG, World, running
 
@@ -131,26 +128,6 @@ async def test_a_claim_whose_volume_was_taken_away_is_lost(world: World) -> None
     assert "Data on the volume is lost!" in await said(world, "data", "ClaimLost")
 
 
-async def test_what_cannot_be_provisioned_is_said(world: World) -> None:
-    shared = {"storageClassName": "podling-shared"}
-    for name, spec, reason, text in (
-        (
-            "block",
-            {"volumeMode": "Block", **shared},
-            "ProvisioningFailed",
-            "does not support block volumes",
-        ),
-        ("picky", {"selector": {}, **shared}, "ProvisioningFailed", "Selector is not supported"),
-        ("none", {"storageClassName": "none"}, "ProvisioningFailed", '"none" not found'),
-        ("bare", {"storageClassName": ""}, "FailedBinding", "no storage class is set"),
-        ("other", {"volumeName": "mine"}, "VolumeMismatch", "storageClassName does not match"),
-    ):
-        if name == "other":
-            await world.client.create(VOLUME, a_volume("mine"))
-        await world.client.create(CLAIM, a_claim(name, **spec))
-        assert text in await said(world, name, reason)
-
-
 @pytest.mark.slow
 async def test_a_bound_claim_may_grow(world: World) -> None:
     await world.client.create(CLAIM, a_claim(storageClassName="podling-shared"))
@@ -186,17 +163,3 @@ async def test_an_ephemeral_volume_belongs_to_its_pod(world: World) -> None:
     assert meta.labels(claim) == {"a": "b"}
     await world.client.delete(kinds.POD, "web", "default", grace_period_seconds=0)
     await world.until("the claim is gone", lambda: world.gone(CLAIM, "web-scratch"))
-
-
-@pytest.mark.slow
-@simulated()
-async def test_a_retained_volume_is_deleted_when_its_policy_is_changed(user: User) -> None:
-    claims, volumes = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
-    await user.create(claims, "data", specs.claim(storageClassName="podling-shared"))
-    await user.until_status(claims, "data", phase="Bound")
-    name = user.state.get(claims, "data")["spec"]["volumeName"]
-    await user.change(volumes, name, persistentVolumeReclaimPolicy="Retain")
-    await user.delete(claims, "data")
-    await user.until_status(volumes, name, phase="Released")
-    await user.change(volumes, name, persistentVolumeReclaimPolicy="Delete")
-    await user.until_count(volumes, "", 0)

@@ -1,5 +1,6 @@
 """What a KubeSchedulerConfiguration changes, seen by where a pod goes; and what is refused."""
 
+import re
 from random import Random
 
 import pytest
@@ -9,8 +10,9 @@ from podling.controlplane.scheduler.configuration.schema import ConfigurationErr
 from podling.controlplane.scheduler.decide import Placement, decide
 from podling.controlplane.scheduler.profiles import Listers, Profile
 from podling.controlplane.scheduler.snapshot import Snapshot
-from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile
+from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile, points, verdicts
 from tests.manifests import an_owner
+from tests.twin.objects import WEB, beside, required
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 PEAK = "[{utilization: 0, score: 0}, {utilization: 50, score: 10}, {utilization: 100, score: 0}]"
@@ -166,3 +168,87 @@ def test_a_bad_profile_is_refused_with_the_path(fields: str, error: str) -> None
     with pytest.raises(ConfigurationError) as raised:
         profile(fields)
     assert str(raised.value).startswith(f"profiles[0]{error}")
+
+
+def test_the_default_weights_are_those_of_upstream() -> None:
+    assert weights(a_profile()) == {
+        "TaintToleration": 3,
+        **dict.fromkeys(
+            ("NodeAffinity", "PodTopologySpread", "InterPodAffinity", "DynamicResources"), 2
+        ),
+        **dict.fromkeys(
+            ("NodeResourcesFit", "NodeResourcesBalancedAllocation", "ImageLocality"), 1
+        ),
+    }
+    assert (
+        weights(profile("plugins: {score: {enabled: [{name: NodeAffinity}]}}"))["NodeAffinity"] == 1
+    )
+
+
+def test_a_file_may_spell_out_the_defaults_of_upstream() -> None:
+    enabled = {
+        "preEnqueue": "SchedulingGates DynamicResources DefaultPreemption",
+        "preFilter": "NodePorts",
+        "filter": "NodeName",
+        "postFilter": "DynamicResources",
+        "preScore": "VolumeBinding",
+        "reserve": "VolumeBinding DynamicResources",
+        "permit": "",
+        "postBind": "",
+    }
+    plugins = {
+        at: {"enabled": [{"name": n} for n in names.split()]} for at, names in enabled.items()
+    }
+    found = profile(f"plugins: {plugins}, {args('VolumeBinding', 'kind: VolumeBindingArgs')}")
+    assert not found.may_enqueue(a_pod(schedulingGates=[{"name": "wait"}]))
+    config = load(
+        f"{HEAD}clientConnection: {{}}\ndelayCacheUntilActive: false\nparallelism: 16\n"
+        "enableProfiling: true\nenableContentionProfiling: true\n"
+        "podInitialBackoffSeconds: 3\npodMaxBackoffSeconds: 3\n"
+        "percentageOfNodesToScore: 50\nprofiles: [{percentageOfNodesToScore: 0}]"
+    )
+    assert (len(config.warnings), config.pending.backoff_first, config.pending.backoff_cap) == (
+        5,
+        3,
+        3,
+    )
+    assert [each.percentage_of_nodes_to_score for each in config.profiles(Listers())] == [0]
+
+
+@pytest.mark.parametrize(
+    ("fields", "error"),
+    [
+        ("plugins: {score: {disabled: [{name: Best}]}}", "does not exist"),
+        ("plugins: {score: {enabled: [&a {name: NodeAffinity}, *a]}}", "[1].name: Duplicate"),
+        ("pluginConfig: [&a {name: NodeAffinity}, *a]", "[1].name: Duplicate"),
+        (strategy("resources: [&a {name: cpu}, *a]"), "[1].name: Duplicate"),
+        (args("Best", ""), "does not exist"),
+        (args("VolumeBinding", "kind: Other"), "must be VolumeBindingArgs"),
+        (strategy(f"requestedToCapacityRatio: {{shape: {PEAK}}}"), "must not be specified"),
+    ],
+)
+def test_names_must_exist_and_differ(fields: str, error: str) -> None:
+    with pytest.raises(ConfigurationError, match=re.escape(error)):
+        profile(fields)
+
+
+def test_arguments_reach_their_plugins() -> None:
+    def plugin(name: str, fields: str):
+        return next(
+            each.plugin for each in profile(args(name, fields)).plugins if each.plugin.name == name
+        )
+
+    fit = plugin(
+        "NodeResourcesFit", "ignoredResources: [cpu, a.io/x], ignoredResourceGroups: [b.io]"
+    )
+    greedy = a_pod(requests={"cpu": "9", "a.io/x": "1", "b.io/y": "1"})
+    assert verdicts(fit, greedy, a_node()) == [["Insufficient cpu"]]
+    shaped = f"type: RequestedToCapacityRatio, requestedToCapacityRatio: {{shape: {PEAK}}}"
+    fit = plugin("NodeResourcesFit", f"scoringStrategy: {{{shaped}, resources: [{{name: cpu}}]}}")
+    assert points(fit, a_pod(requests={"cpu": "1"}), a_node()) == [50]
+    fan = a_pod("fan", affinity=required("podAffinity", [beside()]))
+    nodes = a_node("n1", [fan], labels={"disk": "ssd"}), a_node("n2")
+    wish = f"preferredDuringSchedulingIgnoredDuringExecution: [{{weight: 1, preference: {FAST}}}]"
+    assert points(plugin("NodeAffinity", f"addedAffinity: {{{wish}}}"), a_pod(), *nodes) == [100, 0]
+    deaf = plugin("InterPodAffinity", "ignorePreferredTermsOfExistingPods: true")
+    assert points(deaf, a_pod(labels=WEB), *nodes) is None

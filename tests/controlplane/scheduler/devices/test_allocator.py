@@ -1,6 +1,7 @@
 """Which devices of a node claims get, one claim after another."""
 
 from collections.abc import Sequence
+from uuid import UUID
 
 import pytest
 
@@ -148,3 +149,144 @@ def test_a_search_that_would_take_years_is_given_up() -> None:
     inventory = inventory_of([a_slice(*(gpu(f"d{number}") for number in range(64)))])
     with pytest.raises(SearchTooLongError):
         allocate(inventory, [a_claim(exactly(count=16), exactly("other", selectors=LARGE))])
+
+
+def shared(**policy: object) -> list[Object]:
+    capacity = {"memory": {"value": "10", "requestPolicy": policy}}
+    return [a_slice(gpu("a", allowMultipleAllocations=True, capacity=capacity))]
+
+
+@pytest.mark.parametrize(
+    ("policy", "asked", "consumed"),
+    [
+        ({}, None, "10"),
+        ({}, "3", "3"),
+        ({}, "11", None),
+        ({"default": "2"}, None, "2"),
+        ({"validValues": ["2", "4", "8"]}, "3", "4"),
+        ({"validValues": ["2", "4"]}, "4", "4"),
+        ({"validValues": ["2", "4"]}, "5", None),
+        ({"validRange": {"min": "3"}}, "1", "3"),
+        ({"validRange": {"min": "1", "step": "3", "max": "7"}}, "5", "7"),
+        ({"validRange": {"min": "1", "max": "7"}}, "8", None),
+    ],
+)
+def test_a_share_is_rounded_up_to_what_the_policy_allows(policy, asked, consumed) -> None:
+    [found] = allocate(inventory_of(shared(**policy)), [wanting(asked) if asked else ONE])
+    result = found and found["devices"]["results"][0]
+    assert (result and result["consumedCapacity"]["memory"]) == consumed
+    assert not result or str(UUID(result["shareID"])) == result["shareID"]
+
+
+SAME_NUMA = {"matchAttribute": f"{DRIVER}/numa"}
+MANY = [a_slice(*(gpu("x") for _ in range(33)))]
+SHARED_PART = [
+    PARTITIONED[0],
+    a_slice(part("w", "2") | {"allowMultipleAllocations": True}, part("b", "1"), of=2),
+]
+
+
+@pytest.mark.parametrize(
+    ("slices", "claims", "devices"),
+    [
+        (THREE, [a_claim(exactly("x"), exactly("y"))], "ab"),
+        (THREE, [a_claim(exactly(adminAccess=True)), ONE], "a a"),
+        (THREE, [constrained(2, "distinctAttribute")], "ab"),
+        (THREE, [a_claim(constraints=[{"matchAttribute": f"{DRIVER}/absent"}])], "-"),
+        (
+            THREE,
+            [a_claim(*map(exactly, "xyz"), constraints=[SAME_NUMA | {"requests": ["x", "z"]}])],
+            "bac",
+        ),
+        (
+            THREE,
+            [
+                a_claim(
+                    {"name": "x", "firstAvailable": ALTERNATIVES[1:]},
+                    constraints=[SAME_NUMA | {"requests": ["x"]}],
+                )
+            ],
+            "bc",
+        ),
+        (
+            THREE,
+            [
+                a_claim(
+                    {"name": "x", "firstAvailable": ALTERNATIVES[1:]},
+                    constraints=[SAME_NUMA | {"requests": ["x/small"]}],
+                )
+            ],
+            "bc",
+        ),
+        (THREE, [a_claim(exactly(capacity={"requests": {"absent": "1"}}))], "-"),
+        ([*THREE, a_slice(gpu("n"), node="", of=2)], [ALL, ONE], "- a"),
+        ([], [ALL], "-"),
+        (
+            MANY,
+            [
+                a_claim(exactly(count=32), exactly("more", adminAccess=True)),
+                a_claim(exactly(count=32)),
+            ],
+            f"- {'x' * 32}",
+        ),
+        (PARTITIONED, [a_claim(exactly(count=2))], "ab"),
+        (
+            [PARTITIONED[0], a_slice(part("w", "2"), part("a", "1"), part("b", "1"), of=2)],
+            [a_claim(exactly(count=2))],
+            "ab",
+        ),
+        (SHARED_PART, [wanting("8Gi")] * 3, "w w -"),
+        (
+            [
+                a_slice(
+                    gpu("a", nodeName="n2"),
+                    gpu("b", nodeName="n1"),
+                    node="",
+                    perDeviceNodeSelection=True,
+                )
+            ],
+            [ALL],
+            "b",
+        ),
+        (
+            [
+                a_slice(
+                    gpu("a", bindingConditions=["x"]), gpu("b", taints=[TAINT | {"effect": "None"}])
+                )
+            ],
+            [ONE],
+            "b",
+        ),
+    ],
+)
+def test_requests_constrain_each_other(slices, claims, devices) -> None:
+    assert " ".join(map(names, allocate(inventory_of(slices), claims))) == devices
+
+
+HERE = {"nodeSelectorTerms": [{"matchFields": [expression("metadata.name", "In", "n1")]}]}
+
+
+@pytest.mark.parametrize(
+    ("supply", "nodes"),
+    [
+        (a_slice(gpu("a")), HERE),
+        (a_slice(gpu("a"), node=""), None),
+        (a_slice(gpu("a", bindsToNode=True), node=""), HERE),
+        (a_slice(gpu("a"), gpu("b"), node="", nodeSelector=rack("1")), rack("1")),
+    ],
+)
+def test_where_an_allocation_can_be_used(supply, nodes) -> None:
+    [found] = allocate(inventory_of([supply]), [ALL])
+    assert (found.get("nodeSelector"), *found["devices"]) == (nodes, "results")
+
+
+def test_each_claim_gets_its_own_results_and_the_configuration_that_applies() -> None:
+    asked = {"adminAccess": True, "tolerations": [{"operator": "Exists"}]}
+    claim = a_claim(exactly(**asked), config=[{"requests": ["unchosen"]}])
+    class_of = {"gpus": GPUS | {"spec": {"config": [{"opaque": "x"}]}}}.get
+    requests = requests_of(claim, class_of) + requests_of(ONE, class_of)
+    chosen = Allocator(inventory_of(THREE), Allocations(), NODE).allocate(requests)
+    assert allocation_result(claim, chosen, "n1")["devices"] == {
+        "results": [{"request": "gpu", "driver": DRIVER, "pool": "n1", "device": "a", **asked}],
+        "config": [{"source": "FromClass", "requests": ["gpu"], "opaque": "x"}],
+    }

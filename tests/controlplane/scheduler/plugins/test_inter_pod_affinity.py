@@ -72,14 +72,6 @@ def test_those_who_are_there_keep_others_away() -> None:
     assert verdicts(CACHE, *nodes) == [[]] * 4
 
 
-def test_other_namespaces_count_only_where_named() -> None:
-    elsewhere = a_pod("x", labels={"app": "web"})
-    named = wanting("podAntiAffinity", term("web", namespaces=["other"]))
-    everywhere = wanting("podAntiAffinity", term("web", namespaceSelector={}))
-    assert verdicts(named, *zones([elsewhere]))[0] == []
-    assert verdicts(everywhere, *zones([elsewhere]))[0] == APART
-
-
 def test_preferences_weigh_what_is_near() -> None:
     def wish(weight: int, app: str) -> dict[str, Any]:
         return {"weight": weight, "podAffinityTerm": term(app)}

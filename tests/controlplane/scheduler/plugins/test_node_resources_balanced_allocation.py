@@ -12,3 +12,9 @@ def test_a_pod_goes_where_it_mends_the_balance() -> None:
 
 def test_a_pod_that_requests_nothing_changes_no_balance() -> None:
     assert points(NodeResourcesBalancedAllocation(), a_pod(), a_node()) is None
+
+
+def test_more_resources_are_judged_by_the_standard_deviation_of_their_shares() -> None:
+    plugin = NodeResourcesBalancedAllocation([(name, 1) for name in ("cpu", "memory", "x", "y")])
+    nodes = a_node(extended={"x": "1", "y": "1"}), a_node("n2"), a_node("n3", cpu="0", memory="0")
+    assert points(plugin, a_pod(requests={"cpu": "9", "memory": "8Gi"}), *nodes) == [50, 75, 75]

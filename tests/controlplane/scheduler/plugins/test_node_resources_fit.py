@@ -60,3 +60,19 @@ def test_resources_that_something_else_allots_are_ignored() -> None:
 def test_a_node_that_no_kubelet_has_reported_on_takes_no_pod() -> None:
     bare = NodeInfo(node_facts({"metadata": {"name": "n1"}}))
     assert verdicts(NodeResourcesFit(), a_pod(), bare) == [["Too many pods"]]
+
+
+@pytest.mark.parametrize(
+    ("requested", "least", "most", "shaped"),
+    [(0, 100, 0, 80), (2, 80, 20, 80), (3, 70, 30, 65), (8, 20, 80, 20), (11, 0, 100, 20)],
+)
+def test_strategies_keep_to_their_ranges(requested, least, most, shaped) -> None:
+    strategies = least_allocated, most_allocated, RequestedToCapacityRatio(((20, 80), (60, 20)))
+    assert [each(requested, 10) for each in strategies] == [least, most, shaped]
+
+
+def test_a_container_without_requests_is_scored_with_100m_and_200mi() -> None:
+    plugin = NodeResourcesFit(most_allocated, (("cpu", 1), ("memory", 1), ("x", 1)))
+    node = a_node(running=[a_pod("other")], cpu="1", memory="1000Mi", pods="2", extended={"x": "1"})
+    assert points(plugin, a_pod(), node) == [30]
+    assert verdicts(plugin, a_pod(), node) == [[]]

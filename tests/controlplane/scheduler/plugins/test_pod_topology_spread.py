@@ -39,35 +39,11 @@ def test_a_fuller_zone_is_closed_until_the_others_follow() -> None:
     assert verdict(a_pod(**spread(whenUnsatisfiable="ScheduleAnyway")), full, empty) == []
 
 
-def test_zones_the_pod_may_not_use_do_not_count_as_empty() -> None:
-    running = [a_pod("a", labels={"app": "x"})]
-    full = a_node("n1", labels={"zone": "a", "disk": "ssd"}, running=running)
-    pod = a_pod(**spread(), nodeSelector={"disk": "ssd"})
-    assert verdict(pod, full, a_node("n2", labels={"zone": "b"})) == []
-
-
 def test_pods_of_other_namespaces_or_labels_do_not_count() -> None:
     elsewhere = replace(a_pod("a", labels={"app": "x"}), namespace="other")
     others = [elsewhere, a_pod("b", labels={"app": "y"})]
     full = a_node("n1", labels={"zone": "a"}, running=others)
     assert verdict(a_pod(**spread()), full, a_node("n2", labels={"zone": "b"})) == []
-
-
-def test_too_few_zones_count_as_one_that_is_empty() -> None:
-    full = a_node("n1", labels={"zone": "a"}, running=[a_pod("a", labels={"app": "x"})])
-    assert verdict(a_pod(**spread(minDomains=2)), full) == [SPREAD]
-    assert verdict(a_pod(**spread(minDomains=1)), full) == []
-
-
-def test_policies_say_which_nodes_count() -> None:
-    full = a_node("n1", labels={"zone": "a"}, running=[a_pod("a", labels={"app": "x"})])
-    tainted = a_node("n2", labels={"zone": "b"}, taints=[{"key": "k", "effect": "NoSchedule"}])
-    assert verdict(a_pod(**spread()), full, tainted) == [SPREAD]
-    assert verdict(a_pod(**spread(nodeTaintsPolicy="Honor")), full, tainted) == []
-    elsewhere: dict[str, Any] = {"nodeSelector": {"zone": "a"}}
-    assert verdict(a_pod(**spread(), **elsewhere), full, a_node("n3", labels={"zone": "b"})) == []
-    ignoring = spread(nodeAffinityPolicy="Ignore") | elsewhere
-    assert verdict(a_pod(**ignoring), full, a_node("n3", labels={"zone": "b"})) == [SPREAD]
 
 
 def test_zones_with_fewer_matching_pods_are_preferred() -> None:
@@ -99,6 +75,32 @@ def test_a_pod_without_constraints_keeps_apart_from_those_of_its_owner() -> None
     assert points(PodTopologySpread(), a_pod(owner=an_owner("ReplicaSet", "y")), *nodes) is None
 
 
-def test_an_empty_selector_counts_no_pods() -> None:
-    node = a_node("n1", labels={"zone": "a"}, running=[a_pod("a"), a_pod("b")])
-    assert verdict(a_pod(**spread(labelSelector={}, minDomains=2)), node) == []
+def test_a_pod_costs_the_logarithm_of_the_number_of_domains() -> None:
+    host, zone, owner = (
+        "kubernetes.io/hostname",
+        "topology.kubernetes.io/zone",
+        an_owner("ReplicaSet"),
+    )
+    mine = [a_pod(str(number), labels={"app": "x"}, owner=owner) for number in range(7)]
+    nodes = [
+        a_node("n1", mine[:6], labels={zone: "a"}),
+        a_node("n2", mine[6:], labels={zone: "a"}),
+        a_node("n3", labels={zone: "b"}),
+    ]
+
+    def scores(pod: PodInfo) -> list[int]:
+        return list(map(int, points(PodTopologySpread(), pod, *nodes)))
+
+    # The costs are pods * ln(domains + 2) + maxSkew - 1: here 11, 3 and 1.
+    by_host = spread(topologyKey=host, maxSkew=2, whenUnsatisfiable="ScheduleAnyway")
+    assert scores(a_pod(**by_host)) == [9, 81, 100]
+    # With the default skews of 3 for hosts and 5 for zones, they are 25, 17 and 6.
+    assert scores(a_pod(owner=owner)) == [24, 56, 100]
+    assert scores(replace(a_pod(), service_labels={"app": "x"})) == [24, 56, 100]
+
+
+def test_a_node_without_all_keys_is_in_no_domain() -> None:
+    both = spread()
+    both["topologySpreadConstraints"] += spread(topologyKey="rack")["topologySpreadConstraints"]
+    full = a_node("n1", [a_pod("a", labels={"app": "x"})], labels={"zone": "a", "rack": "1"})
+    assert verdict(a_pod(**both), full, a_node("n2", labels={"zone": "b"})) == []

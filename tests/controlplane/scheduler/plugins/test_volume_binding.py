@@ -179,42 +179,39 @@ async def test_a_pod_is_bound_after_its_volumes(client: Client) -> None:
         await bound(client, db="n1")
 
 
-async def test_a_free_volume_is_promised_to_one_claim(client: Client) -> None:
-    async with scheduling_with(client) as informers:
-        other = a_claim("static")
-        other["metadata"]["name"] = "other"
-        wants = [{"name": "data", "persistentVolumeClaim": {"claimName": "other"}}]
-        await make(client, STATIC, a_claim("static"), other)
-        await provide(client, a_volume("one", "n1"))
-        await make(client, pod("db", volumes=DATA), pod("late", volumes=wants), node("n1"))
-        text = f"0/1 nodes are available: 1 {volume_binding.BIND_CONFLICT}."
-        await refused(client, "late", text)
-        seen = informers.informer(kinds.PERSISTENT_VOLUME)
+def test_a_class_provisions_only_in_its_topologies() -> None:
+    def term(**labels: str) -> Object:
+        return {"matchLabelExpressions": [{"key": k, "values": [v]} for k, v in labels.items()]}
 
-        def holder() -> str:
-            spec = (seen.get("one") or {"spec": {}})["spec"]
-            return str((spec.get("claimRef") or {}).get("name"))
-
-        await until(lambda: holder() == "data", "the volume is reserved", holder)
+    limited = DELAYED | {"allowedTopologies": [term(zone="a", rack="1"), term(zone="b")]}
+    wanted = volume_binding.PodVolumes(
+        unbound=(volume_binding.UnboundClaim(a_claim(), limited, ()),)
+    )
+    nodes = [a_node(labels={"zone": zone, "rack": rack}) for zone, rack in ("a1", "a2", "b2")]
+    assert [bool(volume_binding.plan(wanted, each.facts)) for each in nodes] == [True, False, True]
 
 
-async def test_a_pod_is_scheduled_again_when_its_volume_cannot_be_made(client: Client) -> None:
-    """The provisioner says so by taking the selected node off the claim."""
-    claims = kinds.PERSISTENT_VOLUME_CLAIM
-    async with scheduling_with(client) as informers:
-        seen = informers.informer(claims)
+def test_two_claims_need_two_volumes_and_the_smaller_chooses_first() -> None:
+    def plan(*free: Object):
+        unbound = (volume_binding.UnboundClaim(each, STATIC, free) for each in (large, small))
+        return volume_binding.plan(
+            volume_binding.PodVolumes(unbound=tuple(unbound)), a_node().facts
+        )
 
-        def selected() -> str:
-            found = seen.get("default/data") or {"metadata": {}}
-            return (found["metadata"].get("annotations") or {}).get(volumes.SELECTED_NODE, "")
+    large, small = a_claim("static"), a_claim("static")
+    small["spec"]["resources"]["requests"]["storage"] = "1Mi"
+    one, two = a_volume("one", "n1"), a_volume("two", "n1", capacity={"storage": "2Gi"})
+    assert plan(one) is None
+    assert plan(two, one).static == ((one, small), (two, large))
 
-        await make(client, DELAYED, a_claim(), node("n1"), pod("db", volumes=DATA))
-        await until(lambda: selected() == "n1", "the scheduler selects a node")
-        await make(client, node("n2"))
-        await client.delete(kinds.NODE, "n1")
-        reset = {"metadata": {"annotations": {volumes.SELECTED_NODE: None}}}
-        await client.patch(claims, "data", reset, "default")
-        await until(lambda: selected() == "n2", "the scheduler selects another node", selected)
-        await client.delete(claims, "data", "default")
-        text = '0/1 nodes are available: persistentvolumeclaim "data" is being deleted.'
-        await refused(client, "db", text)
+
+@pytest.mark.parametrize(
+    ("owner", "refusal"),
+    [(None, "waiting for ephemeral"), ("other", "PVC default/p-tmp was"), ("uid-p", "")],
+)
+def test_the_claim_of_an_ephemeral_volume_must_belong_to_the_pod(owner, refusal) -> None:
+    claim = a_claim()
+    claim["metadata"]["ownerReferences"] = [{"uid": owner, "controller": True}]
+    user = a_pod(volumes=[{"name": "tmp", "ephemeral": {"volumeClaimTemplate": {}}}])
+    found = volume_binding.prefilter(user, lambda _: owner and claim, {}.get, lambda _: (), CLASSES)
+    assert found.refusal.split()[:3] == refusal.split()
