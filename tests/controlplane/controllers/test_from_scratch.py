@@ -230,7 +230,10 @@ SETTINGS = {
 def test_new_controllers_find_nothing_to_write(controllers):
     objects, changes = WORLDS[controllers]
     with Bench(controllers, **SETTINGS).running() as bench:
-        bench.create(*objects)
+        with bench.refusing("[PD]*", 503):
+            bench.create(*objects)
+        bench.wait(9)
+        assert bench.from_scratch()[0] == [], "a write that failed was not repeated"
         for name in bench.names("Pod"):
             bench.become("ready", name)
         steps = []

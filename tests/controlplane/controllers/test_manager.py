@@ -57,3 +57,15 @@ async def test_a_disabled_controller_watches_nothing() -> None:
     async with running(replace(CONFIG, controllers="serviceaccount")) as world:
         assert world.informers.informer(kinds.NAMESPACE).synced
         assert not world.informers.informer(kinds.DEPLOYMENT).synced
+
+
+def test_the_short_names_are_those_of_kube_controller_manager() -> None:
+    aliases = """bootstrapsigner csrsigning cloud-node clusterrole-aggregation cronjob daemonset
+        deployment disruption endpoint endpointslice endpointslicemirroring ephemeral-volume
+        garbagecollector horizontalpodautoscaling job namespace nodelifecycle attachdetach
+        persistentvolume-binder persistentvolume-expander pv-protection pvc-protection podgc
+        replicaset replicationcontroller resource-claim-controller resourcequota service
+        serviceaccount serviceaccount-token statefulset"""
+    assert len(selection.enabled(",".join(aliases.split()))) == len(aliases.split())
+    with pytest.raises(ValueError, match=r'"jobs" is not in the list .* job, namespace'):
+        selection.enabled("jobs")

@@ -111,3 +111,24 @@ def test_only_the_node_that_a_pod_names_gives_its_reason() -> None:
     nodes = Snapshot.of([a_node("n1", pods="0"), a_node("n2", unschedulable=True)])
     message = decide(pod, nodes, Random(1)).message
     assert message.endswith("1 Too many pods, 1 node(s) didn't satisfy plugin(s) [NodeAffinity].")
+
+
+def test_a_nominated_node_that_fits_is_taken_without_scoring() -> None:
+    nodes = on(a_node("empty"), a_node("busy", [a_pod("other")]), a_node("full", pods="0"))
+    for nominated, chosen in (("busy", "busy"), ("full", "empty")):
+        pod = a_pod(status={"nominatedNodeName": nominated})
+        assert decide(pod, nodes, DICE).node_name == chosen
+
+
+def test_the_names_in_a_term_must_agree_and_those_of_terms_add_up() -> None:
+    def naming(*terms: str, operator: str = "In") -> Placement | Unschedulable:
+        listed = [
+            {"matchFields": [expression("metadata.name", operator, name) for name in term]}
+            for term in terms
+        ]
+        pod = a_pod(affinity=node_affinity("required", {"nodeSelectorTerms": listed}))
+        return decide(pod, on(*map(a_node, "abc"), a_node("d", pods="0")), DICE)
+
+    assert naming("a", "b", "x").feasible == naming("a", operator="NotIn").feasible == 2
+    assert why(naming("ab")) == "0/4 nodes are available: pod affinity terms conflict."
+    assert naming("d").rejected_by == {"NodeAffinity", "NodeResourcesFit"}

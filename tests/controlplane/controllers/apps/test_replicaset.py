@@ -110,3 +110,39 @@ def test_finished_pods_are_neither_adopted_nor_released() -> None:
     owner = replica_set()
     pods = [pod(phase="Failed"), pod(phase="Failed", owner=owner, labels={})]
     assert ownership.claim(owner, ownership.selector(owner), pods, TERMS) == ownership.Claims()
+
+
+def costing(cost: str) -> Object:
+    return {"annotations": {"controller.kubernetes.io/pod-deletion-cost": cost}}
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ({"nodeName": ""}, {"phase": "Pending"}),
+        ({"phase": "Pending"}, {"phase": "Unknown"}),
+        ({"phase": "Unknown"}, {}),
+        ({"ready": False}, {}),
+        ({"ready_at": NOW}, {"ready_at": NOW - 1, "restarts": 9}),
+        ({"restarts": 1}, {"created": NOW}),
+        ({"created": NOW - 1}, {}),
+    ],
+)
+def test_each_criterion_outweighs_the_later_ones(first: Object, second: Object) -> None:
+    kept, goes = pod(uid="a", **second), pod(uid="z", **first)
+    assert pod_ranking.rank_for_deletion([kept, goes], [], 1, NOW) == [goes]
+    assert pod_ranking.progress(goes) < pod_ranking.progress(kept)
+
+
+def test_an_unreadable_cost_is_zero() -> None:
+    pods = [pod(uid=str(number), **costing(cost)) for number, cost in enumerate(("1", "x", "-1"))]
+    assert pod_ranking.rank_for_deletion(pods, [], 3, NOW) == pods[::-1]
+
+
+@pytest.mark.parametrize(
+    ("missing", "rejected", "wait"), [(0, 2, 0), (2, 3, 0), (2, 4, 2), (1, 30, 300)]
+)
+def test_the_delay_grows_with_the_rounds_of_rejections(missing, rejected, wait) -> None:
+    failed = {"phase": "Failed", "created": NOW, "message": "Pod was rejected: no room"}
+    pods = [pod(**failed)] * rejected + [pod(**failed, deleting=True)]
+    assert plan_replica_set(replica_set(size=missing), pods, [], NOW).wait == wait

@@ -322,3 +322,15 @@ def test_a_disruption_that_does_not_happen_is_forgotten_after_two_minutes(bench)
     assert bench.conditions("Pod/p") == {"DisruptionTarget": "False"}
     bench.delete(BUDGET)
     bench.delete("Pod/p")
+
+
+@on_bench("replicaset")
+def test_a_replica_set_shrinks_where_its_siblings_have_pods_too(bench):
+    above = [a.owner("Namespace/default", controller=True)]
+    bench.stop()
+    bench.create(*(a.meta(a.replica_set(1), name=name, ownerReferences=above) for name in "xy"))
+    x, y = bench.all("ReplicaSet")
+    places = {"alone": (x, "a"), "crowded": (x, "b"), "sibling": (y, "b")}
+    bench.create(*(a.pod(name, owner=owner, nodeName=on) for name, (owner, on) in places.items()))
+    bench.start()
+    assert [each for each in bench.writes if "pods" in each] == ["DELETE pods/crowded"]

@@ -1,5 +1,8 @@
 import asyncio
 
+import pytest
+
+from podling.controlplane.controllers.nodes.node_lifecycle import plan_metadata
 from podling.kube import kinds
 from podling.kube.objects import conditions
 from podling.simulate.cluster.scenarios import specs
@@ -36,3 +39,14 @@ async def test_a_silent_node_and_its_pods_get_the_conditions_of_upstream(user: U
     await user.until_condition(kinds.POD, "one", "Ready", "False")
     assert "reason" not in conditions.of(user.state.get(kinds.POD, "one"), "Ready")
     assert conditions.of(user.state.get(kinds.NODE, "mute"), "DiskPressure")["lastHeartbeatTime"]
+
+
+@pytest.mark.parametrize(
+    ("most", "ttls"), [(100, "0 15"), (500, "15 30"), (1000, "30 60"), (2000, "60 300")]
+)
+def test_the_ttl_grows_with_the_cluster(most: int, ttls: str) -> None:
+    node = {"metadata": {"labels": {"kubernetes.io/arch": "arm64"}}}
+    for count, ttl in enumerate(ttls.split(), most):
+        planned = plan_metadata(node, count)
+        assert planned["annotations"] == {"node.alpha.kubernetes.io/ttl": ttl}
+        assert planned["labels"]["beta.kubernetes.io/arch"] == "arm64"
