@@ -68,7 +68,6 @@ class GarbageCollector(KeyController):
 
     def __init__(self, context: ControllerContext, workers: int, served: ServedKinds) -> None:
         super().__init__(context, workers)
-        self._context = context
         self._client = context.client
         self._served = served
         self._graph = OwnerGraph()
