@@ -412,3 +412,9 @@ def test_each_field_that_is_read_has_its_rows(spec):
     usual = {} if "Budget" in spec else REQUIRED
     specs = [usual | row.spec for row in TABLES[spec][0]]
     assert not missing_rows(read, specs, NEVER_STORED.get(spec, ()))
+
+
+def test_an_upgrade_removes_no_misscheduled_daemon_of_a_release_without_generations():
+    earlier = daemon_pods.by_node([pod(labels={HASH: "old"})])
+    nodes = [node(taints=[NO_NETWORK])]
+    assert not daemon_pods.plan_update(workload("DaemonSet", {}), nodes, earlier, "new", NOW).delete

@@ -334,3 +334,29 @@ def test_a_replica_set_shrinks_where_its_siblings_have_pods_too(bench):
     bench.create(*(a.pod(name, owner=owner, nodeName=on) for name, (owner, on) in places.items()))
     bench.start()
     assert [each for each in bench.writes if "pods" in each] == ["DELETE pods/crowded"]
+
+
+@on_bench("deployment")
+def test_a_paused_rollout_rests_and_a_deleted_deployment_only_reports(bench):
+    bench.create(a.meta(a.deployment(2), finalizers=a.HOLD))
+    bench.change(DEPLOYMENT, template=image(2))
+    bench.change(DEPLOYMENT, paused=True)
+    assert bench.writes == ["PUT deployments/web/status"]
+    bench.change(DEPLOYMENT, replicas=3)
+    assert [each["reason"] for each in bench.link.events] == ["ScalingReplicaSet"]
+    bench.delete(DEPLOYMENT)
+    bench.change(DEPLOYMENT, paused=False, replicas=9)
+    assert bench.writes == ["PUT deployments/web/status"]
+    assert bench.conditions(DEPLOYMENT)["Progressing"] == "Unknown DeploymentPaused"
+
+
+@on_bench("statefulset")
+def test_a_missing_claim_does_not_keep_the_next_from_its_owner(bench):
+    bench.create(a.stateful_set(1, volumeClaimTemplates=[a.claim("first"), a.claim("second")]))
+    bench.become("ready")
+    bench.patch("PersistentVolumeClaim", metadata={"finalizers": None})
+    bench.delete("PersistentVolumeClaim")
+    bench.change(STATEFUL_SET, persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete"})
+    assert meta.is_controlled_by(
+        bench.get("PersistentVolumeClaim/second-*"), bench.get(STATEFUL_SET)
+    )

@@ -252,3 +252,20 @@ def test_each_field_that_is_read_has_its_rows():
     invalid += [f"MetricTarget.{each}" for each in ("averageUtilization", "averageValue", "value")]
     specs = [row.spec for row in (*LOOP, TO_ZERO, *LIMITS)]
     assert not missing_rows(read, specs, [f"{each} zero" for each in invalid])
+
+
+@on_bench("horizontalpodautoscaling")
+def test_a_target_needs_a_known_kind_and_a_selector_that_can_be_read(bench):
+    for selector, reason in (("", "SelectorRequired"), ("=", "InvalidSelector")):
+        scale = {"spec": {"replicas": 1}, "status": {"selector": selector}}
+        bench.link.answers["GET deployments/web/scale"] = 200, scale
+        bench.create(a.thing(SCALER, reason.lower(), spec=USUAL))
+        assert list(bench.events) == [f"Warning {reason}", "Warning FailedComputeMetricsReplicas"]
+        assert (
+            bench.conditions(f"{SCALER}/{reason.lower()}")["ScalingActive"]
+            == "False InvalidSelector"
+        )
+    bench.change(SCALER, scaleTargetRef={"kind": "Gadget"})
+    assert bench.events == {
+        "Warning FailedGetScale": 'no matches for kind "Gadget" in group "apps"'
+    }

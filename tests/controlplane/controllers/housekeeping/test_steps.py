@@ -97,6 +97,7 @@ def test_a_namespace_loses_its_pods_first_and_only_its_own_finalizer(bench):
         ]
     bench.wait(15)
     assert troubles() == ["True SomeResourcesRemain", "True SomeFinalizersRemain"]
+    assert bench.from_scratch()[0] == []
     bench.patch("ConfigMap/held", metadata={"finalizers": None})
     assert bench.get("Namespace/web")["spec"]["finalizers"] == a.HOLD
     assert bench.from_scratch()[0] == []
@@ -198,3 +199,36 @@ def test_a_removed_kind_leaves_the_record_after_ten_minutes(bench):
     bench.wait(600)
     assert define_and_remove("Bee") == ["Ant", "Bee"]
     assert define_and_remove("Cow") == ["Bee", "Cow"]
+
+
+@on_bench("garbagecollector")
+def test_dependents_stay_while_a_finalizer_holds_their_owner(bench):
+    bench.create(
+        a.config_map("top", finalizers=a.HOLD),
+        a.config_map("lives", finalizers=["foregroundDeletion", *a.HOLD]),
+        a.config_map("stays", finalizers=["orphan"]),
+    )
+    bench.create(*(a.config_map(f"of-{name}", blocks(name)) for name in ("top", "lives", "stays")))
+    assert not bench.link.requests
+    bench.delete("ConfigMap/top")
+    assert not bench.link.requests
+    bench.patch("ConfigMap/top", metadata={"finalizers": None})
+    assert bench.writes == ["DELETE configmaps/of-top"]
+
+
+@on_bench("serviceaccount", root_ca="ca")
+def test_the_contents_of_a_namespace_are_restored_until_it_is_deleted(bench):
+    bench.delete("ServiceAccount/default")
+    assert bench.writes == ["POST serviceaccounts"]
+    bench.patch(
+        "ConfigMap/kube-root-ca.crt",
+        metadata={"annotations": {"kubernetes.io/description": None, "note": "x"}},
+    )
+    assert meta.annotations(bench.get("ConfigMap/kube-root-ca.crt")).keys() == {
+        "kubernetes.io/description",
+        "note",
+    }
+    with bench.refusing("POST *"):
+        bench.create(a.thing("Namespace"))
+    bench.delete("Namespace/web")
+    assert not bench.writes

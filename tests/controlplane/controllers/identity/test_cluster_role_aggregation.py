@@ -1,6 +1,8 @@
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.world import running
+from tests.twin.objects import SELECTOR, WEB, meta, thing
 
 RULE = {"apiGroups": ["example.com"], "resources": ["widgets"], "verbs": ["get"]}
 WIDGETS: Object = {
@@ -35,3 +37,17 @@ async def test_a_labelled_role_is_in_the_default_roles_while_it_exists() -> None
         await world.until("the rule is aggregated", granted_by_all)
         await world.client.delete(kinds.CLUSTER_ROLE, "widgets")
         await world.until("the rule is gone", granted_by_none)
+
+
+@on_bench("clusterrole-aggregation")
+def test_the_rules_of_its_author_stay_until_a_role_has_others_to_take(bench) -> None:
+    own = [RULE | {"verbs": ["list"]}]
+    bench.create(
+        thing("ClusterRole", rules=own, aggregationRule={"clusterRoleSelectors": [SELECTOR]})
+    )
+    assert not bench.writes
+    bench.create(meta(thing("ClusterRole", "part", rules=[RULE]), labels=WEB))
+    [patch] = bench.sent("PATCH clusterroles/web")
+    assert (patch["rules"], patch["metadata"].keys()) == ([RULE], {"uid", "resourceVersion"})
+    bench.delete("ClusterRole/part")
+    assert not bench.get("ClusterRole/web").get("rules")

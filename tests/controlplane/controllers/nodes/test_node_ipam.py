@@ -58,3 +58,11 @@ async def test_waiting_nodes_get_ranges_as_soon_as_others_are_deleted() -> None:
         for name in "ab":
             await world.client.delete(kinds.NODE, name)
         await world.until("the others have them", lambda: holders_are("c", "d"))
+
+
+def test_a_number_beyond_the_range_gets_the_first_free_part_and_part_zero_goes_last() -> None:
+    allocator, parts = Allocator(Range("10.0.0.0/22", 24)), []
+    for name in ("node-4", "node-3", "other-3", "node-0", "late"):
+        parts.append(allocator.free_part(name))
+        allocator.hold(name, [part for part in parts[-1:] if part])
+    assert parts == [*(f"10.0.{number}.0/24" for number in (1, 3, 2, 0)), None]

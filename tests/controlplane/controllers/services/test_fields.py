@@ -128,3 +128,9 @@ def test_each_field_of_a_pod_that_is_read_has_its_rows():
     # The first is invalid, and the second only has the name of a container's field.
     excused = ["Container.restartPolicy zero", "PodSpec.restartPolicy"]
     assert not missing_rows(read, [pod(**row.situation)["spec"] for row in ROWS], excused)
+
+
+def test_a_pod_without_the_named_port_does_not_hide_the_others():
+    pods = [pod("without"), pod("with", containers=[serving()], address="10.0.0.2")]
+    [subset] = plan_endpoints(service(**NAMED.spec), pods, None)["subsets"]
+    assert [each["ip"] for each in subset["addresses"]] == ["10.0.0.2"]

@@ -122,7 +122,15 @@ def test_what_the_own_drivers_provision(provisioning):
 
 @on_bench("persistentvolume-binder")
 def test_why_a_claim_waits(bench):
-    successors = {"azure-disk": "disk.csi.azure.com", "gce-pd": "pd.csi.storage.gke.io"}
+    successors = {
+        "aws-ebs": "ebs.csi.aws.com",
+        "azure-disk": "disk.csi.azure.com",
+        "azure-file": "file.csi.azure.com",
+        "cinder": "cinder.csi.openstack.org",
+        "portworx-volume": "pxd.portworx.com",
+        "vsphere-volume": "csi.vsphere.vmware.com",
+        "gce-pd": "pd.csi.storage.gke.io",
+    }
     bench.create(
         a.storage_class(),
         *(named_class(name, f"kubernetes.io/{name}") for name in successors),
@@ -231,7 +239,7 @@ def test_the_claim_of_an_ephemeral_volume(bench):
     given = {"labels": a.WEB, "annotations": {"note": "x"}}
     template = {"metadata": given, "spec": a.claim()["spec"]}
     volumes = [{"name": "tmp", "ephemeral": {"volumeClaimTemplate": template}}, *a.uses()]
-    bench.create(a.claim("p-tmp"))
+    bench.create(a.claim("p-tmp"), a.pod("plain"))
     bench.create(a.pod(volumes=volumes, nodeName="node-a", metadata={"finalizers": a.HOLD}))
     assert (*bench.events, *bench.sources) == ("Warning FailedBinding", "ephemeral_volume")
     bench.delete(CLAIM)
@@ -243,7 +251,7 @@ def test_the_claim_of_an_ephemeral_volume(bench):
     bench.wait(9)
     assert (bench.get(CLAIM)["metadata"].items() > given.items(), bench.events) == (True, {})
     bench.delete(CLAIM)
-    bench.delete("Pod")
+    bench.delete("Pod/p")
     assert not bench.all(CLAIM)
 
 
@@ -264,11 +272,13 @@ def test_a_volume_is_attached_for_as_long_as_a_container_may_run(bench):
     assert bench.events["Warning FailedAttachVolume"].endswith(": busy")
     bench.become("unready")
     assert not bench.events
+    other = {"name": "kubernetes.io/iscsi/other", "devicePath": "/dev/x"}
+    bench.report("Node/node-a", volumesAttached=[other])
     bench.report("VolumeAttachment/*", attached=True, attachError=None)
     assert list(bench.events) == ["Normal SuccessfulAttachVolume"]
     assert "resourceVersion" in bench.sent("PATCH nodes/*")[0]["metadata"]
     name = "kubernetes.io/csi/default.example.com^one"
-    assert bench.status("Node")["volumesAttached"] == [{"name": name, "devicePath": ""}]
+    assert bench.status("Node")["volumesAttached"] == [other, {"name": name, "devicePath": ""}]
     bench.create(user("q", "node-b"))
     assert bench.events["Warning FailedAttachVolume"].endswith("already used by pod(s) p")
     bench.delete("Pod/p", grace=30)
@@ -284,5 +294,6 @@ def test_a_volume_is_attached_for_as_long_as_a_container_may_run(bench):
     )
     bench.rests_for(360)
     assert [each["spec"]["nodeName"] for each in bench.all("VolumeAttachment")] == ["node-b"]
+    assert bench.status("Node")["volumesAttached"] == [other]
     bench.become("exit:0", "q")
     assert not bench.all("VolumeAttachment")
