@@ -23,8 +23,20 @@ def walk(bench, changes, seed=0):
         for change in rng.sample(changes, len(changes)):
             made.append(change(bench))
             yield next(made[-1], "nothing")
-            if len(made) > most and (undone := next(made.pop(rng.randrange(len(made))), None)):
-                yield UNDONE + undone
+            if len(made) > most:
+                yield from (UNDONE + step for step in made.pop(rng.randrange(len(made))))
+
+
+def during(outer, inner):
+    """Return a change for which `outer` sets the scene."""
+
+    def change(bench):
+        around = outer(bench)
+        yield next(around, "nothing")
+        yield from inner(bench)
+        yield from around
+
+    return change
 
 
 def edit(target, **patch):

@@ -9,7 +9,17 @@ import pytest
 
 from podling.simulate.api_server import TOKEN_KEY
 from tests.controlplane.bench import Bench
-from tests.controlplane.walks import add, become, edit, relabel, remove, report, respec, walk
+from tests.controlplane.walks import (
+    add,
+    become,
+    during,
+    edit,
+    relabel,
+    remove,
+    report,
+    respec,
+    walk,
+)
 from tests.twin import objects as a
 from tests.twin.objects import meta, thing
 
@@ -141,11 +151,10 @@ WORLDS["nodelifecycle taint-eviction podgc"] = (
     [*a.nodes("ab"), a.pod("p", **BOUND)],
     [
         respec("Node/node-a", unschedulable=True),
-        respec("Node/node-a", taints=[a.taint("NoExecute")]),
+        during(respec("Node/node-a", taints=[a.taint("NoExecute")]), add(a.pod("q", **BOUND))),
         report("Node/node-a", conditions=[{"type": "Ready", "status": "False"}]),
         report("Node/node-b", conditions=[{"type": "Ready", "status": "False"}]),
         relabel("Node/node-b", **{"kubernetes.io/os": "linux"}),
-        add(a.pod("q", **BOUND)),
     ],
 )
 SCRATCH = [{"name": "tmp", "ephemeral": {"volumeClaimTemplate": {"spec": a.claim()["spec"]}}}]
@@ -169,9 +178,10 @@ WORLDS["persistentvolume-binder attachdetach"] = (
         remove("Pod/p", a.pod(volumes=a.uses(), **BOUND)),
         add(a.pod("q", volumes=a.uses(), nodeName="node-b")),
         add(thing("CSIDriver", "$NS.example.com", spec={"attachRequired": False})),
-        report("VolumeAttachment/*", attached=True),
         remove("VolumeAttachment/*"),
-        report("Node/node-a", volumesAttached=None),
+        during(
+            report("VolumeAttachment/*", attached=True), report("Node/node-a", volumesAttached=None)
+        ),
         edit("Node/node-a", metadata={"annotations": {MANAGED: None}}),
         respec("PersistentVolume/*", accessModes=["ReadWriteMany"]),
     ],
@@ -184,8 +194,7 @@ WORLDS["serviceaccount serviceaccount-token bootstrapsigner"] = (
     [],
     [
         add(thing("Namespace", "more")),
-        add(TOKEN),
-        remove("ServiceAccount/default"),
+        during(add(TOKEN), remove("ServiceAccount/default")),
         remove("ConfigMap/kube-root-ca.crt"),
         edit("ConfigMap/kube-root-ca.crt", data={"ca.crt": "other"}),
         remove("ConfigMap/cluster-info"),
@@ -201,8 +210,7 @@ USER = a.pod(resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": "web"}
 WORLDS["resource-claim-controller"] = (
     [USER],
     [
-        add(thing("ResourceClaimTemplate", spec={"spec": {}})),
-        remove("Pod/p", USER),
+        during(add(thing("ResourceClaimTemplate", spec={"spec": {}})), remove("Pod/p", USER)),
         become("p", "exit:0"),
     ],
 )
