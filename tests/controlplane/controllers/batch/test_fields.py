@@ -61,6 +61,10 @@ def on_exit(operator, code, action="FailJob", **more):
     return on_failure(action, onExitCodes={"operator": operator, "values": [code], **more})
 
 
+def decided(how, status="True"):
+    return [{"type": how, "status": status, "reason": "Earlier"}]
+
+
 def succeeds(**rule):
     return indexed(successPolicy={"rules": [rule]})
 
@@ -85,6 +89,13 @@ JOB = [
     given(completions=3, parallelism=3)
     .when(succeeded=1, uncountedTerminatedPods={"succeeded": ["gone"]})
     .then(create="+", succeeded=2, uncounted={}),
+    given()
+    .when(conditions=decided("FailureTarget"))
+    .then(create="", says="FailureTarget:Earlier Failed:Earlier"),
+    given().when(conditions=decided("FailureTarget", "False")).then(create="+"),
+    given()
+    .when(conditions=decided("SuccessCriteriaMet"), failed=9)
+    .then(says="SuccessCriteriaMet:Earlier Complete:Earlier"),
     given(suspend=False).when(pods="R").then(delete="", says=""),
     given(suspend=True).when(pods="R").then(delete="0", says="Suspended:JobSuspended"),
     given(activeDeadlineSeconds=0).when(pods="R").then(says="FailureTarget:DeadlineExceeded"),

@@ -100,6 +100,9 @@ def test_a_namespace_loses_its_pods_first_and_only_its_own_finalizer(bench):
     assert bench.from_scratch()[0] == []
     bench.patch("ConfigMap/held", metadata={"finalizers": None})
     assert bench.get("Namespace/web")["spec"]["finalizers"] == a.HOLD
+    bench.create(a.meta(a.thing("Namespace", "held"), finalizers=a.HOLD))
+    bench.delete("Namespace/held")
+    bench.rests_for(5)
     assert bench.from_scratch()[0] == []
 
 

@@ -34,6 +34,9 @@ def test_endpoints_say_when_their_cause_happened(bench):
     assert times() == {None}
     bench.patch("Endpoints/web", subsets=subsets)  # An old copy is applied.
     assert "subsets" not in bench.get("Endpoints/web")
+    subsets[0]["notReadyAddresses"] = subsets[0].pop("addresses")
+    bench.patch("Endpoints/web", subsets=subsets)
+    assert "subsets" not in bench.get("Endpoints/web")
     bench.stop()
     bench.delete("Service/web")
     bench.create(a.thing("Endpoints", "manual"))
@@ -151,3 +154,8 @@ def test_a_range_goes_ten_seconds_after_its_deletion_if_another_has_its_addresse
     bench.create(a.thing("ServiceCIDR", "large", spec={"cidrs": ["10.7.0.0/20"]}))
     bench.rests_for(9)
     assert not bench.all("ServiceCIDR/small")
+    bench.patch("ServiceCIDR/large", metadata={"finalizers": a.HOLD})
+    bench.delete("ServiceCIDR/large")
+    bench.wait(10)
+    bench.delete("IPAddress/10.7.0.9")
+    assert list(meta.finalizers(bench.get("ServiceCIDR/large"))) == a.HOLD
