@@ -297,3 +297,14 @@ def test_a_volume_is_attached_for_as_long_as_a_container_may_run(bench):
     assert bench.status("Node")["volumesAttached"] == [other]
     bench.become("exit:0", "q")
     assert not bench.all("VolumeAttachment")
+
+
+@on_bench("persistentvolume-binder attachdetach")
+def test_a_node_gets_its_volume_once_it_is_managed_and_one_request_detaches_it(bench):
+    node, user = a.node("a"), a.pod(volumes=a.uses(), nodeName="node-a")
+    bench.create(a.meta(node, annotations=None), a.volume("v", csi=a.csi()), a.claim(), user)
+    bench.patch("Node", metadata=node["metadata"])
+    assert bench.writes == ["POST volumeattachments"]
+    bench.patch("VolumeAttachment", metadata={"finalizers": a.HOLD})
+    bench.delete("Pod")
+    assert len(bench.sent("DELETE volumeattachments/*")) == 1
