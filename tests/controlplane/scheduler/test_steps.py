@@ -230,3 +230,16 @@ def test_admin_access_needs_the_label_of_the_namespace_when_the_pod_is_scheduled
     allow(None)
     bench.create(using("q"))
     assert places(bench) == {"p": "a", "q": ""}
+
+
+@on_bench("scheduler")
+def test_a_claim_that_vanishes_ends_the_wait_and_news_of_a_running_pod_wakes_nobody(bench):
+    late = a.storage_class("example.com/disk", late=True)
+    bench.create(a.node("a"), late, a.claim(), a.pod(volumes=a.uses()))
+    bench.patch(CLAIM, metadata={"finalizers": None})
+    bench.delete(CLAIM)
+    assert 'persistentvolumeclaim "data" not found' in bench.events[FAILED]
+    assert bench.link.events[0]["involvedObject"]["namespace"] == "default"
+    bench.create(large("runs", 0), large("waits", 0))
+    bench.become("ready", "runs")
+    assert not bench.events
