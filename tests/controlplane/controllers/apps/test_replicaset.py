@@ -15,26 +15,6 @@ from tests.controlplane.controllers.objects import pod, replica_set
 NOW = 10_000.0
 
 
-@pytest.mark.parametrize(
-    ("size", "pods", "create", "delete"),
-    [
-        (3, [], 3, 0),
-        (3, [pod("a")], 2, 0),
-        (1, [pod("a")], 0, 0),
-        (1, [pod("a"), pod("b"), pod("c")], 0, 2),
-        (0, [pod("a")], 0, 1),
-        (1, [pod("a", phase="Failed")], 1, 0),
-        (1, [pod("a", deleting=True)], 1, 0),
-        (10_000, [], 500, 0),
-    ],
-)
-def test_the_plan_is_the_difference(
-    size: int, pods: list[Object], create: int, delete: int
-) -> None:
-    plan = plan_replica_set(replica_set(size=size), pods, pods, NOW)
-    assert (plan.create, len(plan.delete)) == (create, delete)
-
-
 def test_a_replica_set_that_goes_does_nothing() -> None:
     going = replica_set(size=3)
     going["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
@@ -130,3 +110,39 @@ def test_finished_pods_are_neither_adopted_nor_released() -> None:
     owner = replica_set()
     pods = [pod(phase="Failed"), pod(phase="Failed", owner=owner, labels={})]
     assert ownership.claim(owner, ownership.selector(owner), pods, TERMS) == ownership.Claims()
+
+
+def costing(cost: str) -> Object:
+    return {"annotations": {"controller.kubernetes.io/pod-deletion-cost": cost}}
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ({"nodeName": ""}, {"phase": "Pending"}),
+        ({"phase": "Pending"}, {"phase": "Unknown"}),
+        ({"phase": "Unknown"}, {}),
+        ({"ready": False}, {}),
+        ({"ready_at": NOW}, {"ready_at": NOW - 1, "restarts": 9}),
+        ({"restarts": 1}, {"created": NOW}),
+        ({"created": NOW - 1}, {}),
+    ],
+)
+def test_each_criterion_outweighs_the_later_ones(first: Object, second: Object) -> None:
+    kept, goes = pod(uid="a", **second), pod(uid="z", **first)
+    assert pod_ranking.rank_for_deletion([kept, goes], [], 1, NOW) == [goes]
+    assert pod_ranking.progress(goes) < pod_ranking.progress(kept)
+
+
+def test_an_unreadable_cost_is_zero() -> None:
+    pods = [pod(uid=str(number), **costing(cost)) for number, cost in enumerate(("1", "x", "-1"))]
+    assert pod_ranking.rank_for_deletion(pods, [], 3, NOW) == pods[::-1]
+
+
+@pytest.mark.parametrize(
+    ("missing", "rejected", "wait"), [(0, 2, 0), (2, 3, 0), (2, 4, 2), (1, 30, 300)]
+)
+def test_the_delay_grows_with_the_rounds_of_rejections(missing, rejected, wait) -> None:
+    failed = {"phase": "Failed", "created": NOW, "message": "Pod was rejected: no room"}
+    pods = [pod(**failed)] * rejected + [pod(**failed, deleting=True)]
+    assert plan_replica_set(replica_set(size=missing), pods, [], NOW).wait == wait

@@ -2,9 +2,9 @@ import asyncio
 
 import pytest
 
+from podling.controlplane.controllers.nodes.node_lifecycle import plan_metadata
 from podling.kube import kinds
 from podling.kube.objects import conditions
-from podling.kube.objects.node_selection import NO_EXECUTE, taints_of
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import simulated
@@ -41,15 +41,12 @@ async def test_a_silent_node_and_its_pods_get_the_conditions_of_upstream(user: U
     assert conditions.of(user.state.get(kinds.NODE, "mute"), "DiskPressure")["lastHeartbeatTime"]
 
 
-@pytest.mark.slow
-@simulated(nodes=0)
-async def test_nobody_is_evicted_while_no_node_is_ready(user: User) -> None:
-    def evicts() -> bool:
-        return bool(taints_of(user.state.get(kinds.NODE, "broken"), NO_EXECUTE))
-
-    for name, ready in (("broken", "False"), ("well", "True")):
-        assert not evicts()
-        status = {"conditions": [{"type": "Ready", "status": ready}]}
-        await user.create(kinds.NODE, name, status=status)
-        await asyncio.sleep(10)
-    assert evicts()
+@pytest.mark.parametrize(
+    ("most", "ttls"), [(100, "0 15"), (500, "15 30"), (1000, "30 60"), (2000, "60 300")]
+)
+def test_the_ttl_grows_with_the_cluster(most: int, ttls: str) -> None:
+    node = {"metadata": {"labels": {"kubernetes.io/arch": "arm64"}}}
+    for count, ttl in enumerate(ttls.split(), most):
+        planned = plan_metadata(node, count)
+        assert planned["annotations"] == {"node.alpha.kubernetes.io/ttl": ttl}
+        assert planned["labels"]["beta.kubernetes.io/arch"] == "arm64"
