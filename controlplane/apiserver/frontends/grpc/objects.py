@@ -22,6 +22,7 @@ from podling.controlplane.apiserver.api_core import ApiCore
 from podling.controlplane.apiserver.authorization import impersonation
 from podling.controlplane.apiserver.frontends.grpc import status_codes
 from podling.controlplane.apiserver.frontends.pipe import Pipe
+from podling.controlplane.apiserver.heavy_work import weigh
 from podling.controlplane.apiserver.request import routes, warning_headers
 from podling.controlplane.apiserver.request.messages import ApiRequest
 from podling.controlplane.apiserver.request.negotiation import JSON, PatchType
@@ -44,6 +45,8 @@ _PATCH_TYPES = {
 _BOOKMARKS = (cluster_pb2.WatchEvent.BOOKMARK, cluster_pb2.WatchEvent.STATE_COMPLETE)
 PAGE_BYTES = 2 << 20
 """The size at which a list page ends. gRPC clients accept 4 MiB, and an object may have 1.5."""
+CONVERTED_TOGETHER = 100
+"""The most objects in one call of a conversion webhook."""
 
 
 class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
@@ -122,7 +125,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         except (ApiError, StorageError) as error:
             await status_codes.abort(context, error)
         return cluster_pb2.ListResponse(
-            objects=[entry.value for entry in page.entries],
+            objects=await self._converted(context, resource, [one.value for one in page.entries]),
             resource_version=str(page.revision),
             continue_token=page.continue_token,
         )
@@ -164,11 +167,29 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
                     state = False
                 elif state:  # A watch that resumed here would miss the other initial objects.
                     event.resource_version = ""
+                if resource.converts and event.type not in _BOOKMARKS:
+                    (event.object,) = await self._converted(context, resource, [event.object])
                 if request.bookmarks or event.type not in _BOOKMARKS:
                     yield event
         if sink.broken:
             text = "the watch was cut off: its client read too slowly, or the server failed"
             await status_codes.abort(context, errors.TooManyRequests(text))
+
+    async def _converted(
+        self, context: Any, resource: Resource, values: list[bytes]
+    ) -> list[bytes]:
+        """Return stored objects in the API version that the call has asked for."""
+        if not resource.converts:
+            return values
+        converted: list[bytes] = []
+        try:
+            for start in range(0, len(values), CONVERTED_TOGETHER):
+                some = values[start : start + CONVERTED_TOGETHER]
+                weight = weigh(b"".join(some), waits=resource.waits)
+                converted += await self._core.heavy.run(weight, _convert, resource, some)
+        except ApiError as error:
+            await status_codes.abort(context, error)
+        return converted
 
     async def _request(
         self,
@@ -242,6 +263,11 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
             serving.require(resource, route)
             _check_version(requested.resource_version)
             yield Caller(await self._core.handler.intercepted(request, route), route, resource)
+
+
+def _convert(resource: Resource, values: list[bytes]) -> list[bytes]:
+    objects = resource.all_from_stored([orjson.loads(value) for value in values])
+    return [orjson.dumps(each) for each in objects]
 
 
 class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
