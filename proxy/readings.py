@@ -39,6 +39,7 @@ class Readings(Generic[T]):
             self._values.pop(key, None)
 
     def current(self) -> list[T]:
+        """Return the values by key, so that every process settles a conflict the same way."""
         for key in self._changed:
             obj = self._informer.get(key)
             try:
@@ -50,4 +51,4 @@ class Readings(Generic[T]):
                 self._values.pop(key, None)
                 log.exception("%s: %s cannot be read, and is left out", self._informer.source, key)
         self._changed.clear()
-        return list(self._values.values())
+        return [self._values[key] for key in sorted(self._values)]
