@@ -6,6 +6,7 @@ from random import Random
 import orjson
 
 from podling.kube import kinds
+from podling.kube.client.client import ObjectList
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
 from tests.proxy.objects import endpoint, endpoint_slice, service
@@ -14,13 +15,13 @@ from tests.proxy.objects import endpoint, endpoint_slice, service
 class Cluster:
     """Services, EndpointSlices and Nodes, without an API server. Informers see changes at once."""
 
-    def __init__(self, *, synced=True):
+    def __init__(self, *, synced=True, nodes="!podling.io/hollow"):
         self.informers = InformerFactory(None, Random(0))
         self.objects = {}
         self._version = 0
         self._informers = [
             *map(self.informers.informer, (kinds.SERVICE, kinds.ENDPOINT_SLICE)),
-            self.informers.informer(kinds.NODE, label_selector="!podling.io/hollow"),
+            self.informers.informer(kinds.NODE, label_selector=nodes),
         ]
         for informer in self._informers if synced else ():
             informer.recall(())
@@ -36,6 +37,12 @@ class Cluster:
 
     def delete(self, kind, key):
         self.of(kind).remove(self.objects.pop((kind, key)))
+
+    async def list_again(self, kind):
+        async def pages():
+            yield ObjectList(self.of(kind).objects(), str(self._version))
+
+        await self.of(kind).replace(pages())
 
     def listed(self):
         """Return what a new process sees: the same objects, in the order of their keys."""

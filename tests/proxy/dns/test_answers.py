@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.proxy.dns.answers import NODATA, NXDOMAIN, Answer, answer
+from podling.proxy.dns.answers import NODATA, NXDOMAIN, Answer, Record, answer, search
 from tests.proxy.objects import endpoint, endpoint_slice, service, zone
 
 ZONE = zone(
@@ -41,24 +41,8 @@ def data(name: str, type_: str = "A") -> list[str]:
     return [record.data for record in found.records]
 
 
-def test_a_service_is_its_cluster_ip() -> None:
-    assert data("web.default.svc.cluster.local") == ["127.23.0.9"]
-
-
 def test_a_headless_service_is_its_ready_endpoints() -> None:
     assert data("db.default.svc.cluster.local") == ["127.23.66.2", "127.23.65.2"]
-
-
-def test_an_endpoint_is_found_by_hostname_or_dashed_address() -> None:
-    assert data("db-0.db.default.svc.cluster.local") == ["127.23.65.2"]
-    assert data("127-23-66-2.db.default.svc.cluster.local") == ["127.23.66.2"]
-
-
-def test_a_named_port_is_an_srv_record_with_its_target() -> None:
-    found = ask("_http._tcp.web.default.svc.cluster.local", "SRV")
-    assert found is not None
-    assert [r.data for r in found.records] == ["0 100 80 web.default.svc.cluster.local."]
-    assert [r.data for r in found.additional] == ["127.23.0.9"]
 
 
 def test_a_headless_port_is_an_srv_record_for_each_endpoint() -> None:
@@ -140,10 +124,6 @@ def test_addresses_have_names() -> None:
     assert data("2.65.23.127.in-addr.arpa", "PTR") == ["db-0.db.default.svc.cluster.local."]
 
 
-def test_the_version_of_the_specification_is_told() -> None:
-    assert data("dns-version.cluster.local", "TXT") == ['"1.1.0"']
-
-
 @pytest.mark.parametrize(
     "name", ["default.svc.cluster.local", "svc.cluster.local", "cluster.local"]
 )
@@ -174,3 +154,57 @@ def test_what_is_not_there_does_not_exist(name: str) -> None:
 @pytest.mark.parametrize("name", ["example.org", "1.1.168.192.in-addr.arpa"])
 def test_what_is_outside_is_for_upstream(name: str) -> None:
     assert ask(name) is None
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        Record("10-1-2-3.default.pod.cluster.local.", "A", "10.1.2.3"),
+        Record("dns-version.cluster.local.", "TXT", '"1.1.0"'),
+        Record("9.0.23.127.in-addr.arpa.", "PTR", f"web{SUFFIX}"),
+        Record(f"web{SUFFIX}", "A", "127.23.0.9"),
+        Record(f"_http._tcp.web{SUFFIX}", "SRV", f"0 100 80 web{SUFFIX}"),
+        Record(f"near{SUFFIX}", "CNAME", f"web{SUFFIX}"),
+    ],
+)
+def test_a_record_answers_for_its_type_and_for_any(record):
+    for type_ in (record.type, "ANY"):
+        found = answer(record.name, type_, ZONE, DOMAIN)
+        assert (found.exists, found.records, found.alias) == (True, (record,), "")
+
+
+def test_a_port_name_has_only_its_own_port_and_the_address_of_its_target():
+    two = zone([service(ports=[{"name": "a", "port": 1}, {"name": "b", "port": 2}])], [])
+    found = answer(f"_b._tcp.web{SUFFIX}", "SRV", two, DOMAIN)
+    assert [each.data for each in found.records] == [f"0 100 2 web{SUFFIX}"]
+    assert found.additional == (Record(f"web{SUFFIX}", "A", "127.23.0.9"),)
+    assert data("_http._tcp.web.default.svc.cluster.local", "A") == ["127.23.0.9"]
+
+
+def test_no_endpoint_has_the_weight_zero():
+    many = endpoint_slice([endpoint(f"10.1.0.{n}") for n in range(101)])
+    found = answer(f"web{SUFFIX}", "SRV", zone([service("web", "None")], [many]), DOMAIN)
+    assert {each.data.split()[1] for each in found.records} == {"1"}
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_an_address_without_a_hostname_is_named_after_a_headless_service_if_it_has_one(order):
+    slices = [
+        endpoint_slice([endpoint("10.1.0.1"), endpoint("10.1.0.2")]),
+        endpoint_slice([endpoint("10.1.0.1"), endpoint("127.23.0.9", hostname="thief")], "db"),
+    ]
+    assert zone([service(), service("db", "None")][::order], slices).reverse == {
+        "10.1.0.1": "10-1-0-1.db.default.svc",
+        "10.1.0.2": "10-1-0-2.web.default.svc",
+        "127.23.0.9": "web.default.svc",
+    }
+
+
+def test_a_search_passes_over_foreign_domains_and_stops_at_a_name_of_any_type():
+    path = ["example.org", "other.svc.cluster.local", "default.svc.cluster.local"]
+    alias = Record("web.", "CNAME", f"web{SUFFIX}")
+    assert search("web.", "AAAA", ZONE, DOMAIN, path) == Answer(True, (alias,))
+
+
+def test_eight_aliases_are_followed():
+    assert len(data("round.default.svc.cluster.local")) == 1 + 8

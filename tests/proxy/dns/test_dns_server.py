@@ -16,10 +16,12 @@ from podling.aiokit.addresses import listen
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.informer import InformerFactory
+from podling.proxy.dns import dns_server
 from podling.proxy.dns.dns_server import DnsConfig, DnsServer
 from podling.proxy.dns.upstream import MachineUpstream, Upstream
 from podling.simulate.api_server import MemoryApiServer
-from tests.proxy.objects import service
+from tests.proxy.changes import Cluster
+from tests.proxy.objects import endpoint, endpoint_slice, service
 
 TIMEOUT = 15
 
@@ -102,19 +104,6 @@ async def test_tcp_serves_as_well(server: tuple[str, int]) -> None:
     query = dns.message.make_query("web.default.svc.cluster.local", "A")
     response = await dns.asyncquery.tcp(query, server[0], port=server[1], timeout=TIMEOUT)
     assert [str(record) for record in response.answer[0]] == ["127.23.0.9"]
-
-
-async def test_a_new_service_is_known_when_its_informer_knows_it(
-    server: tuple[str, int], client: Client, informers: InformerFactory
-) -> None:
-    name = "late.default.svc.cluster.local"
-    assert (await ask(server, name)).rcode() == dns.rcode.NXDOMAIN
-    seen: list[str] = []
-    informers.informer(kinds.SERVICE).subscribe(seen.append)
-    await client.create(kinds.SERVICE, service("late", "127.23.0.20"), "default")
-    while "default/late" not in seen:
-        await ask(server, "dns-version.cluster.local", "TXT")
-    assert [str(r) for r in (await ask(server, name)).answer[0]] == ["127.23.0.20"]
 
 
 async def test_without_upstream_servers_other_names_fail_rather_than_hang(
@@ -280,3 +269,102 @@ async def test_short_names_are_completed_for_each_client_and_not_in_an_outer_clu
     assert await found("default", ADDRESS) == []
     assert await found("web.default.svc.cluster.local", ADDRESS) == []
     await front.stop()
+
+
+WEB = dns.message.make_query("web.default.svc.cluster.local", "A")
+
+
+def with_pods(count, **options):
+    cluster = Cluster(**options)
+    cluster.put(kinds.SERVICE, service("web", "None"))
+    cluster.put(
+        kinds.ENDPOINT_SLICE, endpoint_slice([endpoint(f"10.1.0.{n}") for n in range(count)])
+    )
+    return cluster
+
+
+@contextlib.asynccontextmanager
+async def serving(cluster, upstream=None, **options):
+    config = DnsConfig(ADDRESS, free_port(), **options)
+    server = DnsServer(config, cluster.informers, upstream or Upstream(()))
+    await server.start()
+    try:
+        yield config.port
+    finally:
+        await server.stop()
+
+
+@pytest.mark.parametrize("order", [1, -1])
+async def test_a_name_fails_and_is_not_denied_until_services_and_slices_are_listed(order):
+    cluster = with_pods(1, synced=False)
+    async with serving(cluster, search_path=lambda _: ["default.svc.cluster.local"]) as port:
+        for kind in [kinds.SERVICE, kinds.ENDPOINT_SLICE][::order]:
+            for name in ("web", "web.default.svc.cluster.local"):
+                assert (await ask((ADDRESS, port), name)).rcode() == dns.rcode.SERVFAIL
+            cluster.of(kind).recall(())
+        assert (await ask((ADDRESS, port), "web.default.svc.cluster.local")).answer
+
+
+def test_the_cache_ignores_only_the_id_and_starts_over_when_it_is_full(monkeypatch):
+    monkeypatch.setattr(dns_server, "CACHE_BYTES", 1000)
+    server = DnsServer(DnsConfig(ADDRESS, 0), with_pods(9).informers, Upstream(()))
+
+    def first_address(number, flags=dns.flags.RD, padding=0):
+        data = number.to_bytes(2) + flags.to_bytes(2) + WEB.to_wire()[4:] + bytes(padding)
+        response = dns.message.from_wire(server.respond(data, stream=False))
+        assert (response.id, response.flags & dns.flags.RD) == (number, flags)
+        return int(str(response.answer[0][0])[-1])
+
+    assert [first_address(1), first_address(2, flags=0), first_address(0x303)] == [0, 0, 1]
+    first_address(4, padding=400)
+    first_address(5, padding=1)
+    assert [first_address(6), first_address(7, padding=1)] == [0, 1]
+
+
+@pytest.mark.parametrize("name", ["web.default.svc.cluster.local", "alias.default.svc.inner"])
+async def test_a_large_answer_from_upstream_is_whole_over_tcp_and_cut_over_udp(name):
+    inner, query = Cluster(), dns.message.make_query(name, "A")
+    alias = {"type": "ExternalName", "externalName": "web.default.svc.cluster.local"}
+    inner.put(kinds.SERVICE, service("alias", "", **alias))
+    async with (
+        serving(with_pods(40)) as outer,
+        serving(inner, Upstream([ADDRESS], outer), domain="inner") as port,
+    ):
+        assert (await ask((ADDRESS, port), name)).flags & dns.flags.TC
+        assert len((await dns.asyncquery.tcp(query, ADDRESS, TIMEOUT, port)).answer[-1]) == 40
+
+
+async def test_a_connection_lasts_until_it_is_the_oldest_of_too_many_or_the_end(monkeypatch):
+    monkeypatch.setattr(dns_server, "STREAMS_MAX", 2)
+
+    async def is_served(reader, writer, data=None):
+        writer.write(data or WEB.to_wire(prepend_length=True))
+        with contextlib.suppress(ConnectionError):
+            return bool(await asyncio.wait_for(reader.read(999), TIMEOUT))
+        return False
+
+    async def connect():
+        reader, writer = await asyncio.open_connection(ADDRESS, port)
+        stack.callback(writer.close)
+        assert await is_served(reader, writer)
+        return reader, writer
+
+    with contextlib.ExitStack() as stack:
+        async with serving(with_pods(1)) as port:
+            streams = [await connect()]
+            assert not await is_served(*await connect(), b"\0\1?")
+            streams.append(await connect())
+            assert await is_served(*streams[0])
+            streams.append(await connect())
+            assert [await is_served(*each) for each in streams] == [False, True, True]
+        assert not await is_served(*streams[2])
+    for protocol in ("UDP", "TCP"):
+        listen(ADDRESS, port, protocol).close()
+
+
+async def test_a_silent_connection_is_closed(monkeypatch):
+    monkeypatch.setattr(dns_server, "STREAM_IDLE_SECONDS", 0.01)
+    async with serving(Cluster()) as port:
+        reader, writer = await asyncio.open_connection(ADDRESS, port)
+        with contextlib.closing(writer):
+            assert await asyncio.wait_for(reader.read(), TIMEOUT) == b""

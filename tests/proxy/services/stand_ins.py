@@ -78,3 +78,27 @@ class Proxy:
     async def __aexit__(self, *_):
         await self._proxy.stop()
         assert all(each.fileno() == -1 for each in self.sockets.held.values())
+
+
+class Only:
+    """A `Guard` that lets one client call some endpoints with one protocol."""
+
+    def __init__(self, client, protocol, *endpoints):
+        self._allowed = {(client, each, protocol) for each in endpoints}
+
+    def permitted(self, client, endpoints, protocol):
+        return [each for each in endpoints if (client, each, protocol) in self._allowed]
+
+
+class Witness:
+    def __init__(self):
+        self.accepted, self.refusals = [], []
+
+    def now(self):
+        return 7.0
+
+    def connected(self, *facts):
+        self.accepted.append(facts)
+
+    def refused(self, *facts):
+        self.refusals.append(facts)

@@ -2,10 +2,12 @@
 
 import asyncio
 import contextlib
+import socket
 
 import pytest
 
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.aiokit.taken_ports import TakenPorts
 from podling.proxy.services.health_checks import HealthChecks
 from podling.proxy.services.routing_table import HealthCheck
 from tests.ports import free_ports
@@ -27,3 +29,18 @@ async def test_silent_peers_make_room_for_a_load_balancer() -> None:
     assert await checks.apply({})
     with pytest.raises(ConnectionRefusedError):
         await asyncio.open_connection(HOST, port)
+
+
+async def test_a_port_in_use_is_reported_once_and_noted_until_it_is_free(tmp_path):
+    said, taken, ports = [], TakenPorts(tmp_path, lambda: 1000.0), free_ports(2)
+    checks = HealthChecks(HOST, lambda *problem: said.append(problem), taken=taken)
+    wanted = dict.fromkeys(ports, HealthCheck("default/web", 1))
+    with socket.create_server((HOST, ports[0])), socket.create_server((HOST, ports[1])):
+        assert [await checks.apply(wanted) for _ in range(2)] == [False, False]
+        assert set(taken.current()) == {f"{HOST}:{port}/TCP" for port in ports}
+    assert await checks.apply(wanted)
+    assert await checks.apply({})
+    assert not taken.current()
+    assert sorted((key, reason, text.split(": ")[0]) for key, reason, text in said) == sorted(
+        ("default/web", "ListenFailed", f"cannot listen on {HOST}:{port}") for port in ports
+    )

@@ -12,9 +12,11 @@ from ipaddress import ip_network
 
 import pytest
 
-from podling.proxy.services.listeners import Listeners
+from podling.proxy.failover import Failover
+from podling.proxy.services.listeners import Callers, Listeners
 from podling.proxy.services.routing_table import Endpoint, Frontend, Route, Table
 from tests.proxy.services.own_sockets import OwnSockets
+from tests.proxy.services.stand_ins import AnyPortSockets, Mesh, Only, Witness
 
 TIMEOUT = 15
 ADDRESS = "127.1.0.2"
@@ -274,3 +276,133 @@ async def test_a_port_in_use_is_reported_once_and_served_when_it_is_free(
     assert await listeners.apply(wanted)
     assert (said, await name_of_answering(frontend)) == (["ListenFailed"], "a")
     await listeners.close()
+
+
+WEB = Frontend("10.96.0.9", 80)
+
+
+@contextlib.asynccontextmanager
+async def on_any_port(**callers):
+    sockets, said = AnyPortSockets(), []
+    listeners = Listeners(sockets, lambda *problem: said.append(problem), Callers(**callers))
+    try:
+        yield listeners, sockets, said
+    finally:
+        await listeners.close()
+
+
+async def test_a_drill_and_the_counts_see_each_attempt_that_a_policy_permits(backends):
+    witness, good = Witness(), backends[1].endpoint
+    traffic = Callers().traffic
+    traffic.read(asyncio.get_running_loop().time() + 3600)
+    callers = {"guard": Only("127.0.0.1", "TCP", refused(), good), "traffic": traffic}
+    async with on_any_port(failover=Failover(witness=witness), **callers) as (
+        listeners,
+        sockets,
+        _,
+    ):
+        await listeners.apply(table(WEB, backends[0].endpoint, refused(), good))
+        reader, writer = await asyncio.open_connection(*sockets.held[WEB].getsockname())
+        client = "{}:{}".format(*writer.get_extra_info("sockname"))
+        assert await asyncio.wait_for(reader.readline(), TIMEOUT) == b"b\n"
+        await close(writer)
+    assert witness.refusals == [("default/web", ADDRESS, client, witness.now())]
+    assert witness.accepted == [("default/web", good.address, client)]
+    assert ["connections", "default/web", "to", ADDRESS, 1, 1] in traffic.read(0)["edges"]
+
+
+async def test_nothing_listens_before_the_policies_are_known():
+    ready = asyncio.Event()
+    async with on_any_port(ready=ready) as (listeners, _, _):
+        asyncio.get_running_loop().call_soon(ready.set)
+        assert await listeners.apply(table(WEB, refused()))
+        assert ready.is_set()
+
+
+async def test_a_substitute_port_gives_way_to_the_port_of_that_number():
+    high = WEB._replace(port=10080)
+    async with on_any_port(interceptor=(mesh := Mesh())) as (listeners, sockets, said):
+        sockets.errors[80] = errno.EACCES
+        assert await listeners.apply(table(WEB, refused()))
+        first = sockets.held[high]
+        assert await listeners.apply(table(WEB, refused()))
+        assert (await mesh.arrival_at(first)).frontend == WEB
+        assert not await listeners.apply(table(WEB, refused()) | table(high, refused()))
+        assert (await mesh.arrival_at(sockets.held[high])).frontend == high
+    assert [reason for _, reason, _ in said] == ["PrivilegedPort", "ListenFailed"]
+    assert said[1][2] == f"cannot listen on {WEB}: the Service also has its substitute, 10080"
+
+
+@pytest.mark.parametrize(
+    ("service", "port", "error", "opened", "reasons"),
+    [
+        ("default/web", 1023, errno.EACCES, [11023], ["PrivilegedPort"]),
+        ("default/web", 1024, errno.EACCES, [], ["ListenFailed"]),
+        ("default/web", 80, errno.EADDRINUSE, [], ["ListenFailed"]),
+        ("kube-system/kube-dns", 53, errno.EACCES, [10053], []),
+    ],
+)
+async def test_only_a_denied_low_port_is_shifted(service, port, error, opened, reasons):
+    async with on_any_port() as (listeners, sockets, said):
+        sockets.errors[port] = error
+        await listeners.apply({WEB._replace(port=port): Route(service, "", (refused(),), ())})
+    assert ([at.port for at in sockets.held], [each[1] for each in said]) == (opened, reasons)
+
+
+async def test_a_problem_is_reported_again_only_after_its_frontend_was_gone():
+    troubled = {WEB: Route("default/web", "", (), (), problem="why")}
+    async with on_any_port() as (listeners, _, said):
+        for each in (troubled, troubled, {}, troubled):
+            assert await listeners.apply(each)
+    assert said == [("default/web", "AddressRefused", "why")] * 2
+
+
+POD, OUTSIDER, UNUSABLE, TARGET = "10.1.0.1", "192.0.2.1", "192.0.2.2", "10.1.0.2"
+
+
+@pytest.mark.parametrize(
+    ("client", "at_node", "local", "maker"),
+    [
+        (POD, False, False, "pods"),
+        (POD, True, False, None),
+        (POD, True, True, "machine"),
+        (OUTSIDER, False, False, None),
+        (OUTSIDER, False, True, "machine"),
+        (UNUSABLE, False, True, None),
+        (TARGET, False, True, None),
+        ("127.23.65.2", False, False, None),
+    ],
+)
+async def test_an_endpoint_sees_a_pod_at_a_cluster_ip_and_anyone_under_a_local_policy(
+    client, at_node, local, maker
+):
+    asked, mesh, links = (socket.SOCK_STREAM, client, TARGET), Mesh(), object()
+    async with on_any_port(
+        interceptor=mesh,
+        links=links,
+        node_address=WEB.address if at_node else "",
+        pod_sources=lambda *given: ("pods", given) if client == POD else None,
+    ) as (listeners, sockets, said):
+        sockets.source_socket = lambda *given: None if client == UNUSABLE else ("machine", given)
+        await listeners.apply({WEB: Route("default/web", "", (refused(),), (), local=local)})
+        arrival = await mesh.arrival_at(sockets.held[WEB])
+    outbound = arrival.outbound
+    assert outbound.sources(*asked) == (maker and (maker, asked))
+    assert [each[1] for each in said] == ["SourceAddressNotPreserved"] * (client == UNUSABLE)
+    assert (arrival.client, outbound.at_node, outbound.links) == ("127.0.0.1", at_node, links)
+    for enabled in (True, False):
+        arrival.balancer.failover.enabled = enabled
+        assert outbound.is_transparent() is not enabled
+    with outbound.sources(socket.SOCK_DGRAM, "127.23.65.2", "127.23.65.3") as source:
+        assert (source.type, source.getsockname()[0]) == (socket.SOCK_DGRAM, "127.23.65.2")
+
+
+async def test_closing_ends_the_open_connections(listeners, backends, frontend):
+    await listeners.apply(table(frontend, backends[0].endpoint))
+    async with asyncio.timeout(TIMEOUT):
+        reader, writer = await asyncio.open_connection(*frontend[:2])
+        await reader.readline()
+        await listeners.close()
+        with pytest.raises(ConnectionResetError):
+            await reader.read()
+        await close(writer)

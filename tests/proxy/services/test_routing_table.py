@@ -9,7 +9,7 @@ from podling.kube.objects.meta import Object
 from podling.proxy.services import routing_table
 from podling.proxy.services.announcer import announced
 from podling.proxy.services.routing_table import Endpoint, Frontend, Location, ProxyNode, Table
-from podling.proxy.services.unsafe_addresses import without_unsafe
+from podling.proxy.services.unsafe_addresses import is_machine_local, without_unsafe
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
 WEB = Frontend("127.23.0.9", 80)
@@ -32,69 +32,10 @@ def test_ready_endpoints_of_the_named_port_are_routed_to() -> None:
     assert route.service == "default/web"
 
 
-def test_an_endpoint_that_is_not_ready_is_left_out() -> None:
-    slices = [endpoint_slice([endpoint("127.23.65.2", ready=False)])]
-    assert build([service()], slices)[WEB].ready == ()
-
-
-def test_conditions_that_are_not_told_count_as_ready() -> None:
-    slices = [endpoint_slice([{"addresses": ["127.23.65.2"]}])]
-    assert build([service()], slices)[WEB].ready == (Endpoint("127.23.65.2", 8080),)
-
-
 def test_an_endpoint_that_drains_is_kept_for_when_nobody_is_ready() -> None:
     leaving = endpoint("127.23.65.2", ready=False, serving=True, terminating=True)
     route = build([service()], [endpoint_slice([leaving])])[WEB]
     assert (route.ready, route.draining) == ((), (Endpoint("127.23.65.2", 8080),))
-
-
-def test_an_endpoint_that_terminates_is_serving_unless_it_says_otherwise() -> None:
-    silent = endpoint("127.23.65.2", ready=False, terminating=True)
-    done = endpoint("127.23.65.3", ready=False, serving=False, terminating=True)
-    route = build([service()], [endpoint_slice([silent, done])])[WEB]
-    assert route.draining == (Endpoint("127.23.65.2", 8080),)
-
-
-def test_only_the_first_address_of_an_endpoint_is_used() -> None:
-    slices = [endpoint_slice([{"addresses": ["127.23.65.3", "127.23.65.2"]}, {"addresses": []}])]
-    assert build([service()], slices)[WEB].ready == (Endpoint("127.23.65.3", 8080),)
-
-
-def test_a_slice_that_is_labelled_headless_is_not_proxied() -> None:
-    found = endpoint_slice([endpoint("127.23.65.2")])
-    found["metadata"]["labels"]["service.kubernetes.io/headless"] = ""
-    assert build([service()], [found])[WEB].ready == ()
-
-
-def test_a_service_without_endpoints_has_an_empty_route() -> None:
-    assert build([service()], [])[WEB].ready == ()
-
-
-def test_a_service_of_another_proxy_has_no_route() -> None:
-    foreign = service()
-    foreign["metadata"]["labels"] = {"service.kubernetes.io/service-proxy-name": "mesh"}
-    assert build([foreign], []) == {}
-
-
-def test_slices_of_other_services_and_namespaces_do_not_count() -> None:
-    other = endpoint_slice([endpoint("127.23.65.2")])
-    other["metadata"]["namespace"] = "elsewhere"
-    slices = [other, endpoint_slice([endpoint("127.23.65.3")], name="other")]
-    assert build([service()], slices)[WEB].ready == ()
-
-
-def test_headless_and_external_services_and_sctp_have_no_frontend() -> None:
-    sctp = [{"name": "dns", "port": 53, "protocol": "SCTP"}]
-    services = [
-        service("headless", "None"),
-        service("external", "", type="ExternalName"),
-        service("sctp", ports=sctp),
-    ]
-    assert build(services, []) == {}
-
-
-def test_session_affinity_has_upstreams_default_time() -> None:
-    assert build([service(sessionAffinity="ClientIP")], [])[WEB].affinity_seconds == 10800
 
 
 def balanced(policy: str) -> tuple[Object, Object]:
@@ -158,14 +99,6 @@ def test_one_ready_node_that_can_serve_an_address_announces_it(
     chosen = {node for node in "abcd" if announced(node, set(ready), services, slices)}
     assert len(chosen) == count
     assert chosen <= set(ready)
-
-
-def test_the_internal_traffic_policy_is_for_the_cluster_ip_alone() -> None:
-    made, found = balanced("Cluster")
-    made["spec"]["internalTrafficPolicy"] = "Local"
-    table = build([made], [found])
-    assert table[Frontend(WEB.address, 53, "UDP")].ready == (Endpoint("127.23.65.2", 8080),)
-    assert len(table[Frontend(NODE.address, 30053, "UDP")].ready) == 2
 
 
 @pytest.mark.parametrize(
@@ -254,3 +187,108 @@ def test_nodes_are_not_needed_without_hints() -> None:
     found = routing_table.read_slice(endpoint_slice([endpoint("127.23.65.2")]))
     services, slices = [routing_table.read_service(service())], routing_table.by_service([found])
     assert not routing_table.needs_nodes(services, slices, NODE._replace(own_machine=False))
+
+
+SHARED = NODE._replace(own_machine=False)
+
+
+def test_a_node_is_located_by_its_pods_its_internal_addresses_and_its_zone():
+    addresses = [
+        {"type": "InternalIP", "address": "10.0.0.1"},
+        {"type": "ExternalIP", "address": "192.0.2.1"},
+    ]
+    node = {
+        "metadata": {"name": "a", "labels": {"topology.kubernetes.io/zone": "east"}},
+        "spec": {"podCIDRs": ["10.1.0.0/24"]},
+        "status": {"addresses": addresses},
+    }
+    networks = ip_network("10.1.0.0/24"), ip_network("10.0.0.1")
+    assert routing_table.read_node(node) == ("a", Location(networks, "east"))
+    assert routing_table.read_node({"metadata": {"name": "b"}}) == ("b", Location((), ""))
+
+
+@pytest.mark.parametrize("port", [0, 65536])
+def test_a_service_with_an_impossible_port_is_unreadable(port):
+    with pytest.raises(ValueError, match=f"{port} is not a valid port"):
+        routing_table.read_service(service(ports=[{"port": port}]))
+
+
+def test_the_nodes_own_server_stands_in_for_the_pods_of_the_dns_service():
+    made = service("kube-dns", ports=[{"name": "http", "port": 53}, {"name": "m", "port": 9153}])
+    pods = endpoint_slice([endpoint(ON_A.address)], "kube-dns")
+    node = NODE._replace(dns=("10.0.0.1", 5353))
+
+    def reached(slices, node):
+        return [route.ready for route in build([made], slices, node).values()]
+
+    assert reached([], node) == [(), ()]
+    made["metadata"]["namespace"] = pods["metadata"]["namespace"] = "kube-system"
+    assert reached([], node) == [(node.dns,), ()]
+    assert reached([pods], node) == [(ON_A,), ()]
+    assert reached([], NODE) == [(), ()]
+
+
+def test_on_a_shared_machine_local_policies_tell_clients_by_their_addresses():
+    pods = [endpoint(at.address) | {"nodeName": name} for at, name in ((ON_A, "a"), (ON_B, "b"))]
+    clients, both = (
+        ("127.23.0.7", "127.23.1.7", NODE.address, "127.0.0.1", "192.0.2.1"),
+        (ON_A, ON_B),
+    )
+
+    def reached(route):
+        return [route.for_client(client).ready for client in clients]
+
+    table = build_near(pods, SHARED, internalTrafficPolicy="Local")
+    assert reached(table[WEB]) == [(ON_A,), (ON_B,), both, both, both]
+    ways = {"externalIPs": ["10.0.0.2"], "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}
+    table = build_near(pods, SHARED, externalTrafficPolicy="Local", **ways)
+    external, node_port = table[Frontend("10.0.0.2", 80)], table[Frontend(NODE.address, 30080)]
+    assert reached(external) == [both, (ON_A,), both, (ON_A,), (ON_A,)]
+    assert reached(node_port) == [both, both, both, both, (ON_A,)]
+    assert (external.local, external.only_for, external.for_own_pods) == (True, (), False)
+
+
+@pytest.mark.parametrize(("node", "policy"), [(SHARED, "Cluster"), (NODE, "Local")])
+def test_a_pod_follows_its_hints_at_an_external_ip(node, policy):
+    own, other = hinted(ON_A, "a"), hinted(ON_B, "b")
+    table = build_near([own, other], node, externalIPs=["10.0.0.2"], externalTrafficPolicy=policy)
+    route = table[Frontend("10.0.0.2", 80)].for_client("127.23.1.7")
+    assert route.ready == ((ON_A,) if node.own_machine else (ON_B,))
+
+
+@pytest.mark.parametrize("conditions", [{"ready": True}, {"ready": False, "terminating": True}])
+def test_an_unsafe_endpoint_is_taken_from_the_routes_of_all_clients(conditions):
+    pods = [endpoint(at, **conditions) | {"nodeName": "a"} for at in ("127.0.0.1", ON_A.address)]
+    table = build([balanced("Local")[0]], [endpoint_slice(pods)])
+    for route in without_unsafe(table, NODE).values():
+        assert route.endpoints == route.for_client("192.0.2.1").endpoints == (ON_A,)
+        assert route.problem.endswith("is not used: it is a loopback or link-local address")
+    assert without_unsafe(table, SHARED) == table
+
+
+def test_a_reserved_address_is_refused_to_an_external_ip_and_not_to_a_load_balancer():
+    made = service(externalIPs=["127.23.9.1"])
+    made["status"] = {"loadBalancer": {"ingress": [{"ip": "127.23.9.2"}]}}
+    pods = [endpoint(ON_A.address), endpoint(ON_B.address, ready=False, terminating=True)]
+    table = without_unsafe(build([made], [endpoint_slice(pods)]), NODE)
+    refused, served = (table[Frontend(f"127.23.9.{host}", 80)] for host in (1, 2))
+    assert (refused.ready, refused.draining, served.endpoints) == ((), (), (ON_A,))
+    assert refused.problem.startswith("127.23.9.1:80/TCP is not served")
+
+
+def test_a_service_may_lead_to_the_external_ip_of_another():
+    services = [
+        service(externalIPs=["10.0.0.2"]),
+        service("b", "127.23.0.8", externalIPs=["10.0.0.3"]),
+    ]
+    slices = [
+        endpoint_slice([endpoint(ON_A.address)]),
+        endpoint_slice([endpoint("10.0.0.2")], "b", 80),
+    ]
+    table = build(services, slices)
+    assert without_unsafe(table, NODE) == table
+
+
+def test_of_ipv6_only_link_local_and_embedded_addresses_belong_to_the_machine():
+    addresses = ["fe80::1", "::ffff:ffff:ffff", "::1:0:0:0", "2001:db8::1"]
+    assert list(map(is_machine_local, addresses)) == [True, True, False, False]

@@ -1,20 +1,27 @@
 """The proxy, wired to an API server in memory."""
 
 import asyncio
+import errno
 import socket
 from random import Random
 
+import aiohttp
 import pytest
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
-from podling.proxy.services.routing_table import ProxyNode
+from podling.proxy.services.routing_table import Frontend, ProxyNode
 from podling.proxy.services.service_proxy import ServiceProxy
 from podling.simulate.api_server import MemoryApiServer
+from tests.ports import free_ports
+from tests.proxy.changes import Cluster
 from tests.proxy.objects import endpoint, endpoint_slice, service
 from tests.proxy.services.own_sockets import OwnSockets
+from tests.proxy.services.stand_ins import Proxy
+from tests.virtual_time import in_virtual_time
+from tests.waiting import until
 
 ADDRESS = "127.1.0.7"
 """No outgoing connection of this machine takes its ports, as it might those of 127.0.0.1."""
@@ -63,3 +70,94 @@ async def listens(port: int) -> bool:
         return True
     writer.close()
     return True
+
+
+NODE, WEB = ProxyNode("a", "127.0.0.1"), Frontend("127.23.0.9", 80)
+
+
+def with_web(**spec):
+    cluster = Cluster()
+    cluster.put(kinds.SERVICE, service(**spec))
+    cluster.put(kinds.ENDPOINT_SLICE, endpoint_slice([endpoint(ADDRESS) | {"nodeName": "a"}]))
+    return cluster
+
+
+@pytest.mark.parametrize("late", [kinds.SERVICE, kinds.ENDPOINT_SLICE, kinds.NODE])
+@in_virtual_time
+async def test_no_table_is_applied_before_all_that_it_needs_is_listed(late):
+    cluster = Cluster(synced=False)
+    cluster.put(kinds.SERVICE, service(internalTrafficPolicy="Local"))
+    for kind in {kinds.SERVICE, kinds.ENDPOINT_SLICE, kinds.NODE} - {late}:
+        cluster.of(kind).recall(())
+    async with Proxy(cluster, NODE) as proxy:
+        await asyncio.sleep(60)
+        assert not proxy.offloaded
+        cluster.of(late).recall(())
+        await asyncio.sleep(60)
+        assert len(proxy.offloaded) == 1
+        cluster.put(kinds.NODE, {"metadata": {"name": "a"}, "spec": {"podCIDRs": ["10.1.0.0/24"]}})
+        await asyncio.sleep(0.01)
+        assert proxy.mesh.table[WEB].by_client
+    cluster.delete(kinds.SERVICE, "default/web")
+    await asyncio.sleep(60)
+    assert len(proxy.offloaded) == 2
+
+
+@in_virtual_time
+async def test_a_burst_of_changes_rebuilds_a_large_table_once():
+    cluster = Cluster()
+    for number in range(200):
+        cluster.put(kinds.SERVICE, service(f"s{number}", "None"))
+    async with Proxy(cluster, NODE) as proxy:
+        for _ in range(10):
+            await asyncio.sleep(0.003)
+            cluster.put(kinds.SERVICE, service())
+        await asyncio.sleep(0.1)
+        assert len(proxy.offloaded) == 2
+
+
+@in_virtual_time
+async def test_a_port_in_use_gets_one_warning_and_is_tried_every_two_seconds():
+    async with Proxy(with_web(), NODE) as proxy:
+        proxy.sockets.errors[80] = errno.EADDRINUSE
+        await asyncio.sleep(5)
+    text = f"cannot listen on {WEB}: EADDRINUSE"
+    assert proxy.events == [("default/web", "Warning", "ListenFailed", text)]
+    assert len(proxy.offloaded) == 3
+
+
+async def test_a_shifted_port_is_no_reason_for_a_warning():
+    async with Proxy(with_web(), NODE) as proxy:
+        proxy.sockets.errors[80] = errno.EACCES
+        (event,) = await until(lambda: proxy.events)
+    assert event[:3] == ("default/web", "Normal", "PrivilegedPort")
+
+
+async def test_the_mesh_keeps_its_services_open_and_away_from_the_kernel():
+    cluster = Cluster()
+    cluster.put(kinds.SERVICE, service())
+    async with Proxy(cluster, NODE) as proxy:
+        proxy.mesh.kept_open = [WEB]
+        await until(lambda: WEB in proxy.sockets.held)
+        proxy.mesh.kept_open, proxy.mesh.left_alone = [], ["default/web"]
+        proxy.mesh.changed()
+        await until(lambda: not proxy.sockets.held)
+    assert [list(table) for table in proxy.offloaded] == [[], [WEB]]
+
+
+async def test_a_health_check_follows_the_endpoints_of_the_node():
+    (port,) = free_ports(1)
+    cluster = with_web(externalTrafficPolicy="Local", healthCheckNodePort=port)
+    async with Proxy(cluster, NODE) as proxy, aiohttp.ClientSession() as session:
+        for count, status in ((1, 200), (0, 503)):
+            await until(lambda count=count: len(proxy.sockets.held) == count)
+            async with session.get(f"http://{NODE.address}:{port}/healthz") as response:
+                assert response.status == status
+                assert response.headers["X-Load-Balancing-Endpoint-Weight"] == str(count)
+                assert await response.json() == {
+                    "service": {"namespace": "default", "name": "web"},
+                    "localEndpoints": count,
+                    "serviceProxyHealthy": True,
+                }
+            cluster.put(kinds.ENDPOINT_SLICE, endpoint_slice([]))
+    socket.create_server((NODE.address, port)).close()

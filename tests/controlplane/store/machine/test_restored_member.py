@@ -130,7 +130,7 @@ def later_commands(rng, machine):
 
 
 def history(seed, member):
-    """Apply random commands to a member, and yield the index, the command and the result of each."""
+    """Apply random commands to a member, and yield each with its index and its result."""
     rng, machine = Random(seed), member.machine
     for index in range(1, STEPS):
         if index == 40:

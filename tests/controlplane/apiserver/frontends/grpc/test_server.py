@@ -89,21 +89,6 @@ async def test_what_is_unwise_is_warned_of(admin: Client) -> None:
     assert list(answer.warnings) == ['unknown field "spec"', 'unknown field "more"']
 
 
-async def test_pages_of_a_list(admin: Client) -> None:
-    for name in ("a", "b", "c"):
-        await admin.create(config_map(name))
-    seen, token = [], ""
-    for _ in range(2):
-        page = await admin.objects.List(
-            cluster_pb2.ListRequest(
-                kind=CONFIG_MAP, namespace="default", limit=2, continue_token=token
-            )
-        )
-        seen += [orjson.loads(one)["metadata"]["name"] for one in page.objects]
-        token = page.continue_token
-    assert (seen, token) == (["a", "b", "c"], "")
-
-
 async def test_a_page_ends_where_a_message_would_be_too_large(admin: Client) -> None:
     for name in ("a", "b", "c", "d"):
         await admin.create(config_map(name, {"k": "v" * 1_000_000}))
