@@ -2,7 +2,7 @@
 
     flat      = kind:u8 field*                 the request's fields in their order
     field     = i72 | length:u32 data          by its type; text is UTF-8
-    ON_BEHALF = kind:u8 auth_revision:i72 user:(length:u32 data) operation
+    ON_BEHALF = kind:u8 user:(length:u32 data) auth_revision:i72 operation
 
 An i72 has room for both kinds of numbers in etcd's messages, u64 and i64.
 
