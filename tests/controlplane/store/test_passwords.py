@@ -58,4 +58,4 @@ async def test_the_queue_is_bounded(cheap: BcryptPasswords) -> None:
     asyncio.get_running_loop().call_soon(all_asked.set)
     refused = [each for each in await outcomes if isinstance(each, errors.TooManyRequests)]
     assert len(refused) == 2
-    await cheap.hash("secret")
+    await asyncio.gather(*(cheap.hash("secret") for _ in range(3)))

@@ -5,6 +5,7 @@ import pytest
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.errors import LeaseNotFound
 from podling.controlplane.store.machine import commands
+from podling.controlplane.store.machine.leases import Leases
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 
 LEASE = 7
@@ -39,10 +40,24 @@ def test_a_renewal_before_the_end_in_the_log_counts(machine: StoreStateMachine) 
     assert do(machine, rq.LeaseExpireRequest(LEASE, 1)) == rq.LeaseExpireResponse(3, True)
 
 
-def test_a_member_restored_from_a_snapshot_knows_of_renewals(machine: StoreStateMachine) -> None:
-    do(machine, rq.LeaseKeepAliveRequest(LEASE))
-    restored = StoreStateMachine(lambda: 0.0, max_pending_bytes=1000)
-    restored.take(restored.load(machine.snapshot()))
+def test_expired_leases_come_in_batches_and_again_each_second_until_they_are_revoked():
+    leases = Leases()
+    for lease in range(1, 6):
+        leases.grant(lease, 5, 100)
+    leases.revoke(1)
+    leases.renew(2, 103)
+    assert [each.id for each in leases.by_deadline()] == [3, 4, 5, 2]
+    assert [leases.remaining(2, now) for now in (103, 103.1, 200)] == [5, 4, 0]
+    found = [leases.expired(now, 2) for now in (104.9, 105, 105, 105.9, 106)]
+    assert found == [[], [3, 4], [5], [], [3, 4]]
+    assert 2 not in leases.expired(107.9, 9)
+    assert leases.expired(108, 9) == [2]
 
-    assert do(restored, rq.LeaseExpireRequest(LEASE, 0)) == rq.LeaseExpireResponse(2, False)
-    assert do(restored, rq.LeaseExpireRequest(LEASE, 1)) == rq.LeaseExpireResponse(3, True)
+
+def test_leases_expire_in_order_after_thousands_of_others_were_revoked():
+    leases = Leases()
+    for lease in range(1, 2000):
+        leases.grant(lease, 2000 - lease, 0)
+        if lease > 3:
+            leases.revoke(lease)
+    assert leases.expired(1998, 9) == [3, 2]

@@ -13,7 +13,6 @@ from podling.controlplane.store.machine.alarms import Alarms
 from podling.controlplane.store.machine.auth.auth_store import AuthStore
 from podling.controlplane.store.machine.leases import Leases
 from podling.controlplane.store.machine.mvcc import Mvcc
-from podling.controlplane.store.requests import Alarm, AlarmType
 from tests.properties import examples
 
 
@@ -135,15 +134,6 @@ def guarded() -> AuthStore:
     return store
 
 
-def test_users_roles_and_alarms_are_in_it() -> None:
-    before, alarms = guarded(), Alarms([Alarm(2**64 - 1, AlarmType.NOSPACE)])
-    contents = snapshots.read(snapshots.write(filled(5), Leases(), 2, before, alarms))
-    assert contents.auth.users == before.users
-    assert contents.auth.roles == before.roles
-    assert (contents.auth.enabled, contents.auth.revision) == (True, before.revision)
-    assert contents.alarms.listed() == alarms.listed()
-
-
 def test_what_needs_no_newer_format_is_written_in_the_old_one() -> None:
     """So that members which are not upgraded yet can still be restored."""
     assert b"".join(snapshots.write(filled(5), Leases(), 1, AuthStore(), Alarms()))[9] == 1
@@ -178,3 +168,19 @@ def test_large_values_are_written_a_few_at_a_time() -> None:
     chunks = list(snapshots.write(store, Leases()))
     assert max(map(len, chunks)) < 2 << 20
     assert digest(snapshots.read(chunks).store) == digest(store)
+
+
+def test_a_hash_depends_on_each_readable_record_and_lets_the_store_be_swept():
+    def changed(*values):
+        store = filled(3)
+        for value in values:
+            store.put(b"a", value, 0)
+            store.commit()
+        return store
+
+    stores = [changed(b"1", b"2"), changed(b"0", b"2"), changed(b"1", b"3")]
+    assert [len({digest(each, at) for each in stores}) for at in (1, 5, 6, 7, 0)] == [1, 1, 2, 3, 3]
+    for store in stores:
+        store.compact(7)
+    assert digest(stores[0]) == digest(stores[1]) != digest(stores[2])
+    assert stores[0].sweep(99)

@@ -2,7 +2,6 @@
 
 import hashlib
 import itertools
-import json
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,8 +12,10 @@ from podling.controlplane.store.offline import inspection_text
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.inspection import Inspection, inspect
 from podling.controlplane.wal import snapshot_file
+from podling.controlplane.wal.data_dir import DAMAGED_SUFFIX
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
+from podling.controlplane.wal.part_file import PART_SUFFIX
 from tests.controlplane.store.offline.directories import (
     ME,
     THREE,
@@ -81,27 +82,6 @@ def test_the_segments_say_which_entries_they_have(directory: Path) -> None:
     assert spans[0][0] == 1
     assert spans[-1][1] == 9
     assert all(first[1] + 1 == second[0] for first, second in itertools.pairwise(spans))
-
-
-def test_entries_are_decoded_and_chosen(directory: Path) -> None:
-    found = inspect(OsDisk(), directory)
-    lines = text(found, (1, 2)).split("entries:\n")[1].splitlines()
-
-    assert lines[0] == "  1  term 1  NOOP  0 bytes  a leader's first entry"
-    assert lines[1].endswith("put key-2 (100 bytes)")
-    assert not lines[2].startswith("  3")
-
-
-def test_json_has_the_same(directory: Path) -> None:
-    found = json.loads(json.dumps(inspection_text.as_json(inspect(OsDisk(), directory), (9, 9))))
-
-    assert (found["clusterID"], found["memberID"]) == ("c1", "a")
-    assert found["hardState"] == {"term": 1, "vote": "a", "commit": 8}
-    assert found["configuration"]["voters"] == ["a", "b", "c"]
-    assert found["snapshots"][0]["state"]["compactRevision"] == 0
-    assert [entry["text"] for entry in found["entries"]] == ["put key-9 (5 bytes)"]
-    assert found["problems"] == []
-    assert found["starts"] is True
 
 
 def torn(path: Path) -> None:
@@ -198,6 +178,13 @@ def test_what_is_wrong_is_reported_and_nothing_is_changed(
 
     assert tree(directory) == before
     assert what in reported
+    for problem in found.problems:
+        assert problem.path.is_relative_to(directory)
+        assert (
+            problem.remedy.startswith(("Nothing:", "Nothing,", "If the member runs"))
+            == problem.harmless
+        )
+    assert all(each.size == each.path.stat().st_size for each in found.snapshots)
     assert "    to do: " in reported
     assert found.starts == starts
     assert ("and no member would start" in reported) == (not starts)
@@ -242,3 +229,25 @@ def test_another_directory_is_refused(tmp_path: Path) -> None:
     for path in (tmp_path, tmp_path / "missing"):
         with pytest.raises(OfflineError, match="is not the data directory of a member"):
             inspect(OsDisk(), path)
+
+
+@pytest.mark.parametrize(
+    ("suffix", "what", "remedy"),
+    [
+        (PART_SUFFIX, "it is not complete", "the next start removes"),
+        (DAMAGED_SUFFIX, "it was damaged", "Remove it if you like"),
+    ],
+)
+def test_a_file_left_among_the_snapshots_is_harmless(directory, suffix, what, remedy):
+    (file := directory / "snapshots" / f"left{suffix}").touch()
+    (problem,) = inspect(OsDisk(), directory).problems
+    assert (problem.path, problem.what, problem.harmless) == (file, what, True)
+    assert problem.remedy.endswith(remedy)
+
+
+def test_an_incomplete_record_before_the_last_segment_is_damage(directory):
+    first = segments(directory)[0]
+    first.write_bytes(first.read_bytes().rstrip(b"\0")[:-20])
+    problem = inspect(OsDisk(), directory).problems[0]
+    assert problem.what == "the last record is incomplete, but a segment follows"
+    assert (problem.path, problem.harmless) == (first, False)

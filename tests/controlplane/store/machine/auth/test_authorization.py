@@ -2,7 +2,7 @@
 
 import pytest
 
-from podling.controlplane.store import errors
+from podling.controlplane.store import auth_requests, errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.machine.auth import authorization
@@ -47,3 +47,17 @@ def test_a_snapshot_takes_away_the_permissions_that_it_lacks(auth):
     auth.load(True, 6, [User("root")], [])
     with pytest.raises(errors.PermissionDenied):
         auth.check_write(Identity("root", 6), b"a")
+
+
+def test_users_and_roles_need_names_and_a_user_without_a_password_never_gets_one():
+    store = AuthStore()
+    with pytest.raises(errors.UserEmpty):
+        store.change(auth_requests.UserAddRequest("", b"hash"))
+    with pytest.raises(errors.RoleEmpty):
+        store.change(auth_requests.RoleAddRequest(""))
+    for change in (
+        auth_requests.UserAddRequest("anna", b"hash", no_password=True),
+        auth_requests.UserChangePasswordRequest("anna", b"hash"),
+    ):
+        store.change(change)
+        assert store.user("anna").password_hash == b""
