@@ -71,3 +71,26 @@ def test_durable_writes_are_timed_and_others_are_not(tmp_path: Path) -> None:
 
     assert registry.get_sample_value("etcd_disk_wal_fsync_duration_seconds_count") == 1
     assert (registry.get_sample_value("etcd_disk_wal_fsync_duration_seconds_sum") or 0) > 0
+
+
+async def test_each_figure_of_the_store_has_its_gauge(members, member):
+    await members.upgraded()
+    StoreMetrics(registry := CollectorRegistry()).report(member)
+    for _ in range(3):
+        await member.put(rq.PutRequest(b"a"))
+    await member.compact(rq.CompactionRequest(3))
+    member.watch_stream().create(rq.WatchCreateRequest(b"a"))
+    expected = {
+        "etcd_server_quota_backend_bytes": 2 << 30,
+        "etcd_debugging_mvcc_compact_revision": 3,
+        "etcd_debugging_mvcc_watcher_total": 1,
+        "etcd_network_client_grpc_sent_bytes_total": 0,
+        "podling_cluster_version": 2,
+        "podling_raft_term": member.members.term,
+        "podling_raft_connected_peers": 0,
+    }
+    assert {name: registry.get_sample_value(name) for name in expected} == expected
+    assert registry.get_sample_value("etcd_cluster_version", {"cluster_version": "3.6"}) == 1
+    samples = [sample for metric in registry.collect() for sample in metric.samples]
+    bounds = [each.labels["le"] for each in samples if "le" in each.labels]
+    assert bounds[:2] + bounds[-2:] == ["0.001", "0.002", "8.192", "+Inf"]

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from podling.controlplane.etcdpb import rpc_pb2
+from podling.controlplane.etcdpb import auth_pb2, rpc_pb2
 from podling.controlplane.replica.config import ReplicaConfig
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.store import auth_requests as auth
@@ -81,6 +81,10 @@ NEEDS_A_LEADER = [
     ("KV/Put", rpc_pb2.PutRequest(key=b"a")),
     ("Lease/LeaseLeases", rpc_pb2.LeaseLeasesRequest()),
     ("Lease/LeaseTimeToLive", rpc_pb2.LeaseTimeToLiveRequest(ID=1)),
+    ("Auth/Authenticate", auth_pb2.AuthenticateRequest()),
+    ("Auth/AuthStatus", auth_pb2.AuthStatusRequest()),
+    ("Auth/UserGet", auth_pb2.AuthUserGetRequest()),
+    ("Auth/RoleGet", auth_pb2.AuthRoleGetRequest()),
     ("Maintenance/Alarm", rpc_pb2.AlarmRequest()),
     ("Cluster/MemberList", rpc_pb2.MemberListRequest(linearizable=True)),
     ("Cluster/MemberAdd", rpc_pb2.MemberAddRequest(peerURLs=["http://new:1"])),

@@ -12,6 +12,7 @@ from podling.controlplane.store.watch_streams import (
     MAX_WATCHES,
 )
 from tests.controlplane.store.watch_world import PATIENCE, World
+from tests.virtual_time import in_virtual_time
 
 
 @pytest.fixture
@@ -117,14 +118,6 @@ async def test_a_negative_revision_is_refused_on_the_stream(world: World) -> Non
     assert refused.cancel_reason == "etcdserver: mvcc: required revision has been compacted"
 
 
-async def test_a_quiet_watch_gets_requested_progress_notifications() -> None:
-    world = World(progress_interval=0.02)
-    world.stream.create(everything(progress_notify=True))
-    await world.next()
-    progress = await world.next()
-    assert (progress.watch_id, list(progress.events)) == (0, [])
-
-
 async def test_previous_values_only_if_asked_for(world: World) -> None:
     world.put(b"a", value=b"old")
     world.stream.create(everything(prev_kv=True))
@@ -205,3 +198,35 @@ async def test_a_stream_has_a_bounded_number_of_watches(world: World) -> None:
     assert refused.cancel_reason == "etcdserver: too many requests"
     world.stream.cancel(0)
     assert not world.stream.create(rq.WatchCreateRequest(b"a")).canceled
+
+
+@in_virtual_time
+async def test_progress_comes_to_each_watch_an_interval_after_its_last_response():
+    world, loop = World(progress_interval=10), asyncio.get_running_loop()
+    began, seen = loop.time(), []
+    for key, start in ((b"busy", 0), (b"quiet", 2), (b"future", 4)):
+        world.stream.create(rq.WatchCreateRequest(key, start_revision=start, progress_notify=True))
+        await world.next()
+    loop.call_later(4, world.put, b"busy")
+    loop.call_later(15, world.stream.cancel, 1)
+    loop.call_later(16, world.stream.request_progress)
+    loop.call_later(17, world.stream.cancel, 2)
+    loop.call_later(18, world.stream.request_progress)
+    loop.call_later(19, world.stream.create, rq.WatchCreateRequest(b"plain"))
+    for _ in range(9):
+        response = await world.next()
+        assert response.revision == 2
+        seen.append((round(loop.time() - began), response.watch_id))
+    assert seen == [(4, 0), (10, 1), (14, 0), (15, 1), (17, 2), (18, -1), (19, 3), (24, 0), (34, 0)]
+
+
+@pytest.mark.parametrize(("prev_kv", "counts"), [(False, [4, 1]), (True, [2, 2, 1])])
+async def test_fragments_are_as_full_as_the_limit_allows(prev_kv, counts):
+    world, keys = World(max_response_bytes=4 * (2 + 50 + 48)), [b"k%d" % n for n in range(5)]
+    world.put(*keys, value=bytes(50))
+    world.stream.create(rq.WatchCreateRequest(b"k", b"l", prev_kv=prev_kv, fragment=True))
+    await world.next()
+    world.put(*keys, value=bytes(50))
+    responses = [await world.next() for _ in counts]
+    found = [(each.revision, each.watch_id, len(each.events), each.fragment) for each in responses]
+    assert found == [(3, 0, count, count > 1) for count in counts]

@@ -164,7 +164,7 @@ def test_what_is_outside_is_for_upstream(name: str) -> None:
         Record("9.0.23.127.in-addr.arpa.", "PTR", f"web{SUFFIX}"),
         Record(f"web{SUFFIX}", "A", "127.23.0.9"),
         Record(f"_http._tcp.web{SUFFIX}", "SRV", f"0 100 80 web{SUFFIX}"),
-        Record(f"near{SUFFIX}", "CNAME", f"web{SUFFIX}"),
+        Record(f"elsewhere{SUFFIX}", "CNAME", "example.org."),
     ],
 )
 def test_a_record_answers_for_its_type_and_for_any(record):

@@ -12,6 +12,7 @@ import dns.message
 import dns.rcode
 import pytest
 
+from podling.aiokit import kept_listeners
 from podling.aiokit.addresses import listen
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -114,13 +115,14 @@ async def test_without_upstream_servers_other_names_fail_rather_than_hang(
     assert response.question, "Go's resolver ignores an answer without it"
 
 
+@pytest.mark.parametrize("failing", ["127.1.0.0", OTHER_ADDRESS])
 async def test_an_upstream_server_that_fails_is_asked_last_from_then_on(
-    server: tuple[str, int],
+    server: tuple[str, int], failing: str
 ) -> None:
     query = dns.message.make_query("web.default.svc.cluster.local", "A").to_wire()
-    upstream = Upstream([OTHER_ADDRESS, server[0]], server[1])
+    upstream = Upstream([failing, server[0]], server[1])
     await upstream.ask(query, whole=False)
-    with listen(OTHER_ADDRESS, server[1], "UDP") as silent:
+    with listen(failing, server[1], "UDP") as silent:
         await upstream.ask(query, whole=False)
         with pytest.raises(BlockingIOError):
             silent.recv(1)
@@ -368,3 +370,20 @@ async def test_a_silent_connection_is_closed(monkeypatch):
         reader, writer = await asyncio.open_connection(ADDRESS, port)
         with contextlib.closing(writer):
             assert await asyncio.wait_for(reader.read(), TIMEOUT) == b""
+
+
+@pytest.mark.parametrize("order", [1, -1])
+async def test_a_query_that_has_waited_through_an_upgrade_waits_for_the_lists(order, monkeypatch):
+    monkeypatch.setattr(dns_server, "FIRST_LIST_SECONDS", TIMEOUT)
+    cluster, port = with_pods(1, synced=False), free_port()
+    early, late = [kinds.SERVICE, kinds.ENDPOINT_SLICE][::order]
+    cluster.of(early).recall(())
+    kept_listeners.keep(listen(ADDRESS, port, "UDP"))
+    server = DnsServer(DnsConfig(ADDRESS, port), cluster.informers, Upstream(()))
+    with listen(ADDRESS, 0, "UDP") as client:
+        client.sendto(WEB.to_wire(), (ADDRESS, port))
+        asyncio.get_running_loop().call_later(0.02, cluster.of(late).recall, ())
+        await server.start()
+        response = await _receive(client)
+        await server.stop()
+    assert dns.message.from_wire(response).answer

@@ -12,8 +12,10 @@ from ipaddress import ip_network
 
 import pytest
 
+from podling.aiokit import low_ports
+from podling.aiokit.moved_ports import MovedPorts
 from podling.proxy.failover import Failover
-from podling.proxy.services.listeners import Callers, Listeners
+from podling.proxy.services.listeners import Callers, Listeners, listening_place
 from podling.proxy.services.routing_table import Endpoint, Frontend, Route, Table
 from tests.proxy.services.own_sockets import OwnSockets
 from tests.proxy.services.stand_ins import AnyPortSockets, Mesh, Only, Witness
@@ -392,7 +394,7 @@ async def test_an_endpoint_sees_a_pod_at_a_cluster_ip_and_anyone_under_a_local_p
     assert (arrival.client, outbound.at_node, outbound.links) == ("127.0.0.1", at_node, links)
     for enabled in (True, False):
         arrival.balancer.failover.enabled = enabled
-        assert outbound.is_transparent() is not enabled
+        assert outbound.is_transparent() == (not enabled)
     with outbound.sources(socket.SOCK_DGRAM, "127.23.65.2", "127.23.65.3") as source:
         assert (source.type, source.getsockname()[0]) == (socket.SOCK_DGRAM, "127.23.65.2")
 
@@ -406,3 +408,15 @@ async def test_closing_ends_the_open_connections(listeners, backends, frontend):
         with pytest.raises(ConnectionResetError):
             await reader.read()
         await close(writer)
+
+
+async def test_a_port_of_the_machine_is_served_at_its_substitute(tmp_path, monkeypatch):
+    moved = MovedPorts(tmp_path, "127.23.0.1", lambda *_: False, lambda: 0.0)
+    moved.record(5432, "UDP")
+    monkeypatch.setattr(low_ports, "moved", moved)
+    wanted, substitute = (Frontend("127.23.0.9", port, "UDP") for port in (5432, 15432))
+    async with on_any_port() as (listeners, sockets, said):
+        await listeners.apply(table(wanted, refused()))
+    assert list(sockets.held) == [listening_place(wanted)] == [substitute]
+    text = f"a program of the machine has used port 5432; outside of pods, use {substitute}"
+    assert said == [("default/web", "PortMoved", text)]

@@ -292,3 +292,9 @@ def test_a_service_may_lead_to_the_external_ip_of_another():
 def test_of_ipv6_only_link_local_and_embedded_addresses_belong_to_the_machine():
     addresses = ["fe80::1", "::ffff:ffff:ffff", "::1:0:0:0", "2001:db8::1"]
     assert list(map(is_machine_local, addresses)) == [True, True, False, False]
+
+
+def test_the_slice_of_a_headless_service_is_read_on_request():
+    found = endpoint_slice([endpoint(ON_A.address)])
+    found["metadata"]["labels"]["service.kubernetes.io/headless"] = ""
+    assert [port.ready for port in routing_table.read_slice(found, headless=True)] == [{ON_A: ""}]

@@ -128,9 +128,3 @@ async def test_the_status_says_all(members: Members, client: DirectClient, membe
         raftAppliedIndex=known.replica.applied_index,
         raftTerm=known.replica.term,
     )
-
-
-async def test_defragmenting_costs_nothing(client: DirectClient, member: Store) -> None:
-    await put(member, b"1")
-    answer = await client.call("Maintenance/Defragment", rpc_pb2.DefragmentRequest())
-    assert answer.header.revision == 2

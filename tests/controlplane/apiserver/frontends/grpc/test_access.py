@@ -37,6 +37,7 @@ async def test_a_list_of_secrets_is_audited_and_needs_an_allowed_address(tmp_pat
         client_of(api, tmp_path, allows=allowed.__contains__) as (client, _),
     ):
         assert (await refused(client.objects.List(SECRETS)))[0] == grpc.StatusCode.PERMISSION_DENIED
+        assert (await refused(client.cluster.Status(cluster_pb2.StatusRequest())))[1]["code"] == 403
         allowed.add("127.0.0.1")
         await client.objects.List(SECRETS)
     seen = [(e["verb"], e["sourceIPs"], e["responseStatus"]["code"]) for e in log.events()]

@@ -15,6 +15,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from podling.aiokit.clock import system_wall_clock
+from podling.controlplane.apiserver.frontends.grpc import objects
 from podling.controlplane.apiserver.frontends.grpc.server import (
     GrpcServer,
     GrpcServerConfig,
@@ -25,6 +26,8 @@ from podling.controlplane.clusterpb import cluster_pb2
 from podling.controls.surroundings import Surroundings
 from podling.controls.table import ControlTable
 from tests.controlplane.apiserver.api import CONFIG, PATIENCE, Api, config_map, running_api
+from tests.controlplane.apiserver.custom_resources.definitions import CRONTABS, crontab, define
+from tests.controlplane.apiserver.custom_resources.webhook import running_webhook
 from tests.controlplane.apiserver.frontends.grpc.clients import (
     CONFIG_MAP,
     Client,
@@ -182,6 +185,8 @@ async def test_a_watch_ends_in_time(admin: Client, api: Api) -> None:
          grpc.StatusCode.INVALID_ARGUMENT),
         ("List", cluster_pb2.ListRequest(kind=CONFIG_MAP, continue_token="x"),
          grpc.StatusCode.INVALID_ARGUMENT),
+        ("Patch", cluster_pb2.PatchRequest(kind=CONFIG_MAP, namespace="default", name="a", type=9),
+         grpc.StatusCode.INVALID_ARGUMENT),
         ("List", cluster_pb2.ListRequest(kind=REVIEW), grpc.StatusCode.UNIMPLEMENTED),
     ],
 )  # fmt: skip
@@ -279,7 +284,9 @@ async def test_the_cluster_reports_its_replicas(admin: Client) -> None:
         ("replica-2", cluster_pb2.Replica.FOLLOWER),
         ("replica-3", cluster_pb2.Replica.UNKNOWN),
     ]
-    assert (status.replicas[1].term, status.replicas[1].applied_index) == (3, 40)
+    own = status.replicas[1]
+    assert (own.term, own.commit_index, own.applied_index) == (3, 41, 40)
+    assert own.peer_address == "127.9.255.2:2380"
 
 
 async def test_health_and_reflection_are_on(admin: Client) -> None:
@@ -396,3 +403,48 @@ async def test_a_client_may_ping_every_second(
     async with connect(server, certificates, "admin", options) as channel:
         request = cluster_pb2.WatchRequest(kind=CONFIG_MAP, namespace="none", timeout_seconds=7)
         assert [each async for each in Client(channel).objects.Watch(request)] == []
+
+
+async def test_a_webhook_converts_what_is_listed_and_watched(api, admin, tmp_path, monkeypatch):
+    monkeypatch.setattr(objects, "CONVERTED_TOGETHER", 2)
+    kind = cluster_pb2.Kind(api_version="stable.example.com/v2", kind="Crontab")
+    (tmp_path / "webhook").mkdir()
+    async with running_webhook(tmp_path / "webhook") as webhook:
+        await define(api, webhook.definition())
+        for name in "abc":
+            await api.create(CRONTABS, crontab(name) | {"hostPort": f"{name}:1"})
+        listed = await admin.objects.List(cluster_pb2.ListRequest(kind=kind))
+        assert [orjson.loads(each)["host"] for each in listed.objects] == ["a", "b", "c"]
+        watch = admin.objects.Watch(cluster_pb2.WatchRequest(kind=kind), timeout=PATIENCE)
+        assert [(await watch.read()).object for _ in "abc"] == listed.objects
+        webhook.broken = True
+        await api.create(CRONTABS, crontab("d") | {"hostPort": "d:1"})
+        assert "broken" in (await refused(watch.read()))[1]["message"]
+
+
+async def test_a_role_for_one_name_allows_only_its_verb_with_that_selector(api, admin):
+    rbac, named = (
+        "/apis/rbac.authorization.k8s.io/v1/namespaces/default",
+        {"metadata": {"name": "r"}},
+    )
+    rule = {
+        "apiGroups": [""],
+        "resources": ["configmaps"],
+        "verbs": ["list"],
+        "resourceNames": ["a"],
+    }
+    await api.create(f"{rbac}/roles", named | {"rules": [rule]})
+    binding = {
+        "roleRef": {"kind": "Role", "name": "r"},
+        "subjects": [{"kind": "User", "name": "bob"}],
+    }
+    await api.create(f"{rbac}/rolebindings", named | binding)
+    await api.reached()
+    bob = {"metadata": [("impersonate-user", "bob")], "timeout": PATIENCE}
+    allowed = {"kind": CONFIG_MAP, "namespace": "default", "field_selector": "metadata.name=a"}
+    await admin.objects.List(cluster_pb2.ListRequest(**allowed), **bob)
+    for wider in ("namespace", "field_selector"):
+        call = admin.objects.List(cluster_pb2.ListRequest(**allowed | {wider: ""}), **bob)
+        assert (await refused(call))[1]["code"] == 403
+    watch = admin.objects.Watch(cluster_pb2.WatchRequest(**allowed), **bob)
+    assert (await refused(watch.read()))[1]["code"] == 403
