@@ -9,6 +9,7 @@ declare nothing: what they cover is found in their objects.
 """
 
 import ast
+import functools
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -60,11 +61,14 @@ def missing_rows(
     ]
 
 
-def _strings(source: Path) -> Iterator[str]:
-    for path in source.rglob("*.py") if source.is_dir() else [source]:
-        for node in ast.walk(ast.parse(path.read_text())):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                yield node.value
+@functools.cache
+def _strings(source: Path) -> set[str]:
+    return {
+        node.value
+        for path in (source.rglob("*.py") if source.is_dir() else [source])
+        for node in ast.walk(ast.parse(path.read_text()))
+        if isinstance(node, ast.Constant) and isinstance(node.value, str)
+    }
 
 
 def _states(holder: Type, name: str) -> Iterator[str]:
