@@ -329,3 +329,17 @@ async def test_only_a_read_of_many_keys_waits_for_its_turn():
             await (store.txn if isinstance(read, rq.TxnRequest) else store.range)(read)
             assert bool(others) == waits, read
             await asyncio.sleep(0.01)
+
+
+@in_virtual_time
+async def test_a_follower_asks_for_the_time_of_a_lease_until_its_timeout():
+    async with cluster() as (network, leader, follower, _):
+        loop = asyncio.get_running_loop()
+        await leader.store.lease_grant(rq.LeaseGrantRequest(60, 7))
+        network.isolate(follower.replica.member_id)
+        began = loop.time()
+        with pytest.raises(errors.Timeout):
+            await follower.store.lease_times.remaining(7)
+        assert TIMEOUT - 0.1 < loop.time() - began < TIMEOUT + 0.01
+        loop.call_later(0.1, network.heal)
+        assert await follower.store.lease_times.remaining(7) == 59

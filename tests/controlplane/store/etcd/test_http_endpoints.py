@@ -96,6 +96,7 @@ async def test_without_a_leader_it_lives_and_is_not_ready(members: Members) -> N
         assert status == 503
         assert "[-]linearizable_read failed: etcdserver: no leader\n" in text
         assert "[+]serializable_read ok\n" in text
+        assert "[+]data_corruption ok\n" in text
         assert await probe.get("/health") == (503, '{"health":"false","reason":"RAFT NO LEADER"}')
         assert await probe.get("/livez") == (200, "ok\n")
         assert (await probe.get("/health?serializable=true"))[0] == 200

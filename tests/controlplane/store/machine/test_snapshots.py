@@ -184,3 +184,11 @@ def test_a_hash_depends_on_each_readable_record_and_lets_the_store_be_swept():
         store.compact(7)
     assert digest(stores[0]) == digest(stores[1]) != digest(stores[2])
     assert stores[0].sweep(99)
+
+
+def test_only_zeros_may_follow_the_end():
+    whole = b"".join(snapshots.write(filled(1), Leases()))
+    snapshots.read([whole + b"\0", b"\0"])
+    for chunks in ([whole + b"\0x"], [whole, b"\0", b"\0x"]):
+        with pytest.raises(snapshots.SnapshotError, match="bytes after its end"):
+            snapshots.read(chunks)
