@@ -230,3 +230,12 @@ async def test_fragments_are_as_full_as_the_limit_allows(prev_kv, counts):
     responses = [await world.next() for _ in counts]
     found = [(each.revision, each.watch_id, len(each.events), each.fragment) for each in responses]
     assert found == [(3, 0, count, count > 1) for count in counts]
+
+
+async def test_closing_ends_the_wait_for_room(world):
+    for _ in range(1001):
+        world.stream.refuse(errors.PermissionDenied())
+    asyncio.get_running_loop().call_soon(world.stream.close)
+    async with asyncio.timeout(30):
+        await world.stream.room()
+    assert world.closed
