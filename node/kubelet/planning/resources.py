@@ -40,8 +40,9 @@ def of_container(pod: Object, spec: Object) -> LinuxResources:
         amount(spec, LIMITS, name) or amount(pod["spec"], LIMITS, name)
         for name in ("cpu", "memory")
     )
+    has_request = "cpu" in ((spec.get("resources") or {}).get(REQUESTS) or {})
     return LinuxResources(
-        _shares(amount(spec, REQUESTS, "cpu") or amount(spec, LIMITS, "cpu")),
+        _shares(amount(spec, REQUESTS if has_request else LIMITS, "cpu")),
         _quota(cpu),
         memory.value(),
         amount(spec, REQUESTS, "memory").value(),
