@@ -290,7 +290,7 @@ def _checked(source: Object, given: SetUp) -> Path:
         _existing(path)
     elif kind == "DirectoryOrCreate" or (not kind and not path.exists()):
         path.mkdir(mode=0o755, parents=True, exist_ok=True)
-    elif kind == "FileOrCreate":
+    elif kind == "FileOrCreate" and not path.exists():
         path.touch(mode=0o644, exist_ok=True)
     tests = {
         "Directory": path.is_dir,
