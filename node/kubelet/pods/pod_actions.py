@@ -108,9 +108,8 @@ class PodActions:
             target = Target(kill.container_id, spec, address)
             answer = await self._tools.prober.run_hook(hook, target, kill.grace)
             if not answer.success:
-                self._tools.event(
-                    pod, WARNING, "FailedPreStopHook", f"PreStopHook failed: {answer.output}"
-                )
+                message = f"PreStopHook failed: {answer.output}"
+                self._tools.event(pod, WARNING, "FailedPreStopHook", message, container=kill.name)
         if earlier:
             await asyncio.wait(earlier, timeout=max(0.0, kill.grace - (loop.time() - began)))
         least = LEAST_GRACE if kill.grace else 0.0
