@@ -1,0 +1,310 @@
+"""What is planned and reported for containers that were lost, interrupted or restarted together."""
+
+from dataclasses import replace
+from unittest.mock import ANY
+
+import pytest
+
+from podling.node.kubelet.planning import (
+    admission,
+    pod_spec,
+    pod_status,
+    recorded_ends,
+    resize,
+    stop_record,
+)
+from podling.node.kubelet.planning.pod_plan import Kill, PodPlan, Start, plan
+from podling.node.kubelet.planning.pod_view import Eviction, Halt, Hold, Waiting
+from tests.node.kubelet.builders import (
+    NOW,
+    UID,
+    container_spec,
+    created,
+    exited,
+    pod,
+    running,
+    runtime,
+    sandbox,
+    view,
+)
+
+LOST = {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": ANY}
+RAN = {"name": "app", "image": "old", "imageID": "i", "containerID": "r://app-2", "restartCount": 2}
+RUNNING, ENDED = {"running": {}}, {"terminated": {"exitCode": 0}}
+VANISHED = {"terminated": LOST | {"containerID": "r://app-2"}}
+CREATING = {"waiting": {"reason": "ContainerCreating"}}
+INITIALIZING = {"waiting": {"reason": "PodInitializing"}}
+MAIN, APP = [container_spec("main")], [container_spec()]
+RULE = {"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}
+
+
+def status_of(seen, previous=None):
+    return pod_status.compute(
+        seen, plan(seen, NOW), previous or {}, host_ips=(), runtime_name="r", now=NOW
+    )
+
+
+def entry(seen, name="app"):
+    return next(
+        s for s in pod_spec.container_statuses({"status": status_of(seen)}) if s["name"] == name
+    )
+
+
+def condition(seen, kind):
+    found = (c for c in status_of(seen)["conditions"] if c["type"] == kind)
+    return next(((c["status"], c.get("reason")) for c in found), None)
+
+
+@pytest.mark.parametrize(
+    ("fields", "before", "state", "last", "phase"),
+    [
+        ({}, RUNNING, CREATING, VANISHED, "Running"),
+        ({}, ENDED, CREATING, ENDED, "Running"),
+        ({"restartPolicy": "OnFailure"}, RUNNING, CREATING, VANISHED, "Running"),
+        ({"restartPolicy": "OnFailure"}, ENDED, ENDED, {}, "Succeeded"),
+        ({"restartPolicy": "OnFailure", "containers": APP + MAIN}, ENDED, ENDED, {}, "Pending"),
+        ({"restartPolicy": "Never"}, RUNNING, VANISHED, {}, "Failed"),
+        ({"deleting": True}, RUNNING, VANISHED, {}, "Failed"),
+        ({"containers": MAIN, "initContainers": APP}, ENDED, INITIALIZING, ENDED, "Pending"),
+        ({"containers": MAIN, "ephemeralContainers": APP}, RUNNING, VANISHED, {}, "Pending"),
+    ],
+)
+def test_a_container_that_the_runtime_has_lost(fields, before, state, last, phase) -> None:
+    seen = view(pod(**fields, containerStatuses=[RAN | {"state": before}]))
+    assert entry(seen) == RAN | {
+        "state": state,
+        "lastState": last,
+        "started": False,
+        "ready": False,
+    }
+    status = status_of(seen, {"podIPs": [{"ip": "10.1.0.2"}]})
+    assert (status["phase"], "podIP" in status) == (phase, "deleting" in fields)
+
+
+@pytest.mark.parametrize("make", [running, exited, created])
+def test_the_last_state_comes_from_the_api_if_the_runtime_has_none(make) -> None:
+    known = pod(containerStatuses=[RAN | {"state": RUNNING, "lastState": ENDED}])
+    assert [entry(view(known, sandbox(), make("app", n)))["lastState"] for n in (0, 2, 3)] == [
+        {},
+        ENDED,
+        VANISHED,
+    ]
+
+
+@pytest.mark.parametrize(
+    "more",
+    [
+        {},
+        {"message": "m", "startedAt": "2026-01-01T00:00:01Z", "finishedAt": "2026-01-01T00:00:02Z"},
+    ],
+)
+@pytest.mark.parametrize("field", ["state", "lastState"])
+def test_an_end_that_the_runtime_forgot_is_reported_as_before(field, more) -> None:
+    end = {"terminated": {"exitCode": 3, "reason": "OOMKilled", "containerID": "r://app-2", **more}}
+    known = pod(containerStatuses=[RAN | {field: end}])
+    forgotten = runtime(exited("app", 2, 137, reason=LOST["reason"], message="lost"))
+    assert (
+        entry(view(known, sandbox(), *recorded_ends.restored(known, forgotten).containers))["state"]
+        == end
+    )
+
+
+def test_a_pod_that_is_deleted_before_it_ran_ends_only_the_containers_that_were_due() -> None:
+    seen = view(pod(deleting=True, initContainers=[container_spec(name) for name in "ab"]))
+    assert entry(seen, "a") == {
+        "name": "a",
+        "image": "app:1",
+        "imageID": "",
+        "restartCount": 0,
+        "started": False,
+        "ready": False,
+        "state": {"terminated": LOST},
+        "lastState": {},
+    }
+    assert [entry(seen, name)["state"] for name in ("b", "app")] == [INITIALIZING] * 2
+    assert entry(replace(seen, holds={"b": Hold(0, Waiting("A"))}), "b")["state"] == {
+        "terminated": LOST
+    }
+    assert condition(seen, "Ready") == ("False", "ContainersNotReady")
+    for ran in (exited("a", code=1), exited(code=1)):
+        assert condition(view(seen.pod, ran), "Ready") == ("False", "PodFailed")
+
+
+def test_a_status_shows_what_the_runtime_has_applied() -> None:
+    wanted, user = pod(lifecycle={"stopSignal": "SIGINT"}), {"linux": {"uid": 0, "gid": 0}}
+    found = entry(
+        view(wanted, sandbox(), running(has_stop_signal=True, user=user, image="x/app:1"))
+    )
+    assert (found["stopSignal"], found["user"], found["image"]) == ("SIGINT", user, "app:1")
+    assert not entry(view(wanted, sandbox(), running())).keys() & {"stopSignal", "user"}
+    for kind in ("initContainers", "ephemeralContainers"):
+        seen = view(pod(containers=MAIN, **{kind: APP}), sandbox(), running())
+        assert (entry(seen)["started"], entry(seen)["ready"]) == (True, False)
+        assert not entry(view(seen.pod, sandbox(), exited(code=1)))["ready"]
+
+
+def test_a_job_that_was_interrupted_is_not_reported_as_complete() -> None:
+    seen = view(
+        pod(restartPolicy="OnFailure"), sandbox(), exited(), interrupted={"app-0"}, halt=Halt()
+    )
+    assert (status_of(seen)["phase"], entry(seen)["state"]) == ("Running", CREATING)
+    assert entry(replace(seen, gone=True))["state"]["terminated"]["reason"] == "Completed"
+
+
+@pytest.mark.parametrize(("grace", "given"), [(None, 30), (0, 1), (5, 5), (99, 30)])
+def test_an_evicted_pod_fails_only_when_nothing_runs(grace, given) -> None:
+    eviction = Eviction("Evicted", "why", grace, disruption=False)
+    seen = view(pod(), sandbox(), running(), eviction=eviction)
+    assert plan(seen, NOW).kill[0].grace == given
+    assert condition(seen, "DisruptionTarget") is None
+    views = (
+        view(pod(), sandbox(), eviction=eviction),
+        seen,
+        view(pod(), exited(), eviction=eviction),
+    )
+    assert [(s["phase"], s.get("message")) for s in map(status_of, views)] == [
+        ("Pending", None),
+        ("Running", None),
+        ("Failed", "why"),
+    ]
+
+
+@pytest.mark.parametrize("policy", ["OnFailure", "Never"])
+def test_what_runs_outside_the_ready_sandbox_is_killed_once(policy) -> None:
+    lost = pod(restartPolicy=policy), sandbox(ready=False), running()
+    replaced = "Container app belongs to a sandbox that was replaced"
+    for seen, kill in (
+        (
+            view(*lost),
+            Kill("app-0", "app", 30, "Stopping container app", restart=policy != "Never"),
+        ),
+        (view(*lost, sandbox(1)), Kill("app-0", "app", 1, replaced)),
+    ):
+        assert plan(seen, NOW) == PodPlan(kill=[kill])
+        assert plan(replace(seen, killing={"app-0"}), NOW) == PodPlan()
+
+
+def test_restarting_all_kills_at_once_spares_debuggers_and_backs_off() -> None:
+    first = container_spec(restartPolicy="Never", restartPolicyRules=[RULE])
+    both = pod(
+        containers=[first, *MAIN],
+        ephemeralContainers=[container_spec("debug")],
+        restartPolicy="Never",
+    )
+    base = both, sandbox(), exited(code=42), running("debug")
+    seen = view(*base, running("main"))
+    waiting = dict.fromkeys(("app", "main"), Waiting("RestartingAllContainers", ANY))
+    assert plan(seen, NOW) == PodPlan(
+        kill=[Kill("main-0", "main", 0, "Stopping container main")], waiting=waiting
+    )
+    assert plan(replace(seen, killing={"main-0"}), NOW) == PodPlan(waiting=waiting)
+    assert condition(seen, "AllContainersRestarting") == ("True", "RestartAllContainersStarted")
+    assert condition(replace(seen, gone=True), "AllContainersRestarting") is None
+    seen = view(*base, exited("main", code=137))
+    assert condition(seen, "AllContainersRestarting") == ("False", None)
+    assert plan(seen, NOW).start == [Start(name, 1, restart=True) for name in ("app", "main")]
+    seen.history.restarted("app", NOW - 60)
+    assert (plan(seen, NOW).start, plan(seen, NOW).wake_after) == ([], 5)
+    again = [running(name, 1, created_at=NOW) for name in ("app", "main")]
+    assert plan(view(*base, *again), NOW) == PodPlan()
+    assert view(*base, exited("app", 1, 42, finished_at=NOW)).restart_trigger.id == "app-1"
+
+
+@pytest.mark.parametrize(
+    ("main", "restarts"),
+    [
+        ([], True),
+        ([running()], True),
+        ([exited(finished_at=NOW - 6)], False),
+        ([exited(finished_at=NOW - 4)], True),
+        ([exited(finished_at=NOW - 6, code=1)], True),
+        ([exited(finished_at=NOW - 61)], True),
+    ],
+)
+def test_a_sidecar_restarts_all_unless_it_ends_because_the_job_is_complete(main, restarts) -> None:
+    side = container_spec("side", restartPolicy="Always", restartPolicyRules=[RULE])
+    seen = view(
+        pod(initContainers=[side], restartPolicy="OnFailure"),
+        sandbox(),
+        exited("side", code=42),
+        *main,
+    )
+    assert bool(seen.restart_trigger) == restarts
+
+
+def test_a_container_that_was_stopped_for_a_resize_restarts_without_delay() -> None:
+    seen = view(
+        pod(restartPolicy="OnFailure"),
+        sandbox(),
+        exited(),
+        resize=resize.ResizeState(restarted={"app-0"}),
+    )
+    seen.history.restarted("app", NOW - 6)
+    assert (plan(seen, NOW).start, entry(seen)["state"]) == (
+        [Start("app", 1, restart=True)],
+        CREATING,
+    )
+
+
+def test_the_allocation_is_read_from_the_status_and_cannot_exceed_the_node() -> None:
+    shown = {
+        "resources": {"requests": {"cpu": "1"}, "limits": {"cpu": "9"}},
+        "allocatedResources": {"cpu": "2"},
+    }
+    wanted = pod(requests={"cpu": "5"}, initContainers=MAIN, containerStatuses=[RAN | shown])
+    assert resize.recorded(wanted) == {
+        "main": {},
+        "app": {"requests": {"cpu": "2"}, "limits": {"cpu": "9"}},
+    }
+    reserved = admission.Reservations()
+    reserved.add(
+        resize.with_allocation(
+            wanted, resize.recorded(wanted) | {"main": {"requests": {"memory": "1"}}}
+        )
+    )
+    assert reserved.total == {"pods": 1, "cpu": 2000, "memory": 1}
+    text = "Node didn't have enough capacity: cpu, requested: 5000, capacity: 4000"
+    assert admission.check_resize(
+        wanted, {"status": {"allocatable": {"cpu": "4"}}}, reserved
+    ) == admission.Rejection("Infeasible", text)
+
+
+def test_only_the_steps_of_an_untroubled_start_may_be_reported_late() -> None:
+    new, begun, ready, ended = (
+        status_of(view(pod(), *parts))
+        for parts in ([], [sandbox()], [sandbox(), running()], [sandbox(), exited()])
+    )
+    steps = ({}, new), (new, begun), (begun, ready), (ready, ready), (ready, ended)
+    assert [pod_status.is_urgent(*step, PodPlan()) for step in steps] == [
+        False,
+        False,
+        True,
+        False,
+        True,
+    ]
+    assert pod_status.is_urgent(new, new, PodPlan(waiting={"app": Waiting("A")}))
+
+
+@pytest.mark.parametrize("ips", [(), ("10.1.0.2",)])
+def test_the_stop_record_has_all_that_a_hook_needs(ips) -> None:
+    spec = {
+        "name": "app",
+        "lifecycle": {"preStop": {"httpGet": {"port": "p"}}},
+        "ports": [{"name": "p", "containerPort": 1}],
+    }
+    plain = {"name": "plain"}
+    parts = [
+        running(each["name"], stop_record=stop_record.of(pod(), each), grace_period=7)
+        for each in (spec, plain)
+    ]
+    assert stop_record.pod_of(runtime(replace(sandbox(), ips=ips), *parts)) == {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"namespace": "default", "name": "web", "uid": UID},
+        "spec": {
+            "initContainers": [],
+            "containers": [spec, plain],
+            "hostNetwork": not ips,
+            "terminationGracePeriodSeconds": 7,
+        },
+    }
