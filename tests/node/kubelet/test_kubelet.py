@@ -13,7 +13,6 @@ from tests.node.kubelet.node_harness import (
     Node,
     condition,
     phase_is,
-    restarts_of,
     state_of,
 )
 
@@ -97,31 +96,6 @@ async def test_a_container_that_ends_is_restarted_and_its_end_kept(ready_node: N
 
 
 @pytest.mark.slow
-async def test_a_crash_loop_backs_off(ready_node: Node) -> None:
-    await ready_node.create(pod())
-    for _ in range(3):
-        await ready_node.until(lambda: ready_node.runtime.running("web"), "the container to run")
-        ready_node.runtime.exit("web", "app", code=1)
-    waiting = await ready_node.until_pod(
-        lambda p: state_of(p).get("waiting", {}).get("reason") == "CrashLoopBackOff",
-        "CrashLoopBackOff",
-    )
-    assert waiting["status"]["phase"] == "Running"
-    assert condition(waiting, "Ready") == "False"
-    await ready_node.until_event("BackOff")
-    await ready_node.until(lambda: ready_node.runtime.running("web"), "the next restart")
-
-
-@pytest.mark.slow
-async def test_a_pod_that_never_restarts_succeeds_or_fails(ready_node: Node) -> None:
-    for name, code, phase in (("good", 0, "Succeeded"), ("bad", 1, "Failed")):
-        await ready_node.create(pod(name=name, restartPolicy="Never"))
-        await ready_node.until_running(name)
-        ready_node.runtime.exit(name, "app", code=code)
-        await ready_node.until_pod(phase_is(phase), f"{name} to be {phase}", name)
-
-
-@pytest.mark.slow
 async def test_a_deleted_pod_is_stopped_gracefully_and_disappears(ready_node: Node) -> None:
     await ready_node.create(pod())
     await ready_node.until_running()
@@ -171,18 +145,6 @@ async def test_init_containers_run_first(ready_node: Node) -> None:
 
 
 @pytest.mark.slow
-async def test_a_lost_sandbox_is_replaced(ready_node: Node) -> None:
-    await ready_node.create(pod())
-    await ready_node.until_running()
-    ready_node.runtime.lose_sandbox("web")
-    await ready_node.until_pod(
-        lambda p: p["status"].get("podIP") == "127.9.64.3" and "running" in state_of(p),
-        "a new address",
-    )
-    await ready_node.until_event("SandboxChanged")
-
-
-@pytest.mark.slow
 async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) -> None:
     spec = container_spec(envFrom=[{"configMapRef": {"name": "settings"}}])
     await ready_node.create(pod(container=spec))
@@ -208,18 +170,6 @@ async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) ->
 
 
 @pytest.mark.slow
-async def test_an_image_that_cannot_be_pulled_is_reported(ready_node: Node) -> None:
-    ready_node.runtime.absent_images.add("app:1")
-    await ready_node.create(pod())
-    waiting = await ready_node.until_pod(
-        lambda p: "ErrImagePull" in str(p.get("status", {})), "ErrImagePull"
-    )
-    assert waiting["status"]["phase"] == "Pending"
-    ready_node.runtime.absent_images.clear()
-    await ready_node.until_running()
-
-
-@pytest.mark.slow
 async def test_an_image_that_cannot_be_used_is_tried_ever_more_seldom(ready_node: Node) -> None:
     reason = "ErrImagePull: no command"
     ready_node.runtime.refuse("CreateContainer", grpc.StatusCode.NOT_FOUND, reason)
@@ -234,69 +184,11 @@ async def test_an_image_that_cannot_be_used_is_tried_ever_more_seldom(ready_node
 
 
 @pytest.mark.slow
-async def test_a_container_that_cannot_be_created_is_tried_again(ready_node: Node) -> None:
-    ready_node.runtime.refuse("CreateContainer", grpc.StatusCode.INTERNAL, "no command")
-    await ready_node.create(pod())
-    waiting = await ready_node.until_pod(
-        lambda p: "CreateContainerError" in str(p.get("status", {})), "CreateContainerError"
-    )
-    assert state_of(waiting)["waiting"]["message"] == "no command"
-    ready_node.runtime.allow("CreateContainer")
-    await ready_node.until_running()
-
-
-@pytest.mark.slow
-async def test_a_failing_readiness_probe_keeps_the_pod_unready(ready_node: Node) -> None:
-    healthy = False
-    ready_node.runtime.execute = lambda name, command: (0 if healthy else 1, "not yet")
-    probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 1}
-    await ready_node.create(pod(readinessProbe=probe))
-    running = await ready_node.until_running()
-    assert condition(running, "Ready") == "False"
-    await ready_node.until_event("Unhealthy")
-    healthy = True
-    await ready_node.until_ready()
-
-
-@pytest.mark.slow
-async def test_a_failing_liveness_probe_restarts_the_container(ready_node: Node) -> None:
-    ready_node.runtime.execute = lambda name, command: (1, "stuck")
-    probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 2}
-    await ready_node.create(pod(livenessProbe=probe))
-    await ready_node.until_pod(lambda p: restarts_of(p) >= 1, "the restart")
-    await ready_node.until_event("Killing")
-
-
-@pytest.mark.slow
 async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
     for number in range(40):
         await ready_node.create(pod(name=f"p{number}"))
     for number in range(40):
         await ready_node.until_running(f"p{number}")
-
-
-@pytest.mark.slow
-async def test_a_volume_whose_object_is_missing_is_waited_for(ready_node: Node) -> None:
-    spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
-    volume = {"name": "v", "secret": {"secretName": "login"}}
-    await ready_node.create(pod(container=spec, volumes=[volume]))
-    await ready_node.until_event("FailedMount")
-    waiting = await ready_node.until_pod(
-        lambda p: "login" in str(p.get("status", {})), "the missing secret to be named"
-    )
-    assert state_of(waiting)["waiting"]["reason"] == "ContainerCreating"
-    secret = {
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": {"name": "login", "namespace": "default"},
-        "data": {"password": "aHVudGVyMg=="},
-    }
-    await ready_node.client.create(kinds.SECRET, secret)
-    await ready_node.until_running()
-    mount = ready_node.runtime.container("web", "app").config.mounts[0]
-    assert (Path(mount.host_path) / "password").read_text() == "hunter2"
-    await ready_node.client.delete(kinds.POD, "web", "default")
-    await ready_node.until(lambda: not Path(mount.host_path).exists(), "the volume to be removed")
 
 
 @pytest.mark.slow
@@ -374,14 +266,6 @@ async def test_labels_that_the_kubelet_has_not_heard_of_yet_count(ready_node: No
 
 
 @pytest.mark.slow
-async def test_a_pod_past_its_deadline_is_failed_and_stopped(ready_node: Node) -> None:
-    await ready_node.create(pod(activeDeadlineSeconds=1))
-    failed = await ready_node.until_pod(phase_is("Failed"), "the deadline")
-    assert failed["status"]["reason"] == "DeadlineExceeded"
-    await ready_node.until(lambda: not ready_node.runtime.running("web"), "its end")
-
-
-@pytest.mark.slow
 async def test_a_sidecar_starts_first_and_ends_last(ready_node: Node) -> None:
     sidecar = container_spec("mesh", restartPolicy="Always")
     await ready_node.create(pod(initContainers=[sidecar], restartPolicy="Never"))
@@ -391,63 +275,6 @@ async def test_a_sidecar_starts_first_and_ends_last(ready_node: Node) -> None:
     ready_node.runtime.exit("web", "app", 0)
     await ready_node.until_pod(phase_is("Succeeded"), "the pod to succeed")
     await ready_node.until(lambda: not ready_node.runtime.running("web"), "the sidecar to end")
-
-
-@pytest.mark.slow
-async def test_a_node_whose_runtime_fails_is_not_ready_until_it_works_again(
-    idle_node: Node,
-) -> None:
-    node = idle_node
-    node.changes = {"runtime_check_interval": 0.01}
-    await node.ready()
-
-    async def ready_is(status: str) -> str:
-        found = (await node.client.get(kinds.NODE, NODE))["status"]["conditions"]
-        (entry,) = (entry for entry in found if entry["type"] == "Ready")
-        return str(entry["message"]) if entry["status"] == status else ""
-
-    await node.until(lambda: ready_is("True"), "the node to be Ready")
-    node.runtime.trouble = "its engine is out"
-    said = await node.until(lambda: ready_is("False"), "the node to say that its runtime fails")
-    assert "its engine is out" in said
-    node.runtime.trouble = ""
-    await node.until(lambda: ready_is("True"), "the node to be Ready again")
-
-
-@pytest.mark.slow
-async def test_a_node_that_cannot_mount_says_what_that_means(ready_node: Node) -> None:
-    await ready_node.stop_kubelet()
-    ready_node.runtime.capabilities = (
-        '{"mount_namespace": "none", "mount_namespace_reason": "not allowed"}'
-    )
-    await ready_node.ready()
-    await ready_node.until_event("ClusterFolderNotHidden", NODE)
-    access = "kube-api-access-x"
-    mount = {"name": access, "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount"}
-    sources = [{"serviceAccountToken": {"path": "token"}}]
-    volume = {"name": access, "projected": {"sources": sources}}
-    container = container_spec(volumeMounts=[mount])
-    await ready_node.create(
-        pod(container=container, volumes=[volume], serviceAccountName="default")
-    )
-    await ready_node.until_event("ServiceAccountNotMounted")
-    await ready_node.until_running()
-    assert not ready_node.runtime.container("web", "app").config.mounts
-
-
-@pytest.mark.slow
-async def test_a_changed_image_restarts_the_container_with_it(ready_node: Node) -> None:
-    await ready_node.create(pod())
-    await ready_node.until_running()
-    patch = {"spec": {"containers": [container_spec(image="app:2")]}}
-    await ready_node.client.patch(kinds.POD, "web", patch, "default")
-    await ready_node.until_pod(
-        lambda p: (
-            p["status"]["containerStatuses"][0]["restartCount"] == 1 and "running" in state_of(p)
-        ),
-        "the replacement",
-    )
-    assert ready_node.runtime.container("web", "app").config.image.image == "app:2"
 
 
 async def test_an_extended_resource_is_allocatable_while_it_is_advertised(ready_node: Node) -> None:

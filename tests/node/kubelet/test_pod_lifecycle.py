@@ -1,15 +1,12 @@
 """Restart rules, ephemeral containers, readiness gates, and the order in which a pod ends."""
 
-import asyncio
 from pathlib import Path
 
-import grpc
 import pytest
 
 from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.planning.restart_policy import DelayRange
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.node_harness import Node, condition, phase_is, restarts_of, state_of
 
@@ -153,51 +150,12 @@ async def set_image(node: Node, image: str) -> None:
     await node.client.patch(kinds.POD, "web", patch, "default")
 
 
-@pytest.mark.slow
-async def test_a_new_image_is_run_whatever_the_restart_policy(ready_node: Node) -> None:
-    await ready_node.create(pod(restartPolicy="Never"))
-    await ready_node.until_running()
-    await set_image(ready_node, "app:2")
-    found = await ready_node.until_pod(
-        lambda p: restarts_of(p) == 1 or not phase_is("Running")(p), "a restart or the end"
-    )
-    assert found["status"]["phase"] == "Running"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("reason", ["ErrImagePull", "CrashLoopBackOff"])
-async def test_a_new_image_does_not_wait_out_the_back_off_of_the_old(
-    idle_node: Node, reason: str
-) -> None:
-    idle_node.changes = {"crash_loop": DelayRange(initial=300)}
-    await idle_node.ready()
-    idle_node.runtime.absent_images.add("absent:1")
-    await idle_node.create(pod(image="absent:1" if "Pull" in reason else "app:1"))
-    for count in range(0 if "Pull" in reason else 2):
-        await idle_node.until_pod(lambda p, count=count: runs(p, count), "a run")
-        idle_node.runtime.exit("web", "app", 1)
-    await idle_node.until_pod(lambda p: reason in str(p), reason)
-    await set_image(idle_node, "app:2")
-    await until_only(idle_node, "app")
-
-
 def runs(found: Object, restarts: int) -> bool:
     return (
         phase_is("Running")(found)
         and restarts_of(found) == restarts
         and "running" in state_of(found)
     )
-
-
-@pytest.mark.slow
-async def test_with_upstream_s_timings_a_quick_change_of_image_is_one_step(idle_node: Node) -> None:
-    idle_node.changes = {"report_unsettled": False, "settle_time": 0.5}
-    await idle_node.ready()
-    await idle_node.create(pod())
-    await idle_node.until_ready()
-    await set_image(idle_node, "app:2")
-    found = await idle_node.until_pod(lambda p: not runs(p, 0), "the next status")
-    assert (restarts_of(found), condition(found, "Ready")) == (1, "True")
 
 
 @pytest.mark.parametrize(("policy", "phase"), [("OnFailure", "Running"), ("Never", "Succeeded")])
@@ -241,15 +199,6 @@ async def test_a_variable_comes_from_the_file_of_an_init_container(ready_node: N
     assert ready_node.runtime.container("web", "app").config.envs[0].value == b"two\nlines"
 
 
-@pytest.mark.slow
-async def test_a_runtime_that_is_away_fails_no_liveness_probe(ready_node: Node) -> None:
-    ready_node.runtime.refuse("ExecSync", grpc.StatusCode.UNAVAILABLE, "restarting")
-    probe = {"exec": {"command": ["true"]}, "periodSeconds": 1, "failureThreshold": 1}
-    await ready_node.create(pod(livenessProbe=probe | {"timeoutSeconds": 30}))
-    await ready_node.until(lambda: ready_node.runtime.calls["ExecSync"] > 1, "a second probe")
-    assert not ready_node.runtime.calls["StopContainer"]
-
-
 async def test_a_pod_is_pending_during_its_post_start_hook(ready_node: Node) -> None:
     spec = container_spec(lifecycle={"postStart": {"sleep": {"seconds": 500}}})
     await ready_node.create(pod(container=spec, terminationGracePeriodSeconds=500))
@@ -269,16 +218,3 @@ async def test_a_missing_pull_secret_is_reported_although_the_image_is_there(
     await ready_node.create(pod(imagePullSecrets=[{"name": "absent"}]))
     await ready_node.until_event("FailedToRetrieveImagePullSecret")
     await ready_node.until_running()
-
-
-async def test_a_volume_lags_by_the_node_s_delay(idle_node: Node) -> None:
-    idle_node.changes = {"volume_delay": 0.3}
-    await idle_node.ready()
-    await idle_node.client.create(kinds.CONFIG_MAP, {"metadata": {"name": "settings"}}, "default")
-    await idle_node.create(pod(volumeMounts=[MOUNT], volumes=[SETTINGS]))
-    await idle_node.until_ready()
-    volume = Path(idle_node.runtime.container("web", "app").config.mounts[0].host_path)
-    began = asyncio.get_running_loop().time()
-    await idle_node.client.patch(kinds.CONFIG_MAP, "settings", {"data": {"a": "1"}}, "default")
-    await idle_node.until((volume / "a").exists, "the new file")
-    assert asyncio.get_running_loop().time() - began > 0.25

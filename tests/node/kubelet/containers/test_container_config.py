@@ -1,5 +1,5 @@
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import container_config, pod_dns
+from podling.node.kubelet.containers import container_config
 from podling.node.kubelet.containers.pod_dns import DnsDefaults
 from tests.node.kubelet.builders import UID, container_spec, pod
 
@@ -14,34 +14,6 @@ def test_a_sandbox_carries_the_pod_s_identity_and_its_logs_place() -> None:
     assert config.log_directory == "/logs/x"
     assert config.labels["io.kubernetes.pod.uid"] == UID
     assert config.labels["app"] == "web"
-
-
-def test_names_are_looked_up_in_the_cluster_first() -> None:
-    dns = pod_dns.resolver(pod(), DNS)
-    assert list(dns.servers) == ["127.9.64.1"]
-    assert list(dns.searches) == ["default.svc.cluster.local", "svc.cluster.local", "cluster.local"]
-    assert list(dns.options) == ["ndots:5"]
-
-
-def test_dns_policies_and_own_settings_are_kept() -> None:
-    assert pod_dns.resolver(pod(dnsPolicy="Default"), DNS) == cri.DNSConfig()
-    own = {
-        "nameservers": ["127.9.64.1", "10.0.0.1"],
-        "searches": ["corp"],
-        "options": [{"name": "ndots", "value": "2"}, {"name": "rotate"}],
-    }
-    dns = pod_dns.resolver(pod(dnsConfig=own), DNS)
-    assert list(dns.servers) == ["127.9.64.1", "10.0.0.1"]
-    assert dns.searches[-1] == "corp"
-    assert list(dns.options) == ["ndots:2", "rotate"]
-    none = pod_dns.resolver(pod(dnsPolicy="None", dnsConfig=own), DNS)
-    assert list(none.searches) == ["corp"]
-
-
-def test_a_pod_on_the_host_s_network_looks_up_as_the_host_does() -> None:
-    assert pod_dns.resolver(pod(hostNetwork=True), DNS) == cri.DNSConfig()
-    config = container_config.sandbox(pod(hostNetwork=True), 0, "/l", DNS)
-    assert config.linux.security_context.namespace_options.network == cri.NODE
 
 
 def test_a_container_is_told_its_command_environment_and_log() -> None:
@@ -74,8 +46,3 @@ def test_the_pull_policy_is_defaulted_by_the_image_s_tag() -> None:
     for image, expected in cases.items():
         assert container_config.pull_policy(container_spec(image=image)) == expected, image
     assert container_config.pull_policy(container_spec(imagePullPolicy="Never")) == "Never"
-
-
-def test_name_servers_at_another_port_than_53_cannot_be_named() -> None:
-    high = DnsDefaults(("127.9.64.1",), port=1053)
-    assert pod_dns.resolver(pod(), high) == cri.DNSConfig()

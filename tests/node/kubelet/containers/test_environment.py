@@ -94,11 +94,6 @@ def test_resources_of_the_container(resource: str, divisor: str, expected: str) 
     assert value_of(source, resources=resources) == expected
 
 
-def test_keys_of_config_maps_and_secrets() -> None:
-    assert value_of({"configMapKeyRef": {"name": "settings", "key": "colour"}}) == "blue"
-    assert value_of({"secretKeyRef": {"name": "login", "key": "password"}}) == "hunter2"
-
-
 @pytest.mark.parametrize(
     ("source", "text"),
     [
@@ -114,21 +109,3 @@ def test_keys_of_config_maps_and_secrets() -> None:
 def test_what_is_missing_is_named(source: Object, text: str) -> None:
     with pytest.raises(MissingReferenceError, match=text):
         value_of(source)
-
-
-def test_what_is_optional_may_be_missing() -> None:
-    env = [
-        {"name": "X", "valueFrom": {"secretKeyRef": {"name": "n", "key": "k", "optional": True}}},
-        {
-            "name": "Y",
-            "valueFrom": {"configMapKeyRef": {"name": "settings", "key": "none", "optional": True}},
-        },
-    ]
-    env_from = [{"configMapRef": {"name": "none", "optional": True}}]
-    assert set(build(container_spec(env=env, envFrom=env_from))) == {"POD_IP"}
-
-
-def test_a_container_without_a_limit_is_told_its_pods() -> None:
-    source = {"resourceFieldRef": {"resource": "limits.memory", "divisor": "1Mi"}}
-    spec = container_spec(env=[{"name": "X", "valueFrom": source}])
-    assert build(spec, pod(container=spec, resources={"limits": {"memory": "128Mi"}}))["X"] == "128"

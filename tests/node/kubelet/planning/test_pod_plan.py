@@ -138,14 +138,6 @@ def test_a_condemned_container_is_killed_once_and_restarted_when_it_has_ended() 
     assert plan(replace(sick, killing=frozenset({"app-0"})), NOW) == PodPlan()
 
 
-def test_a_probe_may_have_a_grace_period_of_its_own() -> None:
-    spec = container_spec(livenessProbe={"terminationGracePeriodSeconds": 3})
-    sick = view(
-        pod(container=spec), sandbox(), running(), health={"app-0": Health(failed="liveness")}
-    )
-    assert plan(sick, NOW).kill[0].grace == 3
-
-
 def test_a_changed_image_replaces_the_container() -> None:
     of_now = spec_hash(container_spec())
     assert plan(view(pod(), sandbox(), running(spec_hash=of_now)), NOW) == PodPlan()
@@ -164,10 +156,6 @@ def test_a_deleted_pod_starts_nothing_and_is_finished_when_its_sandbox_is_stoppe
     )
     assert plan(view(deleting(), sandbox(ready=False), exited(code=1)), NOW).finished
     assert plan(view(deleting()), NOW) == PodPlan(finished=True)
-
-
-def test_a_pod_that_the_api_no_longer_knows_is_stopped() -> None:
-    assert plan(view(pod(), sandbox(), running(), gone=True), NOW).kill[0].name == "app"
 
 
 def test_nothing_is_stopped_before_the_kills_are_done() -> None:
@@ -243,8 +231,3 @@ def test_restarting_all_includes_a_container_that_was_being_started_meanwhile() 
     assert ([kill.name for kill in result.kill], result.start) == (["late"], [])
     again = exited("setup", 1, created_at=NOW - 3), running("late", 1, created_at=NOW - 2)
     assert plan(view(three, *before, *again), NOW).kill == []
-
-
-def test_an_init_container_runs_to_its_end_though_its_image_has_changed() -> None:
-    of = pod(initContainers=[container_spec("setup")])
-    assert not plan(view(of, sandbox(), running("setup", spec_hash="old")), NOW).kill

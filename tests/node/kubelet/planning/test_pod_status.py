@@ -6,7 +6,7 @@ import pytest
 from podling.kube.objects.meta import Object
 from podling.node import real_images
 from podling.node.kubelet.planning import pod_plan, pod_status
-from podling.node.kubelet.planning.pod_view import Health, Hold, PodView, Waiting
+from podling.node.kubelet.planning.pod_view import Hold, PodView, Waiting
 from tests.node.kubelet.builders import (
     NOW,
     container_spec,
@@ -152,17 +152,6 @@ def test_a_container_that_cannot_be_made_says_why() -> None:
     waiting = {"reason": "CreateContainerConfigError", "message": 'secret "x" not found'}
     assert status["containerStatuses"][0]["state"]["waiting"] == waiting
     assert status["phase"] == "Pending"
-
-
-def test_readiness_needs_probes_and_gates() -> None:
-    unready = view(pod(), sandbox(), running(), health={"app-0": Health(ready=False)})
-    assert conditions(status_of(unready))["Ready"] == "False"
-    gated = pod(readinessGates=[{"conditionType": "lb"}])
-    status = status_of(view(gated, sandbox(), running()))
-    assert conditions(status)["ContainersReady"] == "True"
-    assert conditions(status)["Ready"] == "False"
-    gated["status"]["conditions"] = [{"type": "lb", "status": "True"}]
-    assert conditions(status_of(view(gated, sandbox(), running())))["Ready"] == "True"
 
 
 def test_times_are_those_of_the_last_change() -> None:

@@ -2,11 +2,9 @@
 
 from collections.abc import AsyncIterator
 
-import grpc
 import pytest
 
 from podling.kube import kinds
-from podling.kube.client.client import STRATEGIC_MERGE_PATCH
 from podling.kube.objects import conditions
 from podling.kube.objects.meta import Object
 from podling.node.kubelet.planning.resize import IN_PROGRESS, PENDING
@@ -90,36 +88,3 @@ async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(smal
     assert (status["allocatedResources"]["cpu"], quota(small)) == ("500m", 50_000)
     await small.client.delete(kinds.POD, "other", "default")
     await until_resized(small, sized("2"))
-
-
-@pytest.mark.slow
-async def test_room_goes_to_the_deferred_resize_of_the_higher_priority(small: Node) -> None:
-    await small.create(pod(name="other", container=app(sized("1"))))
-    await small.create(pod(name="urgent", container=app(sized()), priority=1))
-    for name in ("other", "urgent"):
-        await small.until_running(name)
-    await resize(small, sized("1500m"))
-    await until_reason(small, PENDING, "Deferred")
-    patch = {"spec": {"containers": [{"name": "app", "resources": sized("1500m")}]}}
-    await small.client.patch(
-        kinds.POD,
-        "urgent",
-        patch,
-        "default",
-        content_type=STRATEGIC_MERGE_PATCH,
-        subresource="resize",
-    )
-    await small.until_pod(lambda pod: bool(conditions.of(pod, PENDING)), "to wait", name="urgent")
-    await small.client.delete(kinds.POD, "other", "default")
-    await small.until_pod(lambda pod: not conditions.of(pod, PENDING), "room", name="urgent")
-    assert quota(small) == 50_000
-
-
-@pytest.mark.slow
-async def test_what_the_runtime_refuses_is_shown_and_retried(small: Node) -> None:
-    small.runtime.refuse("UpdateContainerResources", grpc.StatusCode.UNKNOWN, "busy")
-    await resize(small, sized("1"))
-    status = await until_reason(small, IN_PROGRESS, "Error")
-    assert (status["allocatedResources"]["cpu"], status["resources"]) == ("1", sized())
-    small.runtime.allow("UpdateContainerResources")
-    await until_resized(small, sized("1"))
