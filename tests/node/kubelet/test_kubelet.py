@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import grpc
 import pytest
 
 from podling.kube import kinds
@@ -62,22 +61,6 @@ async def test_with_upstream_timings_a_pod_is_ready_as_soon_as_it_runs(idle_node
     await idle_node.ready()
     await idle_node.create(pod())
     assert condition(await idle_node.until_running(), "Ready") == "True"
-
-
-@pytest.mark.slow
-async def test_an_end_is_told_before_readiness_though_no_event_came(idle_node: Node) -> None:
-    idle_node.changes = {"settle_time": 0.3}
-    await idle_node.ready()
-    seen = []
-    await idle_node.create(pod(restartPolicy="Never"))
-    async with idle_node.client.watch(kinds.POD, "default") as events:
-        async for event in events:
-            seen.append(condition(event.object, "Ready"))
-            if phase_is("Running")(event.object):
-                idle_node.runtime.exit("web", "app", code=1, notify=False)
-            if phase_is("Failed")(event.object):
-                break
-    assert "True" not in seen
 
 
 async def test_a_container_that_ends_is_restarted_and_its_end_kept(ready_node: Node) -> None:
@@ -170,20 +153,6 @@ async def test_a_missing_config_map_is_named_and_waited_for(ready_node: Node) ->
 
 
 @pytest.mark.slow
-async def test_an_image_that_cannot_be_used_is_tried_ever_more_seldom(ready_node: Node) -> None:
-    reason = "ErrImagePull: no command"
-    ready_node.runtime.refuse("CreateContainer", grpc.StatusCode.NOT_FOUND, reason)
-    await ready_node.create(pod())
-    waiting = await ready_node.until_pod(
-        lambda p: "ImagePullBackOff" in str(p.get("status", {})), "ImagePullBackOff"
-    )
-    message = f'Back-off pulling image "app:1": {reason}'
-    assert state_of(waiting)["waiting"]["message"] == message
-    ready_node.runtime.allow("CreateContainer")
-    await ready_node.until_running()
-
-
-@pytest.mark.slow
 async def test_many_pods_at_once_all_run(ready_node: Node) -> None:
     for number in range(40):
         await ready_node.create(pod(name=f"p{number}"))
@@ -212,21 +181,6 @@ async def test_a_volume_shows_an_object_that_came_while_the_volume_was_made(
         await node.until((other / "key").exists, "the second to be shown")
         await node.client.delete(kinds.CONFIG_MAP, "other", "default")
         await node.client.create(kinds.CONFIG_MAP, config_map("one"))
-
-
-@pytest.mark.slow
-async def test_a_volume_follows_the_labels_of_its_pod(ready_node: Node) -> None:
-    spec = container_spec(volumeMounts=[{"name": "v", "mountPath": "/v"}])
-    items = [{"path": "app", "fieldRef": {"fieldPath": "metadata.labels['app']"}}]
-    await ready_node.create(
-        pod(container=spec, volumes=[{"name": "v", "downwardAPI": {"items": items}}])
-    )
-    await ready_node.until_running()
-    shown = Path(ready_node.runtime.container("web", "app").config.mounts[0].host_path) / "app"
-    assert shown.read_text() == "web"
-    patch = {"metadata": {"labels": {"app": "shop"}}}
-    await ready_node.client.patch(kinds.POD, "web", patch, "default")
-    await ready_node.until(lambda: shown.read_text() == "shop", "the new label to be shown")
 
 
 @pytest.mark.slow

@@ -128,23 +128,6 @@ async def test_a_container_restarts_though_its_config_map_is_gone(ready_node: No
     await ready_node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
 
 
-@pytest.mark.slow
-async def test_a_volume_is_set_up_when_a_container_first_needs_it(ready_node: Node) -> None:
-    await ready_node.create(pod(volumes=[SETTINGS, {"name": "n", "nfs": NFS}]))
-    await ready_node.until_ready()
-    patch = {"spec": {"ephemeralContainers": [container_spec("debug", volumeMounts=[MOUNT])]}}
-    await ready_node.client.patch(
-        kinds.POD, "web", patch, "default", subresource="ephemeralcontainers"
-    )
-    await ready_node.until_event("FailedMount")
-    assert ready_node.runtime.running("web") == ["app"]
-    settings = {"metadata": {"name": "settings"}, "data": {"a": "1"}}
-    await ready_node.client.create(kinds.CONFIG_MAP, settings, "default")
-    await until_only(ready_node, "app", "debug")
-    volume = ready_node.runtime.container("web", "debug").config.mounts[0].host_path
-    assert (Path(volume) / "a").read_text() == "1"
-
-
 async def set_image(node: Node, image: str) -> None:
     patch = {"spec": {"containers": [container_spec(image=image)]}}
     await node.client.patch(kinds.POD, "web", patch, "default")

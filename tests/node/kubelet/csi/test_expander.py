@@ -47,7 +47,6 @@ async def test_a_volume_that_grew_while_unused_is_expanded_before_its_pod_starts
     assert (await node.claim_status())["capacity"] == {"storage": "2Gi"}
 
 
-@pytest.mark.slow
 async def test_a_size_that_the_driver_cannot_give_is_marked_infeasible(node):
     driver = await node.install()
     await node.claim()
@@ -60,7 +59,6 @@ async def test_a_size_that_the_driver_cannot_give_is_marked_infeasible(node):
     assert "code = OutOfRange" in status["conditions"][-1]["message"]
 
 
-@pytest.mark.slow
 async def test_a_shared_volume_is_also_expanded_after_another_node_has_completed_the_claim(node):
     driver = await node.install()
     await node.claim(accessModes=["ReadWriteMany"])
@@ -71,7 +69,6 @@ async def test_a_shared_volume_is_also_expanded_after_another_node_has_completed
     assert len(driver.requests(EXPAND)) == 1
 
 
-@pytest.mark.slow
 async def test_a_volume_is_not_expanded_through_a_read_only_mount(node):
     driver = await node.install()
     await node.claim()

@@ -54,7 +54,6 @@ async def test_a_call_has_a_deadline_and_is_repeated(node, driver):
 @pytest.mark.parametrize(
     ("method", "undone"), [(STAGE, [UNSTAGE]), (PUBLISH, [STAGE, UNPUBLISH, UNSTAGE])]
 )
-@pytest.mark.slow
 async def test_a_call_that_failed_halfway_is_undone(node, driver, method, undone):
     driver.fail(method, code=StatusCode.INTERNAL, times=100, after=True)
     await node.create_pod()
@@ -64,7 +63,6 @@ async def test_a_call_that_failed_halfway_is_undone(node, driver, method, undone
     await node.until_clean()
 
 
-@pytest.mark.slow
 async def test_a_volume_that_the_driver_rejects_does_not_keep_its_pod(node, driver):
     for method in (STAGE, UNSTAGE):
         driver.fail(method, code=StatusCode.INVALID_ARGUMENT, times=1000)
@@ -102,7 +100,6 @@ async def test_files_that_a_driver_leaves_at_the_mount_point_are_not_deleted(nod
     assert (target / "file").read_text() == "kept"
 
 
-@pytest.mark.slow
 async def test_a_restarted_kubelet_keeps_what_is_used_and_unmounts_the_rest(node, driver):
     await node.claim("other")
     await node.run()

@@ -99,7 +99,6 @@ async def test_the_driver_gets_secrets_options_and_the_identity_of_the_pod(node)
     assert b"two" not in b"".join(path.read_bytes() for path in node.root.glob("csi/*"))
 
 
-@pytest.mark.slow
 async def test_an_inline_volume_is_published_again_with_its_new_secret(node):
     spec = {
         "volumeLifecycleModes": ["Ephemeral"],
@@ -127,7 +126,6 @@ async def test_a_finished_pod_gives_up_its_volume(node):
     assert await node.pod() is not None
 
 
-@pytest.mark.slow
 async def test_a_second_pod_cannot_use_a_read_write_once_pod_volume(node):
     driver = await node.install()
     await node.claim(accessModes=["ReadWriteOncePod"])
@@ -158,15 +156,19 @@ async def test_a_node_that_may_not_mount_says_so(node):
     assert driver.succeeded() == []
 
 
-@pytest.mark.slow
 async def test_the_statistics_of_a_volume_come_only_from_its_driver(node):
     driver = await node.install()
     await node.claim()
     await node.run()
     line = 'kubelet_volume_stats_inodes{namespace="default",persistentvolumeclaim="data"} 1000'
-    assert line in await node.kubelet._stats.kubelet_metrics()
-    driver.fail("NodeGetVolumeStats", times=1)
-    assert "persistentvolumeclaim" not in await node.kubelet._stats.kubelet_metrics()
+
+    async def shown():
+        text = await node.kubelet._stats.kubelet_metrics()
+        return line in text, text.count("persistentvolumeclaim")
+
+    await node.until_equal(shown, (True, 6))
+    driver.fail("NodeGetVolumeStats", times=1000)
+    await node.until_equal(shown, (False, 0))
 
 
 @pytest.mark.slow

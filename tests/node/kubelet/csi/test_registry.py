@@ -67,7 +67,6 @@ async def test_a_hanging_plugin_and_a_dead_socket_do_not_delay_another_driver(no
     assert [each["name"] for each in await node.listed_drivers()] == [DRIVER]
 
 
-@pytest.mark.slow
 async def test_registration_is_repeated_after_a_failure(node):
     driver = node.driver()
     driver.fail("GetInfo", times=1)
@@ -76,7 +75,6 @@ async def test_registration_is_repeated_after_a_failure(node):
     assert [each.plugin_registered for each in driver.registrations] == [False, True]
 
 
-@pytest.mark.slow
 async def test_a_driver_whose_topology_contradicts_the_node_is_told_so(node):
     await node.client.patch(kinds.NODE, NODE, {"metadata": {"labels": {ZONE: "b"}}})
     driver = node.driver(topology={ZONE: "a"})

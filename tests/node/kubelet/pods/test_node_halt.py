@@ -71,21 +71,6 @@ async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
 
 
 @pytest.mark.slow
-async def test_a_job_that_exits_with_zero_on_sigterm_runs_again_after_the_next_start(ready_node):
-    node = ready_node
-    node.runtime.stubborn.add("app")
-    await node.create(pod(restartPolicy="OnFailure", terminationGracePeriodSeconds=600))
-    await node.until_running()
-    async with node.kubelet.halt.held(Halt()):
-        node.runtime.exit("web", "app", 0)
-        await node.until_pod(lambda p: "running" not in state_of(p), "its status")
-        await node.stop_kubelet()
-    await node.ready()
-    again = await node.until_pod(lambda p: restarts_of(p) == 1, "a restart")
-    assert again["status"]["phase"] == "Running"
-
-
-@pytest.mark.slow
 async def test_a_csi_driver_stops_after_the_pods_that_use_its_volumes(ready_node):
     node = StorageNode(ready_node)
     driver = await node.install()

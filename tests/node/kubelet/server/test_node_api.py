@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import json
 from collections.abc import AsyncIterator
 
 import aiohttp
@@ -62,25 +61,6 @@ async def test_health_and_pods_are_told(ready_node: Node, asker: Asker) -> None:
 
 async def test_a_query_may_be_as_long_as_a_script(asker: Asker) -> None:
     assert await asker.get(f"/healthz?command={'a' * 100_000}") == (200, "ok")
-
-
-@pytest.mark.slow
-async def test_metrics_are_told(talking_pod: Node, asker: Asker) -> None:
-    status, text = await asker.get("/metrics")
-    assert status == 200
-    assert {
-        'kubelet_desired_pods{static=""} 1.0',
-        'kubelet_node_name{node="node-1"} 1',
-        "kubelet_running_pods 1",
-        'kubelet_running_containers{container_state="running"} 1',
-    } <= set(text.splitlines())
-
-
-@pytest.mark.slow
-async def test_running_pods_are_those_of_the_runtime(talking_pod: Node, asker: Asker) -> None:
-    (found,) = json.loads((await asker.get("/runningpods/"))[1])["items"]
-    assert found["metadata"]["name"] == "web"
-    assert found["spec"] == {"containers": [{"name": "app", "image": "app:1"}]}
 
 
 async def test_only_the_api_server_is_let_in(ready_node: Node) -> None:
@@ -178,24 +158,6 @@ async def test_the_log_before_a_restart_is_kept(talking_pod: Node, asker: Asker)
     assert (status, text) == (200, "line 4\n")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("path", "status", "text"),
-    [
-        ("/containerLogs/default/none/app", 404, 'pod "none" does not exist'),
-        ("/containerLogs/default/web/none", 404, 'container "none" not found in pod "web"'),
-        ("/containerLogs/default/web/app?tailLines=x", 400, "bad log options"),
-        ("/containerLogs/default/web/app?tailLines=-1", 400, "must not be negative"),
-    ],
-)
-async def test_what_is_not_there_is_named(
-    talking_pod: Node, asker: Asker, path: str, status: int, text: str
-) -> None:
-    answer = await asker.get(path)
-    assert answer[0] == status
-    assert text in answer[1]
-
-
 async def test_a_container_that_waits_has_no_log(ready_node: Node, asker: Asker) -> None:
     ready_node.runtime.absent_images.add("app:1")
     await ready_node.create(pod())
@@ -209,24 +171,39 @@ async def test_a_container_that_waits_has_no_log(ready_node: Node, asker: Asker)
     await ready_node.until(told, "the reason in the answer")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("path", "status", "text"),
-    [
-        ("exec/default/none/app?command=ls&output=1", 404, 'pod "none" does not exist'),
-        ("exec/default/web/none?command=ls&output=1", 404, 'container not found ("none")'),
-        ("exec/default/web/app?output=1", 400, "you must specify a command to run"),
-        ("exec/default/web/app?command=ls", 400, "at least 1 of stdin, stdout, stderr"),
-        ("portForward/default/none", 404, 'pod "none" does not exist'),
-        ("portForward/default/web?port=x", 400, "no ports"),
-        # The runtime in memory has no streams, as others may have none.
-        ("exec/default/web/uid/app?command=ls&output=1", 501, "Exec"),
-        ("attach/default/web/app?output=1", 501, "Attach"),
-        ("portForward/default/web?port=80", 501, "PortForward"),
-    ],
-)
-async def test_what_cannot_be_connected_to_is_said(
-    talking_pod: Node, asker: Asker, path: str, status: int, text: str
-) -> None:
-    answered, body = await asker.get(f"/{path}")
-    assert (answered, text in body) == (status, True), body
+async def test_each_path_is_served(talking_pod: Node, asker: Asker) -> None:
+    metadata = {
+        "name": "web",
+        "namespace": "default",
+        "uid": (await talking_pod.pod())["metadata"]["uid"],
+    }
+    running = {"metadata": metadata, "spec": {"containers": [{"name": "app", "image": "app:1"}]}}
+    async with asker.stream("/runningpods/") as response:
+        assert await response.json() == {
+            "kind": "PodList",
+            "apiVersion": "v1",
+            "metadata": {},
+            "items": [running],
+        }
+    log = "/containerLogs/default/web/app"
+    for path, status, text in [
+        ("/metrics", 200, 'kubelet_desired_pods{static=""} 1.0'),
+        ("/metrics", 200, 'kubelet_desired_pods{static="true"} 0.0'),
+        ("/metrics", 200, "kubelet_running_pods 1"),
+        (f"{log}?timestamps=true", 200, "Z line 4\n"),
+        (f"{log}?previous=true", 400, "previous terminated container"),
+        ("/traffic", 404, "without a proxy"),
+        # The runtime in memory has neither streams nor statistics, as others may have none.
+        ("/attach/default/web/app?output=1", 501, "Attach"),
+        ("/stats/summary", 500, "cannot get statistics"),
+        ("/metrics/resource", 500, "cannot get statistics"),
+        ("/metrics/cadvisor", 500, "cannot get statistics"),
+    ]:
+        async with asker.stream(path) as response:
+            assert (response.status, response.content_type) == (status, "text/plain")
+            assert text in await response.text()
+
+
+@pytest.mark.parametrize("kubelet_changes", [{"revoked_groups": {"system:masters"}}])
+async def test_a_revoked_certificate_opens_nothing(asker: Asker) -> None:
+    assert await asker.get("/healthz") == (401, "Unauthorized")

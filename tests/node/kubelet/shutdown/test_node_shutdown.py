@@ -6,6 +6,7 @@ import os
 import select
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -37,6 +38,7 @@ class Logind:
             if member == "Get":
                 self._connection.send(new_method_return(call, "v", (("t", 10**9),)))
             elif member == "Inhibit":
+                assert (call.body[0], call.body[3]) == ("shutdown", "delay")
                 released, lock = os.pipe()
                 self._connection.send(new_method_return(call, "h", (lock,)))
                 os.close(lock)
@@ -51,6 +53,7 @@ def logind() -> Iterator[Logind]:
     if not shutil.which("dbus-daemon"):
         pytest.skip("dbus-daemon is not installed")
     command = ["dbus-daemon", "--session", "--nofork", "--print-address"]
+    command.append(f"--address=unix:tmpdir={tempfile.gettempdir()}")
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as bus:
         assert bus.stdout is not None
         try:

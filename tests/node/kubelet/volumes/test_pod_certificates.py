@@ -142,7 +142,6 @@ async def test_an_old_certificate_is_kept_until_there_is_a_new_one(world: World)
     assert len(await world.requests()) == 2
 
 
-@pytest.mark.slow
 async def test_who_is_refused_is_told_and_does_not_ask_again(world: World) -> None:
     with pytest.raises(MissingReferenceError):
         await world.read()
