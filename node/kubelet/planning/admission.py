@@ -117,7 +117,7 @@ def _lacking_resource(pod: Object, node: Object, used: Counter[str]) -> Rejectio
     allocatable = (node.get("status") or {}).get("allocatable") or {}
     for name, amount in _requests(pod).items():
         # What no node of its kind has, such as a device, is the scheduler's to judge.
-        if name not in allocatable or not amount:
+        if name not in allocatable:
             continue
         capacity = _amount(name, allocatable[name])
         if amount > capacity - used[name]:

@@ -45,7 +45,7 @@ class _Maker:
         if current is None:
             return self._without_container(spec, recorded, init=init)
         health = self._view.health_of(current)
-        state, last = self._states(current, recorded, init=init)
+        state, last = self._states(current, recorded)
         completed = init and not pod_spec.is_sidecar(spec)
         is_outdated = container_hash.changed(spec, current.spec_hash)
         is_program = current.image_ref == real_images.program_id(current.image)
@@ -66,9 +66,7 @@ class _Maker:
             else current.running and health.ready and not self._is_ephemeral(spec),
         }
 
-    def _states(
-        self, current: Container, recorded: Object | None, *, init: bool
-    ) -> tuple[Object, Object]:
+    def _states(self, current: Container, recorded: Object | None) -> tuple[Object, Object]:
         waiting = self._plan.waiting.get(current.name)
         if current.running:
             return {"running": {"startedAt": format_time(current.started_at)}}, self._last_state(
@@ -77,8 +75,8 @@ class _Maker:
         if current.ended and waiting is None and not self._was_interrupted(current):
             return self._terminated(current), self._last_state(current, recorded)
         if current.ended:
-            return _waiting(waiting or self._default(init=init)), self._terminated(current)
-        return _waiting(waiting or self._default(init=init)), self._last_state(current, recorded)
+            return _waiting(waiting or self._default()), self._terminated(current)
+        return _waiting(waiting or self._default()), self._last_state(current, recorded)
 
     def _was_interrupted(self, ended: Container) -> bool:
         """Return whether a container will restart only because the kubelet stopped it.
@@ -107,7 +105,7 @@ class _Maker:
         name = spec["name"]
         waiting = self._plan.waiting.get(name) or self._plan.waiting.get("")
         last: Object = {}
-        state = _waiting(waiting or self._default(init=init))
+        state = _waiting(waiting or self._default())
         if recorded is not None:
             code = _end_of(recorded)["terminated"]["exitCode"]
             again = init or pod_spec.restarts(self._view.pod, spec, code)
@@ -137,8 +135,8 @@ class _Maker:
     def _is_ephemeral(self, spec: Object) -> bool:
         return spec in pod_spec.ephemeral_containers(self._view.pod)
 
-    def _default(self, *, init: bool) -> Waiting:
-        if init or pod_spec.init_containers(self._view.pod):
+    def _default(self) -> Waiting:
+        if pod_spec.init_containers(self._view.pod):
             return Waiting("PodInitializing")
         return Waiting("ContainerCreating")
 

@@ -11,13 +11,11 @@ from dataclasses import dataclass
 
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import static_pod
-from podling.node.kubelet.planning.admission import Rejection
+from podling.node.kubelet.planning.admission import Rejection, is_critical
 from podling.node.kubelet.planning.pod_view import Eviction
 from podling.node.kubelet.pods.pod_worker import WorkerSettings
 from podling.node.kubelet.pods.pod_workers import PodWorkers
 
-CRITICAL_PRIORITY = 2_000_000_000
 TERMINATED = "Pod was terminated in response to imminent node shutdown."
 REJECTED = Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
 MARGIN = 2.0
@@ -58,7 +56,7 @@ class NodeShutdown:
         self._admissions.refusal = REJECTED
         self._changed()
         critical = self._policy.critical_grace_period
-        ordinary = [pod for pod in self._pods.active() if not _is_critical(pod)]
+        ordinary = [pod for pod in self._pods.active() if not is_critical(pod)]
         await self._terminate(ordinary, self._policy.grace_period - critical)
         await self._terminate(self._pods.active(), critical)
         for _ in range(20):
@@ -76,7 +74,3 @@ class NodeShutdown:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds + MARGIN):
                 await asyncio.gather(*(self._pods.evict(meta.uid(pod), eviction) for pod in pods))
-
-
-def _is_critical(pod: Object) -> bool:
-    return static_pod.is_static(pod) or pod["spec"].get("priority", 0) >= CRITICAL_PRIORITY

@@ -45,7 +45,7 @@ UNKNOWN: Final = "?"
 
 
 class ObjectSource:
-    """The component that reads and watches the objects which the node's pods refer to."""
+    """Reads and watches the objects which the node's pods refer to."""
 
     name = "objects"
 
@@ -58,9 +58,6 @@ class ObjectSource:
         self._shared = SharedReads(self._fetch)
         self._followed: dict[Key, _Followed] = {}
         self._tasks = TaskSet(self.name)
-
-    async def start(self) -> None:
-        """Do nothing; watches start when a pod needs them."""
 
     async def stop(self) -> None:
         await self._tasks.close()
