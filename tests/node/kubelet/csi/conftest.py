@@ -1,3 +1,5 @@
+import asyncio
+
 import pytest
 
 from tests.node.kubelet.csi.storage_node import QUICK, StorageNode
@@ -14,6 +16,8 @@ async def node(ready_node):
     made = StorageNode(ready_node)
     yield made
     await ready_node.stop_kubelet()
+    names = [task.get_name() for task in asyncio.all_tasks()]
     for driver in made.drivers:
         await driver.stop()
         assert driver.violations == []
+    assert not [name for name in names if name.startswith(("csi", "volumes-in-use"))]

@@ -96,6 +96,10 @@ async def test_a_volume_is_attached_only_if_the_node_and_the_attachment_say_so(n
     await node.client.delete(kinds.VOLUME_ATTACHMENT, name)
     with pytest.raises(CsiError, match="is being detached"):
         await report.attachment("a", "h")
+    used.clear()
+    report.changed()
+    await asyncio.sleep(1)
+    assert "volumesInUse" not in (await node.client.get(kinds.NODE, "node-1"))["status"]
     await report.stop()
 
 

@@ -306,9 +306,12 @@ def bundles(pod: Object, app: Object) -> list[str]:
 
 
 def csi(pod: Object, app: Object, policy: str | None = None) -> list[Any]:
-    (spec,) = specs.of_pod(pod, {})
-    assert spec.source == pod["spec"]["volumes"][0]["csi"]
-    refusal = specs.refusal(spec, pod, {"spec": {"volumeLifecycleModes": ["Ephemeral"]}})
+    source = {"driver": "d", "volumeHandle": "h"}
+    (spec,) = specs.of_pod(pod, {"v": {"metadata": {"name": "pv"}, "spec": {"csi": source}}})
+    assert spec.source == pod["spec"]["volumes"][0].get("csi", source)
+    refusal = specs.refusal(
+        spec, pod, {"spec": {"volumeLifecycleModes": ["Ephemeral", "Persistent"]}}
+    )
     return [spec.read_only, specs.takes_fs_group(spec, policy), refusal]
 
 

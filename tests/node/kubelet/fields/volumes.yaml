@@ -111,6 +111,8 @@ mounts:
 
 # Whether the volume is read-only, whether it gets the fsGroup, and why it is refused.
 csi:
+- {volume: *claim, gives: [false, false, ""]}
+- {volume: {persistentVolumeClaim: {claimName: c, readOnly: true}}, gives: [true, false, ""]}
 - {volume: {csi: {driver: d, fsType: ""}}, gives: [false, false, ""]}
 - {volume: {csi: {driver: d}}, given: {policy: File}, gives: [false, true, ""]}
 - {volume: {csi: {driver: d, fsType: ext4, volumeAttributes: {a: b}, nodePublishSecretRef: {name: s}}}, gives: [false, true, ""]}

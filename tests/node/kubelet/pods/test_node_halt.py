@@ -70,7 +70,6 @@ async def test_a_second_halt_cuts_the_grace_period_short(ready_node):
     assert commands == [["flush"]]
 
 
-@pytest.mark.slow
 async def test_a_csi_driver_stops_after_the_pods_that_use_its_volumes(ready_node):
     node = StorageNode(ready_node)
     driver = await node.install()

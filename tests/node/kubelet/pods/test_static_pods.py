@@ -24,6 +24,7 @@ async def test_a_static_pod_follows_its_file_and_not_its_mirror(
     await node.until(lambda: node.runtime.running(NAME), "it to run without an API server")
     await node.stop_kubelet()
     node.api.down = False
+    node.changes |= {"addresses": ()}  # Static pods then wait for the node's pod CIDR.
     await node.ready()
     first = await node.until_ready(NAME)
     assert meta.owner_references(first)[0]["name"] == NODE
@@ -50,6 +51,12 @@ async def test_a_static_pod_follows_its_file_and_not_its_mirror(
     [
         ({"kind": "Deployment"}, "not a Pod"),
         ({"kind": "Pod"}, "spec.containers: Required"),
+        ([], "not a Pod"),
+        (pod(name="a/b"), "invalid name"),
+        (pod(namespace="a/b"), "invalid name"),
+        (pod(volumes=[{"name": "a/b"}]), "invalid name"),
+        (pod(serviceAccountName="a"), "may not reference"),
+        (pod(container={"envFrom": [{"secretRef": {"name": "s"}}]}), "may not reference"),
         (pod(hostNetwork="yes"), "hostNetwork"),
         (pod(container=container_spec("../up")), "invalid name"),
         (pod(volumes=[{"name": "v", "secret": {"secretName": "s"}}]), "may not reference"),
@@ -58,3 +65,16 @@ async def test_a_static_pod_follows_its_file_and_not_its_mirror(
 def test_what_is_wrong_with_a_manifest_is_named(manifest: Object, text: str) -> None:
     with pytest.raises(ValueError, match=text):
         static_pods.parse(yaml.safe_dump(manifest).encode(), NODE)
+
+
+def test_the_first_file_of_a_name_wins_and_hidden_files_do_not_count(tmp_path: Path) -> None:
+    warnings = []
+    for name in (".a", "b", "c"):
+        (tmp_path / name).write_text(yaml.safe_dump(pod(image=name)))
+    (tmp_path / "broken").write_text("1")
+    (tmp_path / "directory").mkdir()
+    found = static_pods.ManifestDirectory(
+        tmp_path, NODE, lambda _, text: warnings.append(text)
+    ).read()
+    assert found[f"default/{NAME}"]["spec"]["containers"][0]["image"] == "b"
+    assert warnings == [f"Could not process manifest file {tmp_path}/broken: it is not a Pod"]
