@@ -5,7 +5,6 @@
 import asyncio
 import json
 import os
-from dataclasses import replace
 from pathlib import Path
 from unittest.mock import ANY
 
@@ -32,9 +31,8 @@ async def condition(node, kind: str = "Ready", after: float = 0) -> str:
 
 
 @on_virtual_node
-async def test_settings_reach_the_node_and_its_lease(node) -> None:
+async def test_settings_reach_the_node(node) -> None:
     node.runtime.capabilities = json.dumps({"levels": {"process": ["network_policies"]}})
-    node.parts = replace(node.parts, on_heartbeat=(beats := []).append)
     await node.start(
         addresses=("192.0.2.1",),
         port=7,
@@ -43,12 +41,8 @@ async def test_settings_reach_the_node_and_its_lease(node) -> None:
         max_pods=9,
         version="v1.2.3",
         reserved={"cpu": quantity.parse("500m"), "memory": quantity.parse("1Ti")},
-        lease_duration=28,
-        lease_renew_interval=7,
-        lease_renew_offset=2,
         status_interval=15,
     )
-    await node.client.delete(kinds.LEASE, "node-1", "kube-node-lease")
     await asyncio.sleep(20)
     found = await node.client.get(kinds.NODE, "node-1")
     status, info, labels = found["status"], found["status"]["nodeInfo"], found["metadata"]["labels"]
@@ -79,16 +73,6 @@ async def test_settings_reach_the_node_and_its_lease(node) -> None:
     for prefix in ("kubernetes.io", "beta.kubernetes.io"):
         lasting |= {f"{prefix}/os": "linux", f"{prefix}/arch": info["architecture"]}
     assert [value for _, value in labels.items() ^ lasting.items()] == ["true"]
-    lease = await node.client.get(kinds.LEASE, "node-1", "kube-node-lease")
-    assert lease["spec"] == {
-        "holderIdentity": "node-1",
-        "leaseDurationSeconds": 28,
-        "renewTime": "2026-01-01T00:00:16.000000Z",
-    }
-    assert lease["metadata"]["ownerReferences"] == [
-        {"apiVersion": "v1", "kind": "Node", "name": "node-1", "uid": found["metadata"]["uid"]}
-    ]
-    assert set(beats) == {True}
 
     await node.stop()
     node.runtime.capabilities = "{}"

@@ -130,33 +130,35 @@ async def test_a_runtime_need_not_implement_the_optional_calls() -> None:
     ]
 
 
+SAME = {"id": "c", "exit_code": 4, "image_ref": "ref", "image_id": "id", "reason": "r"}
+SAME |= {"message": "m", "log_path": "/l"}
+FULL = cri.ContainerStatus(
+    **SAME,
+    metadata={"name": "app", "attempt": 2},
+    state=cri.CONTAINER_EXITED,
+    created_at=10**9,
+    started_at=2 * 10**9,
+    finished_at=3 * 10**9,
+    image={"image": "long", "user_specified_image": "short"},
+    mounts=[{"image": IMAGE}, {"container_path": "/r", "recursive_read_only": True}],
+    stop_signal=cri.SIGINT,
+    user={"linux": {"uid": 1, "gid": 2, "supplemental_groups": [3]}},
+    resources={"linux": {"cpu_shares": 2, "cpu_quota": -1, "memory_limit_in_bytes": -1}},
+    annotations={
+        "io.kubernetes.container.hash": "h",
+        "io.kubernetes.pod.terminationGracePeriod": "0",
+        "podling.io/stop": "{}",
+        "podling.io/memory-request": "6",
+    },
+)
+
+
 @pytest.mark.parametrize("timestamp", [0, 5])
 @in_virtual_time
 async def test_a_snapshot_has_every_field_with_or_without_inline_containers(timestamp) -> None:
     wire, client = connect()
-    same = {"id": "c", "exit_code": 4, "image_ref": "ref", "image_id": "id", "reason": "r"}
-    same |= {"message": "m", "log_path": "/l"}
-    full = cri.ContainerStatus(
-        **same,
-        metadata={"name": "app", "attempt": 2},
-        state=cri.CONTAINER_EXITED,
-        created_at=10**9,
-        started_at=2 * 10**9,
-        finished_at=3 * 10**9,
-        image={"image": "long", "user_specified_image": "short"},
-        mounts=[{"image": IMAGE}, {"container_path": "/r", "recursive_read_only": True}],
-        stop_signal=cri.SIGINT,
-        user={"linux": {"uid": 1, "gid": 2, "supplemental_groups": [3]}},
-        resources={"linux": {"cpu_shares": 2, "cpu_quota": -1, "memory_limit_in_bytes": -1}},
-        annotations={
-            "io.kubernetes.container.hash": "h",
-            "io.kubernetes.pod.terminationGracePeriod": "0",
-            "podling.io/stop": "{}",
-            "podling.io/memory-request": "6",
-        },
-    )
     statuses = {
-        "c": full,
+        "c": FULL,
         "d": cri.ContainerStatus(id="d", image=IMAGE, state=cri.CONTAINER_UNKNOWN),
     }
     sandbox = cri.PodSandboxStatus(
@@ -178,7 +180,7 @@ async def test_a_snapshot_has_every_field_with_or_without_inline_containers(time
     bare = Container("d", "", "s", 0, ContainerState.UNKNOWN, image="i")
     whole = replace(
         bare,
-        **same,
+        **SAME,
         name="app",
         attempt=2,
         state=ContainerState.EXITED,

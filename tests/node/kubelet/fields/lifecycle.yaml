@@ -124,6 +124,7 @@ calls:
 - {container: {lifecycle: {preStop: {httpGet: {port: web}}}}, gives: [false]}
 - {container: {readinessProbe: &tcp {tcpSocket: {port: 8080}}}, gives: [true]}
 - {container: {ports: *ports, readinessProbe: &tcp_host {tcpSocket: {port: web, host: 127.0.0.1}}}, given: *elsewhere, gives: [true]}
+- {container: {readinessProbe: {tcpSocket: {port: "8080"}}}, gives: [true]}
 - {container: {lifecycle: {preStop: *tcp}}, gives: [false]}
 - {container: {ports: *ports, lifecycle: {preStop: *tcp_host}}, gives: [false]}
 

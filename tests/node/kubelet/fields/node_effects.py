@@ -63,6 +63,9 @@ async def created(
     )
     await node.create(kinds.RUNTIME_CLASS, "class", handler="other")
     await node.create(kinds.SERVICE, "db", spec={"ports": [{"port": 5}]})
+    await node.start()
+    handlers = (await node.client.get(kinds.NODE, "node-1"))["status"]["runtimeHandlers"]
+    assert [each["name"] for each in handlers] == ["", "other"]
     debuggers = {"ephemeralContainers": pod["spec"].pop("ephemeralContainers", None)}
     await node.run(pod)
     if debuggers["ephemeralContainers"]:

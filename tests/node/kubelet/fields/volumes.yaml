@@ -78,6 +78,7 @@ mounts:
 - {volume: {secret: {secretName: s}}, mount: {}, spec: &tiny {resources: {limits: {memory: "1"}}}, fails: memory limit of 1 bytes}
 - {volume: {secret: {secretName: s}}, mount: {}, container: *tiny, roles: [main], fails: memory limit of 1 bytes}
 - {volume: {secret: {secretName: s}}, mount: {}, container: *tiny, roles: [init, sidecar], gives: *read_only}
+- {volume: {configMap: {name: c, items: [{key: a, path: a}, {key: a, path: b}]}}, mount: {}, spec: *tiny, gives: *read_only}
 - {volume: {image: {reference: i}}, mount: {subPath: a}, gives: {image: i, user_specified_image: i, image_sub_path: a, readonly: true}}
 - {volume: {hostPath: {path: file}}, mount: {}, gives: &file {host: file, lasts: file}}
 - {volume: {hostPath: {path: a/b}}, mount: {subPath: c}, gives: {host: a/b/c/, lasts: a/b/c}}

@@ -11,10 +11,12 @@ from podling.node.kubelet.planning import (
     pod_status,
     recorded_ends,
     resize,
+    resources,
     stop_record,
 )
 from podling.node.kubelet.planning.pod_plan import Kill, PodPlan, Start, plan
 from podling.node.kubelet.planning.pod_view import Eviction, Halt, Hold, Waiting
+from podling.node.kubelet.pods.status_manager import patch_of
 from tests.node.kubelet.builders import (
     NOW,
     UID,
@@ -308,3 +310,27 @@ def test_the_stop_record_has_all_that_a_hook_needs(ips) -> None:
             "terminationGracePeriodSeconds": 7,
         },
     }
+
+
+def test_only_a_running_container_is_resized() -> None:
+    old = resources.of_container(pod(), {})
+    states = [], [exited(resources=old)], [running()], [running(resources=old)]
+    found = [any(resize.outdated(pod(requests={"cpu": "1"}), runtime(*each))) for each in states]
+    assert found == [False, False, False, True]
+
+
+def test_a_restart_that_never_started_is_still_a_restart() -> None:
+    seen = view(pod(), sandbox(), exited(), created("app", 1))
+    assert plan(seen, NOW).start == [Start("app", 1, replaces="app-1", restart=True)]
+
+
+def test_a_change_of_several_images_counts_from_the_last_end() -> None:
+    ends = [exited(name, spec_hash="old", finished_at=at) for name, at in (("app", 1), ("main", 2))]
+    assert view(pod(containers=APP + MAIN), *ends, to_restart={"app-0", "main-0"}).replaced_at == 2
+
+
+def test_a_rejection_removes_the_kubelet_s_earlier_conditions() -> None:
+    first = status_of(view(pod()))
+    first["conditions"].append({"type": "Other"})
+    rejected = status_of(view(pod(), rejection=admission.Rejection("A", "b")), first)
+    assert patch_of({"status": first}, rejected)["conditions"] == [{"type": "Other"}]

@@ -206,7 +206,8 @@ async def test_a_start_outlasts_an_api_server_that_is_away(node, fields, warning
     node.api.down = True
     await asyncio.sleep(2.5)
     node.api.down = False
-    assert (await node.status(10))["phase"] == ("Failed" if "nodeSelector" in fields else "Running")
+    status = await node.status(10)
+    assert status["phase"] == ("Failed" if "nodeSelector" in fields else "Running")
     assert (await node.events(kind="Warning"))[0].startswith(f"Warning {warning}")
     assert beats[:3] == [True, False, True]
 
@@ -251,3 +252,25 @@ async def test_a_claim_must_be_bound_to_a_volume_that_is_bound_to_it(node) -> No
         kinds.PERSISTENT_VOLUME, "p", spec=modes | {"capacity": size, "hostPath": {"path": "/p"}}
     )
     await fails('persistentvolume "p" is not bound to claim "default/c"')
+
+
+@on_virtual_node
+async def test_no_container_is_shown_until_the_hook_of_one_has_returned(node) -> None:
+    hooked = container_spec(lifecycle={"postStart": {"sleep": {"seconds": 8}}})
+    status = await node.run(pod(containers=[container_spec("first"), hooked]))
+    assert [list(each["state"]) for each in status["containerStatuses"]] == [["waiting"]] * 2
+    assert (await node.status(5))["phase"] == "Running"
+
+
+@on_virtual_node
+async def test_a_volume_shows_a_change_that_its_watch_has_missed(node) -> None:
+    await node.create(kinds.CONFIG_MAP, "c")
+    await node.run(pod(volumeMounts=MOUNTS, volumes=[{"name": "v", "configMap": {"name": "c"}}]))
+    node.api.watch_delay = lambda: 5
+    await node.client.patch(kinds.CONFIG_MAP, "c", {"data": {"k": "v"}}, "default")
+    await asyncio.sleep(1)
+    node.api.watch_delay = lambda: 0
+    node.api.compact()
+    node.api.break_watches()
+    await asyncio.sleep(30)
+    assert (volume(node) / "k").read_text() == "v"

@@ -82,3 +82,14 @@ def test_dropping_the_token_volume_keeps_the_others() -> None:
 
     assert pod_spec.without_api_access(having("a", "kube-api-access-x")) == having("a")
     assert pod_spec.without_volumes(having("a", "b")) == having()
+
+
+def test_a_volume_in_memory_is_made_anew_after_a_reboot(tmp_path) -> None:
+    path = volumes(tmp_path).directory(UID, "v")
+    path.parent.mkdir(parents=True)
+    path.symlink_to(tmp_path / "lost")
+    try:
+        volumes(tmp_path).set_up(with_volume(emptyDir={"medium": "Memory"}), SOURCES, FACTS)
+        assert path.stat().st_mode & 0o7777 == 0o1777
+    finally:
+        volumes(tmp_path).tear_down(UID)
