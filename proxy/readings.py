@@ -22,7 +22,8 @@ class Readings(Generic[T]):
     def __init__(self, informer: Informer, reader: Callable[[Object], T]) -> None:
         self._informer = informer
         self._reader = reader
-        self._values: dict[str, T] = {}
+        self._values: dict[str, tuple[str, str, T]] = {}
+        """By key, the creation time, the key and the value of each object."""
         self._changed: dict[str, None] = {}
         self.close = informer.subscribe(self._note)
         """Stops following the informer."""
@@ -39,16 +40,17 @@ class Readings(Generic[T]):
             self._values.pop(key, None)
 
     def current(self) -> list[T]:
-        """Return the values by key, so that every process settles a conflict the same way."""
+        """Return the values, oldest first, so that every process settles a conflict alike."""
         for key in self._changed:
             obj = self._informer.get(key)
             try:
                 if obj is None:
                     self._values.pop(key, None)
                 else:
-                    self._values[key] = self._reader(obj)
+                    created = obj["metadata"].get("creationTimestamp") or ""
+                    self._values[key] = created, key, self._reader(obj)
             except Exception:
                 self._values.pop(key, None)
                 log.exception("%s: %s cannot be read, and is left out", self._informer.source, key)
         self._changed.clear()
-        return [self._values[key] for key in sorted(self._values)]
+        return [value for _, _, value in sorted(self._values.values())]

@@ -38,3 +38,18 @@ async def test_nothing_is_kept_of_deleted_objects_while_nobody_reads(api):
         await until(lambda: meta.key(stored) not in readings, "the slice to be forgotten")
     finally:
         await informers.stop()
+
+
+async def test_objects_are_ordered_by_age_and_then_by_name(api):
+    informers = InformerFactory(Client(api, user_agent="test"), Random(0))
+    readings = Readings(informers.informer(kinds.ENDPOINT_SLICE), meta.name)
+    await informers.start()
+    try:
+        for name, year in (("b", 1991), ("a", 1991), ("c", 1990)):
+            stored = endpoint_slice([], name)
+            stored["metadata"]["creationTimestamp"] = f"{year}-01-01T00:00:00Z"
+            await api.store(kinds.ENDPOINT_SLICE, stored)
+            await until(lambda name=name: f"{name}-abcde" in readings.current(), "the slice")
+    finally:
+        await informers.stop()
+    assert [name[0] for name in readings.current() if name.endswith("abcde")] == ["c", "a", "b"]
