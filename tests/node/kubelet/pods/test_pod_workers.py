@@ -7,9 +7,11 @@ from pathlib import Path
 import pytest
 
 from podling.kube import kinds
+from podling.kube.client.client import Client
 from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.planning.pod_view import Halt
 from podling.node.kubelet.volumes.claimed_volumes import ClaimedVolumes
+from podling.simulate.api_server import ADMIN
 from tests.node.kubelet.builders import container_spec, pod
 from tests.node.kubelet.virtual_node import UNAVAILABLE, on_virtual_node
 
@@ -266,11 +268,12 @@ async def test_no_container_is_shown_until_the_hook_of_one_has_returned(node) ->
 async def test_a_volume_shows_a_change_that_its_watch_has_missed(node) -> None:
     await node.create(kinds.CONFIG_MAP, "c")
     await node.run(pod(volumeMounts=MOUNTS, volumes=[{"name": "v", "configMap": {"name": "c"}}]))
-    node.api.watch_delay = lambda: 5
-    await node.client.patch(kinds.CONFIG_MAP, "c", {"data": {"k": "v"}}, "default")
-    await asyncio.sleep(1)
-    node.api.watch_delay = lambda: 0
-    node.api.compact()
+    node.api.down = True
     node.api.break_watches()
+    direct = Client(node.api.transport(ADMIN), user_agent="test")
+    await direct.patch(kinds.CONFIG_MAP, "c", {"data": {"k": "v"}}, "default")
+    await asyncio.sleep(1)
+    node.api.compact()
+    node.api.down = False
     await asyncio.sleep(30)
     assert (volume(node) / "k").read_text() == "v"
