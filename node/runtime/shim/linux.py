@@ -17,8 +17,6 @@ import traceback
 from collections.abc import Iterable, Iterator
 from typing import NoReturn
 
-from podling.aiokit import os_errors
-
 PR_SET_PDEATHSIG = 1
 PR_GET_DUMPABLE = 3
 PR_SET_DUMPABLE = 4
@@ -377,7 +375,9 @@ def describe(error: BaseException) -> str:
         return f"{type(error).__name__}: {error}"
     text = error.strerror or str(error)
     text += f": {error.filename}" if error.filename else ""
-    if os_errors.is_plain(error) and (frames := [*traceback.walk_tb(error.__traceback__)]):
+    # This file also runs as a script, so it imports nothing from Podling.
+    is_plain = isinstance(error.errno, int) and error.strerror == os.strerror(error.errno)
+    if is_plain and (frames := [*traceback.walk_tb(error.__traceback__)]):
         # Not `os_errors.describe`, which would read source files from the container's root.
         code = frames[-1][0].f_code
         text += f" (in {code.co_name}, {os.path.basename(code.co_filename)}:{frames[-1][1]})"
