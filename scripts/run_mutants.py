@@ -100,7 +100,7 @@ class Mutation:
         if session.testsfailed:
             raise session.Interrupted("the tests could not be collected")
         self.items = [item for item in session.items if not item.get_closest_marker("xfail")]
-        for index in range(len(self.items)) if self.options.warm else ():
+        for index in range(0, len(self.items), 8) if self.options.warm else ():
             self.run(index)
         self.load_sources()
         tests: list[Test] = []
@@ -179,13 +179,15 @@ class Mutation:
         return chosen
 
     def judge(self, mutant: Mutant, tests: list[Test]) -> str:
+        patience = min(5, 0.5 + self.options.seconds)
+
         def work(note: Callable[[int], None]) -> None:
             mutant.source.plant(mutant)
             for test, following in zip(tests, [*tests[1:], None], strict=True):
                 note(test.index)
                 # Either signal ends the fork: one if it spins, the other if it waits forever.
-                signal.setitimer(signal.ITIMER_PROF, 5 + 3 * test.cpu_seconds)
-                signal.setitimer(signal.ITIMER_REAL, 20 + 5 * test.wall_seconds)
+                signal.setitimer(signal.ITIMER_PROF, patience + 3 * test.cpu_seconds)
+                signal.setitimer(signal.ITIMER_REAL, 3 * patience + 5 * test.wall_seconds)
                 self.run(test.index, following and following.index)
 
         if not tests:
