@@ -3,7 +3,7 @@ import base64
 import pytest
 
 from podling.controlplane.apiserver.authentication.bootstrap_tokens import BootstrapTokens
-from podling.controlplane.apiserver.users import AUTHENTICATED, InvalidToken, User
+from podling.controlplane.apiserver.users import AUTHENTICATED, User
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.api import NOW, Api
 from tests.controlplane.apiserver.authentication.known_objects import KnownObjects
@@ -35,24 +35,6 @@ async def test_a_secret_in_kube_system_makes_a_bootstrapper(api: Api) -> None:
     )
 
 
-@pytest.mark.parametrize(
-    "data",
-    [
-        {"token-secret": "0123456789abcdeX"},
-        {"token-id": "ghijkl"},
-        {"usage-bootstrap-authentication": "false"},
-        {"expiration": "2020-01-01T00:00:00Z"},
-        {"expiration": "soon"},
-        {"auth-extra-groups": "system:masters"},
-    ],
-)
-async def test_invalid_tokens_do_not_authenticate(api: Api, data: dict[str, str]) -> None:
-    await api.create(SECRETS, secret(**data))
-    await api.reached()
-    with pytest.raises(InvalidToken):
-        await api.core.authentication.callers.token(TOKEN, ())
-
-
 def knowing(fields: Object, **data: str) -> BootstrapTokens:
     stored = secret(**data)
     texts = stored.pop("stringData").items()
@@ -76,6 +58,10 @@ async def test_a_token_is_good_only_as_a_whole_and_for_the_api() -> None:
         ({"type": "Opaque"}, {}),
         ({"data": None}, {}),
         ({"metadata": {"deletionTimestamp": "2030-01-01T00:00:00Z"}}, {}),
+        ({}, {"token-secret": "0123456789abcdeX"}),
+        ({}, {"token-id": "ghijkl"}),
+        ({}, {"usage-bootstrap-authentication": "false"}),
+        ({}, {"expiration": "soon"}),
         ({}, {"expiration": "2023-11-14T22:13:20Z"}),
         ({}, {"auth-extra-groups": "system:bootstrappers:workers,system:masters"}),
     ],

@@ -93,6 +93,7 @@ async def test_an_unavailable_provider_authenticates_no_user(provider: OidcConfi
         ("/another", lambda key: {"keys": [key]}, "issuer mismatch"),
         ("", lambda key: {"keys": [key | {"kid": "another"}]}, "unknown key"),
         ("", lambda key: {"keys": [key | {"alg": "ECDH-ES"}]}, "unknown key"),
+        ("/", lambda key: {"keys": [key]}, "issuer mismatch"),
         ("", lambda key: key, "has no keys"),
         ("", lambda key: [key], "not a JSON object"),
     ],
@@ -181,3 +182,4 @@ def test_groups_are_fetched_only_if_the_token_refers_to_them_and_lacks_them() ->
     assert oidc_claims.groups_source(referring, config) == (ISSUER, "")
     assert oidc_claims.groups_source(referring | {"groups": []}, config) is None
     assert oidc_claims.groups_source({}, config) is None
+    assert oidc_claims.groups_source(referring | {"_claim_sources": {"a": {}}}, config) is None

@@ -1,5 +1,7 @@
 """Which keys sign tokens, and whose signatures are accepted."""
 
+import re
+
 import jwt
 import pytest
 from cryptography.hazmat.primitives import serialization
@@ -7,6 +9,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from podling.controlplane.apiserver.authentication.token_keys import TokenKeys
 from podling.controlplane.apiserver.users import InvalidToken
+from tests.controlplane.apiserver.server import Certificates
 
 CLAIMS = {"sub": "robot"}
 PEM = serialization.Encoding.PEM
@@ -41,6 +44,8 @@ def test_an_earlier_keys_tokens_are_accepted_only_while_it_is_listed(make, algor
     assert keys.read(named) == CLAIMS
     published = keys.key_set()["keys"][1]
     assert (published["alg"], published["use"]) == (algorithm, "sig")
+    assert published.keys() <= {"alg", "use", "kid", "kty", "n", "e", "crv", "x", "y"}
+    assert re.fullmatch(r"[\w-]{43}", published["kid"])
     with pytest.raises(InvalidToken):
         TokenKeys(new).read(named)
 
@@ -52,6 +57,14 @@ def test_a_token_names_its_key_and_is_checked_with_that_one_alone():
     assert name == keys.key_set()["keys"][0]["kid"]
     with pytest.raises(InvalidToken):
         keys.read(jwt.encode(CLAIMS, old, "ES256", {"kid": name}))
+
+
+def test_an_earlier_key_may_be_given_as_a_certificate(tmp_path):
+    certificates = Certificates(tmp_path)
+    certificates.server_context("server")
+    token = TokenKeys(certificates.path("server.key").read_bytes()).sign(CLAIMS)
+    keys = TokenKeys(private(new_key()), [certificates.path("server.crt").read_bytes()])
+    assert keys.read(token) == CLAIMS
 
 
 def test_a_signed_text_that_is_no_set_of_claims_is_refused():

@@ -106,7 +106,7 @@ IGNORED = "ignored due to parse error"
         ),
         (
             "fieldSelector",
-            {"requirements": [{"key": "a", "operator": "Newer"}]},
+            {"requirements": [{"key": "a", "operator": "Newer", "values": ["b"]}]},
             "",
             f"fieldSelector {IGNORED}",
         ),
@@ -168,6 +168,17 @@ def test_a_review_says_what_it_asks_and_of_whom(spec: Object, message: str) -> N
     assert message in caught.value.message
 
 
+def test_a_review_without_a_spec_is_refused():
+    with pytest.raises(errors.Invalid, match=r"^SubjectAccessReview\."):
+        access_reviews.subject_access({}, AUTHORIZER)
+    with pytest.raises(errors.Invalid, match=r"^LocalSubjectAccessReview\."):
+        access_reviews.local_subject_access({}, "web", AUTHORIZER)
+    with pytest.raises(errors.Invalid, match=r"^SelfSubjectAccessReview\."):
+        access_reviews.self_subject_access({}, user("ann"), AUTHORIZER)
+    with pytest.raises(errors.BadRequest):
+        access_reviews.self_subject_rules({}, user("ann"), INDEX)
+
+
 def test_a_review_has_no_name() -> None:
     requested = {"metadata": {"name": "x"}, **review(resourceAttributes=PODS)}
     with pytest.raises(errors.Invalid, match=r"metadata: .*must be empty"):
@@ -179,9 +190,11 @@ def test_a_local_review_is_about_its_namespace() -> None:
     assert access_reviews.local_subject_access(requested, "web", AUTHORIZER)["allowed"]
     with pytest.raises(errors.BadRequest, match="must match namespace: other"):
         access_reviews.local_subject_access(requested, "other", AUTHORIZER)
+    mismatch = ' spec.resourceAttributes.namespace: Invalid value: "{}": must match metadata'
     for attributes, text in (
-        ({"resourceAttributes": {**PODS, "namespace": "other"}}, "must match metadata.namespace"),
-        ({"nonResourceAttributes": {"path": "/"}}, "disallowed on this kind of request"),
+        ({"resourceAttributes": {**PODS, "namespace": "other"}}, mismatch.format("other")),
+        ({"resourceAttributes": {}}, mismatch.format("")),
+        ({"nonResourceAttributes": {}}, " spec.nonResourceAttributes: .* disallowed on this kind"),
     ):
         with pytest.raises(errors.Invalid, match=text):
             access_reviews.local_subject_access(review(user="a", **attributes), "web", AUTHORIZER)

@@ -26,7 +26,17 @@ def selecting(*values: str) -> Object:
         (role("r", PODS), role("r", PODS), None),
         (role("r", READ_PODS, SECRETS), role("r", PODS), None),
         (role("r", SECRETS), role("r", PODS), role("r", SECRETS, PODS)),
-        (role("r"), role("r", READ_PODS), role("r", READ_PODS)),
+        (role("r") | {"rules": None}, role("r", READ_PODS), role("r", READ_PODS)),
+        (
+            role("r"),
+            with_metadata(role("r"), annotations={"a": "default"}),
+            with_metadata(role("r"), annotations={"a": "default"}),
+        ),
+        (
+            binding("b", "ClusterRole/r") | {"subjects": None},
+            binding("b", "ClusterRole/r", "User/default"),
+            binding("b", "ClusterRole/r", "User/default"),
+        ),
         (
             with_metadata(role("r", PODS), labels={"a": "mine"}, uid="1"),
             with_metadata(role("r", PODS), labels={"a": "default", "b": "default"}),
@@ -65,5 +75,7 @@ def test_a_binding_to_another_role_is_made_again() -> None:
 
 
 def test_who_says_so_is_left_alone() -> None:
-    protected = with_metadata(role("r"), annotations={reconciliation.AUTOUPDATE: "false"})
+    protected = with_metadata(
+        role("r"), annotations={"rbac.authorization.kubernetes.io/autoupdate": "false"}
+    )
     assert reconciliation.reconcile(protected, role("r", PODS)) is None
