@@ -23,7 +23,7 @@ machines/test_conformance.py::three_nodes_conform
 
 # Beside the real programs of Kubernetes
 twin/test_controllers.py::a_sample
-twin/nodes/test_nodes.py::a_sample
+twin/nodes/test_nodes.py::all_scenarios
 twin/api/test_boundaries.py
 twin/api/test_lives.py
 twin/api/test_admission.py

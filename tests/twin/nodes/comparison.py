@@ -9,6 +9,8 @@ from tests.twin.nodes.scenarios import SCENARIOS
 from tests.twin.nodes.trial import Trial
 
 PARALLEL = 12
+NOT_COUNTED = "#~"
+"""The first characters of the observations that are measurements or wording."""
 
 
 def observe(side, names, parallel=PARALLEL):
@@ -28,7 +30,7 @@ def play(names, parallel):
     return {trial.name: trial.observations() for trial in trials}
 
 
-def differences(real, ours, ignored="#~"):
+def differences(real, ours, ignored=NOT_COUNTED):
     """Describe each scenario that differs, or did not finish. `-` marks the real node's lines."""
     found = {name: "\n".join(_describe(real[name], ours[name], ignored)) for name in ours}
     return {name: text for name, text in found.items() if text}

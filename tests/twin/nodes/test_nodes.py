@@ -3,7 +3,7 @@
 import pytest
 
 from tests import abilities
-from tests.twin.nodes import sides
+from tests.twin.nodes import record, sides
 from tests.twin.nodes.comparison import differences, observe
 from tests.twin.nodes.scenarios import SCENARIOS
 from tests.twin.sides import EVERYTHING, MARKS
@@ -11,6 +11,7 @@ from tests.twin.sides import EVERYTHING, MARKS
 pytestmark = MARKS
 
 RUNS = 3
+OURS = f"{sides.STRICT} --timings upstream"
 KNOWN = {
     "capabilities-default": "MKNOD",
     "capabilities-of-non-root": "MKNOD",
@@ -23,11 +24,6 @@ KNOWN = {
     "resize-infeasible": "later versions refuse it at once",
 }
 """The scenarios that differ. docs/reference/conformance.md gives the reasons."""
-SAMPLE = """
-    command-is-no-program image-always-pulled env-complete env-from-binary-data env-on-host-network
-    capabilities-with-prefix read-only-root-etc-files projected-directories downward-files
-    sub-path-inside-configmap log-options pre-stop-request deleted-while-waiting
-"""
 
 
 @pytest.fixture(autouse=True)
@@ -37,19 +33,32 @@ def real_node():
         pytest.skip(f"needs {', '.join(missing)}")
 
 
-def lasting_differences(names):
+def differing(names, *real_runs):
+    """Play scenarios on our node, and return those that agree with none of the real runs."""
+    ours = observe(OURS, names)
+    for real in real_runs:
+        found = differences(real, ours)
+        ours = {name: ours[name] for name in found}
+    for name, text in found.items():
+        print(name, text, sep="\n")
+    return list(found)
+
+
+def lasting_differences(names, *real_runs):
     """Return what differs in each of several runs. A real node does not always repeat itself."""
     for _ in range(RUNS):
-        real = observe(sides.REAL, names)
-        found = differences(real, observe(f"{sides.STRICT} --timings upstream", names))
-        for name, text in found.items():
-            print(name, text, sep="\n")
-        names = list(found)
+        real_runs = (*real_runs, observe(sides.REAL, names))
+        names = differing(names, *real_runs)
     return set(names)
 
 
-def test_a_sample_agrees():
-    assert not lasting_differences(SAMPLE.split())
+@pytest.mark.timeout(2400)
+def test_all_scenarios_agree_with_the_record():
+    """The kernel and the load change some results, so a real node here has the last word."""
+    recorded = record.read()
+    assert recorded.keys() == SCENARIOS.keys(), "run `python -m tests.twin.nodes.record`"
+    names = [name for name in SCENARIOS if name not in KNOWN]
+    assert not lasting_differences(differing(names, recorded), recorded)
 
 
 @pytest.mark.skipif(not EVERYTHING, reason="$TWIN is not `all`")

@@ -1,7 +1,7 @@
 """Each public function in these modules is a scenario, which takes a `Trial`.
 
-None says what is right: the real node does. A scenario that sleeps depends on the machine's speed,
-and stays out of the sample. Those whose names begin with `slow` are started first.
+None says what is right: the real node does. A scenario that sleeps depends on the machine's speed.
+Those whose names begin with `slow` are started first.
 """
 
 import inspect

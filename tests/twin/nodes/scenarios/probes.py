@@ -216,6 +216,7 @@ def liveness_cannot_run(trial):
 
 def liveness_initial_delay(trial):
     """The delay ends between two periods."""
+    time.sleep(30)  # A kubelet that is younger than the period begins to probe at a random time.
     trial.pod(
         "trap exit TERM; sleep 8 & wait; exec serve http 8080",
         "livenessProbe: {tcpSocket: {port: 8080}, initialDelaySeconds: 2, "
