@@ -1,15 +1,39 @@
 """A test's thread runs in a network namespace of its own, which stands for a machine."""
 
+import asyncio
+import socket
 import subprocess
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing, nullcontext
+from ipaddress import IPv4Network
 
 import pytest
 
 from podling.node.network.kernel.namespaces import Namespace, set_sysctls
+from podling.node.network.router import Router
 from tests import abilities
+from tests.node.network.manual_clock import ManualLoop
+from tests.steady_loop import SteadyLoop
 
 MACHINE, OUTSIDE = "192.168.7.1", "192.168.7.2"
+NETWORK, PODS = IPv4Network("10.44.0.0/16"), IPv4Network("10.44.65.0/24")
+TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
+
+
+def pytest_asyncio_loop_factories(item):
+    return {"manual": ManualLoop} if "loop" in item.fixturenames else {"steady": SteadyLoop}
+
+
+@pytest.fixture
+async def loop():
+    """A test that uses this moves the clock itself, and may leave no task and no reader."""
+    running, errors = asyncio.get_running_loop(), []
+    running.set_exception_handler(lambda _, context: errors.append(context))
+    watched = running.watched
+    yield running
+    await running.advance(0)
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+    assert (running.watched, errors) == (watched, [])
 
 
 def ip(*commands: str) -> str:
@@ -39,3 +63,27 @@ def outside(machine: Namespace) -> Iterator[Namespace]:
                 ip(f"address add {own}/24 dev eth0", "link set eth0 up", "link set lo up")
                 ip(f"route add default via {other}")
         yield namespace
+
+
+@pytest.fixture
+def router(machine):
+    with closing(Router.create(NETWORK, "test")) as made:
+        yield made
+
+
+@pytest.fixture
+def bound(machine):
+    """Makes non-blocking sockets that end with the test. A TCP socket with a port listens."""
+
+    def bind(kind, address, port=0, namespace=None):
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        with namespace.entered() if namespace else nullcontext():
+            made = stack.enter_context(socket.socket(family, kind | socket.SOCK_NONBLOCK))
+        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, kind == TCP)
+        made.bind((address, port))
+        if port and kind == TCP:
+            made.listen()
+        return made
+
+    with ExitStack() as stack:
+        yield bind

@@ -56,3 +56,55 @@ def test_a_rule_fits_the_direction():
     assert "`iptables -I INPUT -i " in explain([INPUT], iptables(":INPUT DROP [0:0]")).remedy
     remedy = explain([OUTPUT], nftables("drop", hook="output")).remedy
     assert """`nft 'insert rule inet mine c oifname "podling*" accept'`""" in remedy
+
+
+@pytest.mark.parametrize(
+    ("rules", "commands"),
+    [
+        (Rulesets(), ["iptables -I FORWARD -i podling+ -j ACCEPT"]),
+        (iptables(*UFW), ["ufw route prepend allow in on podling+"]),
+        (
+            nftables("drop", has_firewalld=False),
+            ["nft 'insert rule inet mine c iifname \"podling*\" accept'"],
+        ),
+        *(
+            (
+                nftables("drop", **ignored),
+                [
+                    "firewall-cmd --zone=trusted --change-interface=podling+",
+                    "firewall-cmd --permanent --zone=trusted --change-interface=podling+",
+                ],
+            )
+            for ignored in (
+                {"table": "ip podling10-44"},
+                {"table": "ip mangle", "chain": "FORWARD"},
+            )
+        ),
+    ],
+)
+def test_each_firewall_is_advised_in_its_own_language(rules, commands):
+    assert explain([FORWARD], rules).remedy.split("`")[1].split(" && ") == commands
+
+
+def test_one_line_opens_all_hooks_of_all_firewalls():
+    own = nftables("drop", table="ip podling10-44").nftables
+    other = nftables("drop", chain="OUTPUT", hook="output").nftables
+    saved = {
+        "iptables-legacy": "*mangle\n:OUTPUT DROP [0:0]\nCOMMIT",
+        "iptables": "*filter\n:INPUT DROP [0:0]\n:DOCKER - [0:0]\n-A FORWARD -j DROP\nCOMMIT",
+    }
+    listed = own + "\n" + other.replace("\tchain", "\tchain first {\n\t}\n\tchain")
+    assert str(explain([INPUT, OUTPUT, FORWARD], Rulesets(saved, listed))) == (
+        "the machine's firewall (iptables, nftables, iptables-legacy) drops packets from pods to "
+        "DNS, Services and the machine, and from the machine to pods, and from pods to other "
+        "hosts; allow them as root with `iptables -I INPUT -i podling+ -j ACCEPT && "
+        """nft 'insert rule inet mine OUTPUT oifname "podling*" accept' && """
+        "iptables-legacy -t mangle -I OUTPUT -o podling+ -j ACCEPT && "
+        "iptables -I FORWARD -i podling+ -j ACCEPT` (a reboot loses the iptables and "
+        "iptables-legacy and nft rules, so also have them added at each boot)"
+    )
+
+
+def test_a_command_that_opens_two_hooks_is_given_once():
+    remedy = explain([INPUT, FORWARD], Rulesets(has_firewalld=True)).remedy
+    assert (remedy.count("&&"), remedy.split("` ")[1]) == (1, "(these rules survive a reboot)")

@@ -11,10 +11,14 @@ import pytest
 from podling.firewall.address_sets import EVERYTHING, AddressSet, parse
 from podling.firewall.packet_rules import Call, Direction, Permit, Ports, Rules
 from podling.node.listen_records import ListenRecords
+from podling.node.network.kernel import nflog
 from podling.node.network.kernel.rtnetlink import mac_of
 from podling.node.network.packet_filter import NodeFilter
-from podling.node.network.pod_network import BridgeNetwork
+from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from podling.node.network.policy_table import read_call
 from podling.node.network.router import Router
+from podling.node.shim_rules import ShimRules
+from tests.node.network import judges
 from tests.node.network.conftest import OUTSIDE
 from tests.waiting import until
 
@@ -82,6 +86,8 @@ async def node(machine, outside, tmp_path) -> AsyncIterator[Node]:
             made.addresses[name] = attached.addresses[0]
         made.namespaces["outside"], made.addresses["outside"] = outside, OUTSIDE
         made.namespaces["service"], made.addresses["service"] = router.namespace, "10.44.0.9"
+        for name in "abc":  # A new link can lose its first packets, and only TCP repeats them.
+            assert made.can_call(name, "outside", socket.SOCK_STREAM, 1)
         stack.enter_context(made.filter.opened(made.denied.append))
         yield made
         await made.network.close()
@@ -178,3 +184,56 @@ async def test_only_a_pod_without_a_namespace_has_a_weakness(node):
     ):
         ListenRecords(node.shim_state).reset(redirected=redirected)
         assert node.filter.weakness(node.addresses["process"])[0] == reason
+
+
+async def test_the_shim_gets_the_rules_and_its_denials_are_read_ten_times_a_second(loop, tmp_path):
+    network, pipe, shim = LoopbackNetwork(["127.9.65.0/24"]), tmp_path / "pipe", ShimRules(tmp_path)
+    policies, rules = NodeFilter(network, tmp_path, pipe, None), Rules(Direction(EVERYTHING))
+    calls = [Call(1, 2, "TCP", port) for port in range(3)]
+    await network.attach("a")
+    assert policies.addresses == {"127.9.65.2": "a"}
+    pipe.touch()
+    for idle_seconds in (0, 1):
+        with judges.no_descriptor_left(), policies.opened((denied := []).append):
+            policies.apply(rules)
+            assert (shim.current(), pipe.stat().st_mode) == (rules, 0o10600)
+            for call in calls:
+                shim.report(call)
+                await loop.advance(0.03)
+            assert denied == calls[:1]
+            await loop.advance(0.01)
+            assert denied == calls
+            await loop.advance(idle_seconds)
+            shim.remove()
+            policies.apply(rules)
+            assert not shim.exists, "unchanged rules are not written again"
+        assert not pipe.exists() and not loop.timers
+
+
+async def test_rules_are_in_force_even_if_denials_cannot_be_heard(router, loop, tmp_path, caplog):
+    network = BridgeNetwork(router)
+    policies = NodeFilter(network, tmp_path, tmp_path / "missing" / "pipe", None)
+    with router.namespace.entered():
+        rival = nflog.subscribe(65 << 8)
+    with rival, policies.opened(pytest.fail):
+        for cidrs in ([], ["10.44.65.0/24"]):
+            network.configure(cidrs)
+            policies.apply(Rules())
+            with router.namespace.entered():
+                assert ("policy65-0" in judges.nft("list tables")) == bool(cidrs)
+        policies.apply(Rules(Direction(EVERYTHING)))
+    assert [each.partition(": [Errno")[0] for each in caplog.messages] == [
+        "calls that the shim denies will give no Events",
+        "packets that the kernel denies will give no Events",
+    ]
+
+
+@pytest.mark.parametrize("words", [5, 15])
+@pytest.mark.parametrize(
+    ("number", "name", "port"),
+    [(6, "TCP", 443), (132, "SCTP", 443), (1, "ICMP", 0), (47, "protocol 47", 0)],
+)
+def test_a_logged_packet_has_a_port_if_its_protocol_does(words, number, name, port):
+    header = struct.pack("!B8xB2xII", 0x40 | words, number, 1, 2).ljust(4 * words)
+    assert read_call(header + struct.pack("!3H", 999, 443, 7)) == Call(1, 2, name, port)
+    assert (read_call(header[:20]), read_call(header[:19])) == (Call(1, 2, name, 0), None)

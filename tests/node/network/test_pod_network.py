@@ -1,12 +1,19 @@
 """Addresses of the loopback network: in turn, never twice, and given back."""
 
 import socket
+from contextlib import closing
+from ipaddress import IPv4Network
 
 import pytest
 
+from podling.aiokit.taken_ports import TakenPorts
 from podling.node.network.address_pool import NetworkError
+from podling.node.network.firewall import FAULTLESS
 from podling.node.network.host_ports import HostPort
-from podling.node.network.pod_network import LoopbackNetwork
+from podling.node.network.pod_network import BridgeNetwork, LoopbackNetwork
+from tests.node.network import judges
+from tests.node.network.conftest import PODS, UDP, ip
+from tests.node.network.peers.rig import listening
 
 
 async def test_addresses_come_in_turn_and_rest_before_they_come_again() -> None:
@@ -71,3 +78,124 @@ async def test_a_host_port_in_use_is_named_and_leaves_nothing_open() -> None:
                 await network.attach(f"s{number}", ports)
     await network.attach("s", ports)
     await network.close()
+
+
+async def test_a_freed_address_waits_for_its_turn_unless_it_is_preferred():
+    network = LoopbackNetwork([" 127.9.65.0/29\n", "fd00::/64"])
+    for wish, given in ((0, 2), (0, 3), (2, 2), (6, 6), (7, 4), (0, 5), (0, 6), (0, 2)):
+        await network.attach("s", preferred=f"127.9.65.{wish}" if wish else "")
+        assert network.sandboxes == {f"127.9.65.{given}": "s"}
+        await network.detach("s")
+
+
+def test_watchers_hear_of_a_range_once_it_is_set():
+    network, seen = LoopbackNetwork(), []
+    network.range_watchers += [lambda: seen.append(str(network.range))] * 2
+    assert network.trouble == "the node has no pod address range (podCIDR) yet"
+    for cidrs in ([], [""], ["127.9.65.0/24"]):
+        network.configure(cidrs)
+    assert (seen, network.node_address) == (["127.9.65.0/24"] * 2, "")
+
+
+@pytest.mark.parametrize("is_held", [False, True])
+@pytest.mark.parametrize("node", ["", "127.9.254.1"])
+async def test_host_ports_listen_until_their_pod_or_the_network_ends(machine, loop, node, is_held):
+    network = LoopbackNetwork(["127.9.65.0/24"], node)
+    network.host_ports.is_held = is_held
+    await network.attach("a", [HostPort("TCP", "", 1, 80), HostPort("UDP", "0.0.0.0", 2, 80)])
+    await network.restore("b", ["127.9.65.9"], [HostPort("TCP", "127.0.0.3", 3, 80)])
+    own, named = node or "0.0.0.0", ("127.0.0.3", 3, "TCP")
+    assert listening() == {(own, 1, "TCP"), (own, 2, "UDP"), named}
+    await network.detach("a")
+    await loop.advance(0)
+    assert listening() == {named}
+    await network.close()
+    assert not listening()
+
+
+async def test_clients_of_a_held_host_port_wait_for_the_policies(loop, bound):
+    network, pod = LoopbackNetwork(), bound(UDP, "127.9.65.9", 80)
+    ports = network.host_ports
+    ports.is_held = True
+    await network.restore("a", ["127.9.65.9"], [HostPort("UDP", "", 1, 80)])
+    for client in ("127.0.0.2", "127.0.0.3"):
+        bound(UDP, client).sendto(b"?", ("127.0.0.1", 1))
+    await loop.advance(1)
+    ports.allows = lambda *call: call == ("127.0.0.3", ("127.9.65.9", 80), "UDP")
+    await ports.resume()
+    assert ((await loop.sock_recvfrom(pod, 1))[1][0], ports.is_held) == ("127.0.0.3", False)
+    await network.close()
+
+
+async def test_a_restored_pod_keeps_its_address_if_dns_has_its_host_port(machine, tmp_path, caplog):
+    network = LoopbackNetwork(node_address="127.9.254.1")
+    network.host_ports.dns = "127.9.254.1", 5353
+    network.host_ports.taken = TakenPorts(tmp_path)
+    await network.restore("a", ["127.9.65.9"], [HostPort("UDP", "", n, 53) for n in (5352, 5353)])
+    assert caplog.messages == [
+        "cannot restore the host ports of sandbox a: "
+        "cannot open hostPort 127.9.254.1:5353/UDP: the node's DNS server uses it"
+    ]
+    assert (network.sandboxes, listening()) == ({"127.9.65.9": "a"}, set())
+    assert [each.name for each in tmp_path.iterdir()] == ["127.9.254.1:5353-UDP"]
+
+
+def test_a_bridges_range_must_be_in_the_clusters_network(router):
+    for pods, within in ((router.pods, "10.44.0.0/16"), ("10.244.0.0/16", "10.244.0.0/16")):
+        router.use_subnets(router.services, IPv4Network(pods))
+        text = f"^pod address range 10.1.0.0/24 is not in the cluster's network {within}$"
+        with pytest.raises(NetworkError, match=text):
+            BridgeNetwork(router, ["10.1.0.0/24"])
+
+
+async def test_a_relay_takes_the_clients_address_only_where_replies_come_back(router):
+    def source(made):
+        if made is None:
+            return None
+        with made:
+            is_in_router = made.getsockopt(socket.SOL_IP, socket.IP_TRANSPARENT)
+            mark = made.getsockopt(socket.SOL_SOCKET, socket.SO_MARK)
+            assert (made.type, made.getsockname()[0]) == (UDP, client)
+            return "router" if is_in_router else "host", mark
+
+    network, restarted = BridgeNetwork(router, [str(PODS)]), BridgeNetwork(router)
+    pod, process, far = "10.44.65.2", "10.44.65.3", "10.44.66.2"
+    await restarted.restore("a", [pod], ())
+    with closing((await network.attach("a", own_namespace=True)).namespace):
+        for client, endpoint, for_anyone, for_pods in (
+            ("192.0.2.1", pod, ("router", FAULTLESS), None),
+            (process, pod, ("router", FAULTLESS), ("host", 0)),
+            ("127.0.0.1", process, ("host", FAULTLESS), None),
+            (pod, far, None, ("router", 0)),
+            (pod, "192.0.2.1", None, None),
+            *((each, pod, None, None) for each in (pod, "127.0.0.1", "fd00::1")),
+        ):
+            for each in (network, restarted):
+                assert source(each.source_socket(UDP, client, endpoint)) == for_anyone
+                assert source(each.pod_source_socket(UDP, client, endpoint)) == for_pods
+
+
+async def test_the_route_of_a_forgotten_pod_goes_when_its_address_is_given_again(router):
+    old, new = (BridgeNetwork(router, [str(PODS)], "10.44.254.1") for _ in range(2))
+    before = judges.routes()
+    with closing((await old.attach("a", own_namespace=True)).namespace):
+        assert (await new.attach("b")).namespace is None
+        assert (judges.routes(), new.node_address) == (before, "10.44.254.1")
+
+
+async def test_without_the_routers_link_pods_can_go_but_not_come(router, caplog):
+    network, text = (
+        BridgeNetwork(router, [str(PODS)]),
+        "cannot find link podling10-44: No such device",
+    )
+    await network.attach("a")
+    ip("link delete podling10-44")
+    for name in ("a", "unknown"):
+        await network.detach(name)
+    assert caplog.messages == [f"sandbox a: {text}"]
+    with pytest.raises(NetworkError, match=f"^{text}$"):
+        network.configure([str(PODS)])
+    with judges.no_descriptor_left(), pytest.raises(NetworkError, match=f"^{text}$"):
+        await network.attach("b", own_namespace=True)
+    assert not network.sandboxes
+    BridgeNetwork(router).remove_rules()

@@ -6,10 +6,13 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from ipaddress import IPv4Network
+from pathlib import Path
 
 import pytest
 
 from podling.node.network import preflight, shared_router
+from tests.node.network import judges
+from tests.node.network.conftest import OUTSIDE, ip
 
 NETWORK = IPv4Network("10.44.0.0/16")
 CHAIN = "nft 'add table ip filter; add chain ip filter out { type filter hook output priority 0; }'"
@@ -44,3 +47,47 @@ def test_the_advice_opens_every_path(machine, tmp_path, script, commands):
         assert len(line.split("&&")) == commands, line
         subprocess.check_call(["sh", "-c", line])
         assert preflight.find_blockage(router) is None
+
+
+def test_routes_gateways_and_name_servers_are_in_use_but_default_routes_are_not(outside):
+    ip(f"route add 0.0.0.0/1 via {OUTSIDE}", "route add 64.0.0.0/2 via 10.9.9.9 dev eth0 onlink")
+    found = set(map(str, preflight.networks_in_use()))
+    assert found >= {"64.0.0.0/2", "10.9.9.9/32", "192.168.7.0/24"}
+    assert not found & {"0.0.0.0/0", "0.0.0.0/1"}
+    resolver = Path("/etc/resolv.conf")
+    for line in resolver.read_text().splitlines() if resolver.exists() else ():
+        if line.startswith("nameserver") and len(line.split()) == 2 and ":" not in line:
+            assert f"{line.split()[1]}/32" in found
+
+
+FIREWALLD = {"firewall-cmd": ("--state", "running")}
+LISTING = "--terse list ruleset"
+DROPPING = "", "*filter\n:INPUT DROP [0:0]\nCOMMIT"
+
+
+@pytest.mark.parametrize(
+    ("outputs", "blamed"),
+    [
+        (FIREWALLD | {"iptables-legacy-save": DROPPING}, "firewalld, iptables-legacy"),
+        (FIREWALLD | {"nft": (LISTING, "\xff"), "iptables-nft-save": DROPPING}, "iptables-nft"),
+        (
+            {"nft": (LISTING, "table inet firewalld {"), "iptables-save": DROPPING},
+            "firewalld, iptables",
+        ),
+    ],
+)
+def test_the_machines_programs_tell_which_firewall_drops_the_probes(
+    router, tmp_path, monkeypatch, capfd, outputs, blamed
+):
+    preflight.check(router)
+    judges.nft("table t { chain c { type filter hook input priority 0; drop; }; }")
+    variants = [f"iptables{v}{job}" for v in ("", "-nft", "-legacy") for job in ("", "-save")]
+    for name in ("nft", "firewall-cmd", *variants):
+        arguments, text = outputs.get(name, ("never", ""))
+        script = f"#!/bin/sh\necho warning >&2\n[ \"$*\" = '{arguments}' ] && echo '{text}'"
+        (tmp_path / name).write_text(script, "latin-1")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(OSError, match=rf"113\] the machine's firewall \({blamed}\) drops"):
+        preflight.check(router)
+    assert not capfd.readouterr().err

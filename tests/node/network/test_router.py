@@ -54,6 +54,8 @@ async def places(machine: Namespace, outside: Namespace) -> AsyncIterator[Places
                 stack.callback(attached.namespace.close)
             found[name] = attached.namespace or machine, attached.addresses[0]
         await one.detach("gone")
+        for name in "abc":  # A new link can lose its first packets, and only TCP repeats them.
+            source_seen(found[name][0], found["outside"], socket.SOCK_STREAM)
         yield found
         await one.close()
 

@@ -16,6 +16,7 @@ from podling.node.network.packet_filter import NodeFilter
 from podling.node.network.pod_network import BridgeNetwork
 from podling.node.network.route_keeper import RouteKeeper
 from podling.node.network.router import Router
+from podling.node.network.service_table import ServiceTable
 from podling.programs.node.kernel_services import KernelServices
 from podling.proxy.failover import Failover
 from podling.proxy.services.listeners import Callers, Listeners
@@ -336,3 +337,14 @@ async def test_a_thousand_services_come_and_go(node):
     assert await ask(await node.connect(TCP, address=(SERVICE[0], ports[-1]))) == "near"
     node.kernel.follow({})
     assert await node.call() == "refused"
+
+
+async def test_a_flow_stays_when_other_endpoints_leave_or_another_node_starts(node):
+    await node.serve("near")
+    flows = [await node.connect(UDP) for _ in range(20)]
+    assert {await ask(each) for each in flows} == {"near"}
+    await node.serve("near", "far", "process")
+    await node.serve("near", "far")
+    with closing(ServiceTable(node.network.router, IPv4Network("10.44.66.0/24"))) as other:
+        other.write({})
+    assert {await ask(each) for each in flows} == {"near"}

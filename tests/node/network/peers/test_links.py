@@ -1,207 +1,208 @@
-"""A node's end of the link, against a peer that the test speaks for."""
+"""What a node in loopback mode announces, to peers that the test speaks for."""
 
-import asyncio
 import contextlib
 import os
-import socket
-from collections.abc import AsyncIterator
-from ipaddress import IPv4Address, IPv4Network
-from pathlib import Path
-from random import Random
+from types import SimpleNamespace
 
 import pytest
 
-from podling.aiokit.addresses import listen
-from podling.aiokit.clock import system_wall_clock
-from podling.aiokit.ids import random_uuid
-from podling.cluster.identity.certificates import Authority, Subject
-from podling.kube.client.client import Client
-from podling.kube.control.informer import InformerFactory
+from podling.kube import kinds
 from podling.node.listen_records import ListenRecords
-from podling.node.network.firewall import PEER_NETWORK_PORT
-from podling.node.network.kernel.namespaces import Namespace
 from podling.node.network.peers import frames
-from podling.node.network.peers.frames import Type
 from podling.node.network.peers.link import LISTENERS_MAX
-from podling.node.network.peers.links import Links, pod_listeners
-from podling.node.network.peers.peer_network import Peer, plan_peers
+from podling.node.network.peers.links import (
+    EXTRA_SCANS,
+    NOT_REDIRECTED,
+    Links,
+    pod_listeners,
+    read_endpoints,
+    within_limit,
+)
 from podling.node.network.peers.streams import WINDOW
-from podling.node.network.peers.tls_link import NodeCredentials
-from podling.simulate.api_server import MemoryApiServer
+from tests.node.network.conftest import TCP, UDP
+from tests.node.network.judges import no_new_descriptors
+from tests.node.network.manual_clock import soon
+from tests.node.network.peers.rig import (
+    CALLER,
+    CREDIT,
+    DATA,
+    END,
+    ENDED,
+    LATER,
+    LINK_DOWN,
+    LISTENERS,
+    OPEN,
+    OWN,
+    PEER,
+    PORT,
+    RESET,
+    RESTARTING,
+    SERVER,
+    credentials,
+    packed,
+)
+from tests.proxy.changes import Cluster
 
-PEER = Peer("a", IPv4Address("127.0.0.11"), IPv4Network("127.9.65.0/24"))
-OWN = Peer("b", IPv4Address("127.0.0.12"), IPv4Network("127.9.66.0/24"))
-CALLER, SERVER = ("127.9.65.7", 1234), ("127.9.66.2", 8080)
-ENDED = (asyncio.IncompleteReadError, OSError)
-
-
-def credentials(
-    folder: Path, node: str, signer: str = "ca", uid: str = "member"
-) -> NodeCredentials:
-    files = folder / f"{signer}.crt", folder / f"{signer}.key"
-    authority = Authority.load_or_create(signer, *files, system_wall_clock, "")
-    made = NodeCredentials(folder / f"{node}.crt", folder / f"{node}.key", folder / "ca.crt")
-    subject = Subject(f"system:node:{node}", ["system:nodes", uid], [str(OWN.address)])
-    authority.issue_unless_good(subject, made.certificate, made.key)
-    return made
-
-
-class Caller:
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
-
-    def send(self, kind: int, stream: int, payload: bytes = b"") -> None:
-        self._writer.write(frames.HEADER.pack(kind, stream, len(payload)) + payload)
-
-    async def receive(self) -> tuple[int, int, bytes]:
-        while True:
-            kind, stream, length = frames.HEADER.unpack(await self._reader.readexactly(9))
-            if kind != Type.PING:
-                return kind, stream, await self._reader.readexactly(length)
-            self.send(Type.PING, 0)
-
-
-@contextlib.asynccontextmanager
-async def calling(identity: NodeCredentials) -> AsyncIterator[Caller]:
-    """Once the node has announced its pod's server."""
-    context, source = identity.context(server=False), (str(PEER.address), 0)
-    streams = await asyncio.open_connection(
-        str(OWN.address), PEER_NETWORK_PORT, ssl=context, local_addr=source
-    )
-    try:
-        async with asyncio.timeout(60):
-            caller = Caller(*streams)
-            assert (await caller.receive())[2] == frames.pack_listeners([(*SERVER, "TCP")])
-            yield caller
-    except TimeoutError:
-        pytest.fail("timed out")
-    finally:
-        streams[1].transport.abort()
+WEB = *SERVER, "TCP"
 
 
 @pytest.fixture
-async def server(machine: Namespace, tmp_path: Path) -> AsyncIterator[socket.socket]:
-    """Of a pod on the node."""
-    async with MemoryApiServer(system_wall_clock, random_uuid) as api:
-        informers = InformerFactory(Client(api, user_agent="test"), Random(0))
-        links = Links(
-            credentials(tmp_path, OWN.name)._replace(revoked_groups={"removed"}),
-            informers,
-            ListenRecords(tmp_path),
-        )
-        await links.start(OWN, lambda _, text: pytest.fail(text))
-        links.set_peers([PEER])
-        with listen(*SERVER, "TCP") as listener:
-            yield listener
-        await links.stop()
+async def node(loop, bound, dial, tmp_path):
+    """It has a pod's server, of which a peer has been told."""
+    made = SimpleNamespace(cluster=Cluster(), records=ListenRecords(tmp_path), problems=[])
+    identity = credentials(tmp_path, OWN.name)._replace(revoked_groups={"removed"})
+    made.links = Links(identity, made.cluster.informers, made.records)
+    await made.links.start(OWN, lambda *said: made.problems.append(said))
+    made.links.set_peers([PEER, LATER])
+    made.server, made.peer = bound(TCP, *SERVER), await dial()
+    await loop.advance(0.1)
+    assert await announced(made.peer) == {WEB}
+    yield made
+    await made.links.stop()
+    assert not made.problems
 
 
-@pytest.mark.parametrize("identity", [("c", "ca"), ("a", "another-ca"), ("a", "ca", "removed")])
-async def test_only_the_node_of_that_address_is_admitted(
-    server: socket.socket, tmp_path: Path, identity: tuple[str, ...]
-) -> None:
+async def announced(peer):
+    kind, _, payload = await peer.receive()
+    assert kind == LISTENERS
+    return frames.unpack_listeners(payload)
+
+
+def slice_of(addresses, *ports):
+    return {
+        "metadata": {"namespace": "default", "name": "web"},
+        "addressType": "IPv4",
+        "endpoints": [{"addresses": [each]} for each in addresses],
+        "ports": list(ports),
+    }
+
+
+async def test_every_peer_hears_of_the_pods_servers_and_of_a_restart(
+    node, loop, bound, dial, moved
+):
+    peers = node.peer, await dial(LATER)
+    moved.record(53, "UDP")
+    for each in ((UDP, SERVER[0], 10053), (TCP, "", 22), (TCP, "", 90), (TCP, "127.0.0.1", 91)):
+        bound(*each)
+    node.cluster.put(kinds.ENDPOINT_SLICE, slice_of([SERVER[0]], {"port": 90}, {"port": 91}))
+    await loop.advance(0.1)
+    node.links.announce_restart()
+    expected = {(SERVER[0], *each) for each in ((53, "UDP"), (10053, "UDP"), (90, "TCP"))}
+    for peer in peers:
+        assert await announced(peer) == {WEB, *expected}
+        assert await peer.receive() == (RESTARTING, 0, b"")
+
+
+async def test_a_removed_machine_gets_no_link(node, dial, tmp_path):
     with pytest.raises(ENDED):
-        async with calling(credentials(tmp_path, *identity)):
-            pass
+        await dial(LATER, credentials(tmp_path, "c", uid="removed").context(server=False))
+    with pytest.raises(OSError, match="allow TCP port"):
+        await node.links.connect(LATER)
+    assert [await node.links.check(each) for each in (PEER, LATER)] == ["", LINK_DOWN]
 
 
-@pytest.mark.parametrize(
-    ("kind", "payload"),
-    [
-        (Type.OPEN, frames.pack_ends(("127.9.67.7", 1), SERVER)),
-        (Type.DATAGRAM, frames.pack_ends(("127.0.0.1", 1), SERVER)),
-        (Type.LISTENERS, frames.pack_listeners([("127.0.0.1", 5432, "TCP")])),
-        (Type.OPEN, b"short"),
-        pytest.param(
-            Type.LISTENERS,
-            frames.pack_listeners((CALLER[0], n + 1, "TCP") for n in range(LISTENERS_MAX + 1)),
-            id="too many listeners",
-        ),
-    ],
-)
-async def test_a_peer_that_speaks_for_others_loses_its_link(
-    server: socket.socket, tmp_path: Path, kind: Type, payload: bytes
-) -> None:
-    async with calling(credentials(tmp_path, PEER.name)) as peer:
-        peer.send(kind, 1, payload)
-        with pytest.raises(ENDED):
-            await peer.receive()
+async def test_a_peer_reaches_no_server_of_the_machine(node, loop, bound):
+    bound(TCP, "", 22)
+    await loop.advance(0.1)
+    for number, address in ((1, "127.0.0.1"), (3, SERVER[0])):
+        node.peer.send(OPEN, number, packed(CALLER, (address, 22)))
+        assert await node.peer.receive() == (RESET, number, b"")
 
 
-async def test_a_peer_reaches_no_server_of_the_machine(
-    server: socket.socket, tmp_path: Path
-) -> None:
-    with socket.create_server(("", 22)):
-        async with calling(credentials(tmp_path, PEER.name)) as peer:
-            for number, address in ((1, "127.0.0.1"), (3, SERVER[0])):
-                peer.send(Type.OPEN, number, frames.pack_ends(CALLER, (address, 22)))
-                assert await peer.receive() == (Type.RESET, number, b"")
-
-
-async def test_a_stream_without_credit_waits_alone(server: socket.socket, tmp_path: Path) -> None:
-    loop = asyncio.get_running_loop()
-    async with calling(credentials(tmp_path, PEER.name)) as peer:
-        peer.send(Type.OPEN, 1, frames.pack_ends(CALLER, SERVER))
-        stalled, source = await loop.sock_accept(server)
-        assert source[0] == CALLER[0]
-        with stalled:
-            await loop.sock_sendall(stalled, bytes(WINDOW))
-            received = 0
-            while received < WINDOW:
-                received += len((await peer.receive())[2])
-            stalled.send(b"later")
-            peer.send(Type.OPEN, 3, frames.pack_ends(CALLER, SERVER))
-            (await loop.sock_accept(server))[0].close()
-            assert await peer.receive() == (Type.END, 3, b"")
-            peer.send(Type.CREDIT, 1, (100).to_bytes(4))
-            assert await peer.receive() == (Type.DATA, 1, b"later")
+async def test_a_stream_without_credit_waits_alone(node, loop):
+    peer = node.peer
+    peer.send(OPEN, 1, packed(CALLER, SERVER))
+    with (await loop.sock_accept(node.server))[0] as stalled:
+        await loop.sock_sendall(stalled, bytes(WINDOW))
+        received = 0
+        while received < WINDOW:
+            received += len((await peer.receive())[2])
+        stalled.send(b"later")
+        peer.send(OPEN, 3, packed(CALLER, SERVER))
+        (await loop.sock_accept(node.server))[0].close()
+        assert await peer.receive() == (END, 3, b"")
+        assert len(node.links.streams()) == 2
+        peer.send(CREDIT, 1, (100).to_bytes(4))
+        assert await peer.receive() == (DATA, 1, b"later")
 
 
 @pytest.mark.slow
-async def test_credit_does_not_fill_memory_while_the_peer_does_not_read(
-    server: socket.socket, tmp_path: Path
-) -> None:
-    async with calling(credentials(tmp_path, PEER.name)) as peer:
-        peer.send(Type.OPEN, 1, frames.pack_ends(CALLER, SERVER))
-        peer.send(Type.CREDIT, 1, (1 << 31).to_bytes(4))
-        with (await asyncio.get_running_loop().sock_accept(server))[0] as pod:
-            sent, chunk = 0, bytes(1 << 18)
-            for _ in range(1000):
-                with contextlib.suppress(BlockingIOError):
-                    sent += pod.send(chunk)
-                peer.send(Type.PING, 0)
-                await asyncio.sleep(0)
-            assert sent < 128 << 20
-            while sent:
-                sent -= len((await peer.receive())[2])
+async def test_credit_does_not_fill_memory_while_the_peer_does_not_read(node, loop):
+    node.peer.send(OPEN, 1, packed(CALLER, SERVER))
+    node.peer.send(CREDIT, 1, (1 << 31).to_bytes(4))
+    with (await loop.sock_accept(node.server))[0] as pod:
+        sent, chunk = 0, bytes(1 << 18)
+        for _ in range(1000):
+            with contextlib.suppress(BlockingIOError):
+                sent += pod.send(chunk)
+            await loop.advance(0)
+        assert sent < 128 << 20
+        while sent:
+            sent -= len((await node.peer.receive())[2])
 
 
-async def test_a_new_port_is_announced_before_data_that_may_name_it(
-    server: socket.socket, tmp_path: Path
-) -> None:
-    async with calling(credentials(tmp_path, PEER.name)) as peer:
-        peer.send(Type.OPEN, 1, frames.pack_ends(CALLER, SERVER))
-        pod, _ = await asyncio.get_running_loop().sock_accept(server)
-        with pod, socket.create_server(("", 0)) as passive:
-            port = passive.getsockname()[1]
-            ListenRecords(tmp_path).add(SERVER[0], os.fstat(passive.fileno()).st_ino, port)
+async def test_some_new_ports_are_announced_before_data_that_may_name_them(node, loop, bound):
+    node.peer.send(OPEN, 1, packed(CALLER, SERVER))
+    with (await loop.sock_accept(node.server))[0] as pod:
+        for port in range(1, EXTRA_SCANS + 3):
+            node.records.add(SERVER[0], os.fstat(bound(TCP, "", port).fileno()).st_ino, port)
+            is_late = port == EXTRA_SCANS + 1
             pod.send(b"call me")
-            assert frames.pack_listeners([(SERVER[0], port, "TCP")]) in (await peer.receive())[2]
+            assert is_late or (SERVER[0], port, "TCP") in await announced(node.peer)
+            assert await node.peer.receive() == (DATA, 1, b"call me")
+            pod.send(b"no news")
+            assert await node.peer.receive() == (DATA, 1, b"no news")
+            if is_late:
+                await loop.advance(0.1)
+                assert (SERVER[0], port, "TCP") in await announced(node.peer)
 
 
-def test_a_server_on_all_addresses_is_announced_only_as_an_endpoint() -> None:
+async def test_without_redirection_mirrors_move_and_that_is_said_once(node, dial):
+    node.records.reset(redirected=False)
+    _, peer = await dial(LATER), await dial()
+    peer.send(LISTENERS, 0, packed((*CALLER, "TCP")))
+    peer.send(OPEN, 1, packed(CALLER, (SERVER[0], 1)))
+    assert await peer.receive() == (RESET, 1, b"")
+    assert list(node.links.moved_ports) == [(*CALLER, "TCP")]
+    assert node.problems.pop() == ("PodAddressesNotRouted", NOT_REDIRECTED)
+
+
+async def test_a_node_without_descriptors_says_so_and_recovers(node, loop, bound, dial, caplog):
+    with bound(TCP, "127.0.0.99") as stranger, no_new_descriptors():
+        await loop.sock_connect(stranger, (str(OWN.address), PORT))
+        await soon(lambda: caplog.messages)
+        await loop.advance(0.9)
+    error = "[Errno 24] Too many open files"
+    text = f"cannot announce the pods' listening ports: {error}"
+    assert node.problems.pop() == ("PodNetworkFailed", text)
+    await loop.advance(0.1)
+    await dial(LATER)
+    assert caplog.messages == [f"cannot accept a link: {error}"]
+
+
+async def test_no_more_ports_are_announced_than_a_peer_accepts(node, loop, bound):
+    ports = [{"port": bound(TCP, "", 1 + n).getsockname()[1]} for n in range(LISTENERS_MAX // 128)]
+    pods = [str(OWN.pods[10 + n]) for n in range(128)]
+    node.cluster.put(kinds.ENDPOINT_SLICE, slice_of(pods, *ports))
+    await loop.advance(0.1)
+    assert len((await node.peer.receive())[2]) == LISTENERS_MAX * len(packed(WEB))
+    text = "pods listen on more than 8192 ports; the rest are not announced"
+    assert node.problems.pop() == ("PodPortUnreachable", text)
+
+
+def test_the_pod_with_the_most_ports_loses_its_highest():
+    greedy = [("127.9.66.10", port, "TCP") for port in range(LISTENERS_MAX)]
+    assert within_limit(frozenset([*greedy, WEB])) == {WEB, *greedy[:-1]}
+
+
+def test_a_slice_expects_each_numbered_port_at_each_ipv4_address():
+    full = slice_of("ab", {"port": 80}, {"name": "all"}, {"port": 53, "protocol": "UDP"})
+    assert read_endpoints(full) == [(a, *port) for port in ((80, "TCP"), (53, "UDP")) for a in "ab"]
+    for change in ({"ports": None}, {"endpoints": None}, {"addressType": "IPv6"}):
+        assert read_endpoints(full | change) == []
+
+
+def test_a_server_on_all_addresses_is_announced_only_as_an_endpoint():
     sockets = {("0.0.0.0", 8080, "TCP"), ("0.0.0.0", 22, "TCP")}
-    endpoints = [(*SERVER, "TCP"), (*SERVER, "UDP"), (CALLER[0], 8080, "TCP")]
-    assert pod_listeners(OWN.pods, sockets, endpoints) == {(*SERVER, "TCP")}
-
-
-def test_a_node_whose_pod_range_overlaps_is_no_peer() -> None:
-    twin = Peer("c", IPv4Address("127.0.0.13"), IPv4Network("127.9.66.0/23"))
-    peers, (problem,) = plan_peers(OWN, [twin, PEER])
-    assert peers == [PEER]
-    assert "overlaps that of b" in problem
-
-
-def test_a_node_cannot_take_the_pod_range_of_an_older_one() -> None:
-    owner = PEER._replace(name="z", created="2026-01-01T00:00:00Z")
-    assert plan_peers(OWN, [PEER._replace(created="2026-01-02T00:00:00Z"), owner])[0] == [owner]
+    endpoints = [WEB, (*SERVER, "UDP"), (CALLER[0], 8080, "TCP")]
+    assert pod_listeners(OWN.pods, sockets, endpoints) == {WEB}
