@@ -108,3 +108,9 @@ def test_one_line_opens_all_hooks_of_all_firewalls():
 def test_a_command_that_opens_two_hooks_is_given_once():
     remedy = explain([INPUT, FORWARD], Rulesets(has_firewalld=True)).remedy
     assert (remedy.count("&&"), remedy.split("` ")[1]) == (1, "(these rules survive a reboot)")
+
+
+@pytest.mark.parametrize(("hook", "side"), [(INPUT, "in"), (OUTPUT, "out")])
+def test_ufw_is_told_the_direction(hook, side):
+    rules = iptables(f":{hook} DROP [0:0]", f":ufw-user-{side}put - [0:0]")
+    assert f"`ufw prepend allow {side} on podling+`" in explain([hook], rules).remedy

@@ -204,6 +204,8 @@ async def test_the_shim_gets_the_rules_and_its_denials_are_read_ten_times_a_seco
             await loop.advance(0.01)
             assert denied == calls
             await loop.advance(idle_seconds)
+            if idle_seconds:
+                pipe.unlink()
             shim.remove()
             policies.apply(rules)
             assert not shim.exists, "unchanged rules are not written again"

@@ -68,6 +68,7 @@ DROPPING = "", "*filter\n:INPUT DROP [0:0]\nCOMMIT"
 @pytest.mark.parametrize(
     ("outputs", "blamed"),
     [
+        ({}, "perhaps iptables"),
         (FIREWALLD | {"iptables-legacy-save": DROPPING}, "firewalld, iptables-legacy"),
         (FIREWALLD | {"nft": (LISTING, "\xff"), "iptables-nft-save": DROPPING}, "iptables-nft"),
         (
@@ -91,3 +92,11 @@ def test_the_machines_programs_tell_which_firewall_drops_the_probes(
     with pytest.raises(OSError, match=rf"113\] the machine's firewall \({blamed}\) drops"):
         preflight.check(router)
     assert not capfd.readouterr().err
+
+
+def test_no_candidate_is_a_default_network_of_other_tools():
+    weave, k3s, podman, kubeadm = "10.32.0.0/16", "10.42.0.0/15", "10.88.0.0/15", "10.96.0.0/12"
+    taken = list(map(IPv4Network, [weave, k3s, podman, kubeadm, "10.128.0.0/16", "10.152.0.0/16"]))
+    possible = list(IPv4Network("10.0.0.0/8").subnets(new_prefix=16))[16:200]
+    free = [each for each in possible if not any(map(each.overlaps, taken))]
+    assert free == preflight.CANDIDATES

@@ -1,4 +1,5 @@
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
@@ -22,11 +23,12 @@ async def _keeper(router, loop):
 
 
 @pytest.mark.parametrize("damage", ["link set podling10-44 down", "address flush podling10-44"])
-async def test_lost_routes_come_back_within_a_second(router, loop, caplog, damage):
+async def test_lost_routes_come_back_after_a_second(router, loop, caplog, damage):
     before = judges.routes()
     ip(damage)
+    await loop.advance(0.9)
     assert judges.routes() != before
-    await loop.advance(1)
+    await loop.advance(0.1)
     assert judges.routes() == before
     await loop.advance(10)
     assert caplog.messages == ["restored the machine's missing routes to pods"]
@@ -47,3 +49,16 @@ async def test_a_deleted_link_is_reported_once(loop, caplog):
         "cannot restore the routes to pods: link podling10-44 was deleted; "
         "run `podling down`, `podling up`"
     ]
+
+
+async def test_the_bridge_filter_is_off_again_within_five_seconds(router, loop):
+    def settings():  # There is none on a kernel without the module.
+        return [each.read_text() for each in Path("/proc/sys/net").glob(name)]
+
+    name = "bridge/bridge-nf-call-iptables"
+    for _ in range(3):
+        with router.namespace.entered():
+            set_sysctls({name: 1})
+        await loop.advance(5)
+        with router.namespace.entered():
+            assert "1\n" not in settings()

@@ -8,9 +8,11 @@ from ipaddress import IPv4Interface, IPv4Network
 import pytest
 
 from podling.node.network.kernel import netlink, nftables
+from podling.node.network.kernel.namespaces import set_sysctls
 from podling.node.network.router import Router
 from tests.node.network import judges
 from tests.node.network.conftest import NETWORK, TCP, ip
+from tests.waiting import eventually
 
 PODS, POD = IPv4Network("10.44.65.0/29"), IPv4Interface("10.44.65.2/29")
 SERVICES = ["0.0/18", "128.0/18", "192.0/19", "224.0/20", "240.0/21", "248.0/22", "252.0/24"]
@@ -138,3 +140,25 @@ def test_a_router_whose_table_is_still_owned_leaves_nothing_open(machine):
         text = r"11\] another process still owns the nftables table podling10-44$"
         with pytest.raises(BlockingIOError, match=text):
             Router.create(NETWORK, "test")
+
+
+def test_the_router_sends_no_redirects_follows_no_source_routes_and_limits_no_refusals(router):
+    with router.namespace.entered():
+        set_sysctls({"ipv4/conf/all/accept_source_route": 1})
+    router.add_node(PODS)
+    expected = {
+        "conf/all/send_redirects": "0",
+        "conf/bridge65-0/send_redirects": "0",
+        "conf/all/accept_source_route": "0",
+        "conf/all/rp_filter": "0",
+        "icmp_ratelimit": "0",
+        "tcp_tw_reuse": "1",
+    }
+    with router.namespace.entered():
+        assert {name: judges.sysctl(f"ipv4/{name}") for name in expected} == expected
+
+
+def test_the_machines_table_ends_with_the_router(machine):
+    with closing(Router.create(NETWORK, "test")):
+        assert judges.nft("list tables") == "table ip podling10-44\n"
+    eventually(lambda: not judges.nft("list tables"), 30, lambda: "the table to go")

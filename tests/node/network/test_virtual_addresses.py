@@ -1,5 +1,10 @@
+import ctypes
 import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+
+import pytest
 
 from podling.node.network.virtual_addresses import LocalRoutes
 from tests.node.network import judges
@@ -27,3 +32,17 @@ def test_an_address_is_announced_once_on_its_own_link_as_rfc_5227_says(outside):
             other.remove("192.168.7.241")
         assert {each.split()[1] for each in judges.routes()} == {"192.0.2.1", "192.168.7.241"}
         assert sum(name.startswith("podlb") for name in judges.links()) == 1
+
+
+def test_without_privileges_only_an_address_that_is_local_already_can_be_added(machine):
+    def unprivileged():
+        this_thread = struct.pack("Ii", 0x20080522, 0)  # capset(2), version 3
+        assert ctypes.CDLL(None).capset(this_thread, bytes(24)) == 0
+        with closing(LocalRoutes()) as held:
+            held.add("127.0.0.9")
+            held.remove("127.0.0.9")
+            with pytest.raises(PermissionError):
+                held.add("192.0.2.1")
+
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(unprivileged).result()

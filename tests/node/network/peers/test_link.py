@@ -261,3 +261,17 @@ async def test_clients_of_a_restarting_peer_wait_for_its_next_link(node, loop, b
     new.data_received(announcement)
     await wire.expect(frame(OPEN, 2, packed(client.getsockname(), FAR)))
     await loop.advance(0)
+
+
+@pytest.mark.slow
+async def test_a_moved_udp_server_forgets_what_its_oldest_client_called(node, loop, bound, moved):
+    moved.record(8080, "UDP")
+    real = SERVER[0], 18080
+    server, (link, wire) = bound(UDP, *real), node.link((*SERVER, "UDP"))
+    clients = [(CALLER[0], 1 + number) for number in range(UDP_CLIENTS_MAX + 1)]
+    link.data_received(frame(LISTENERS, 0, packed(*((*each, "UDP") for each in clients[:2]))))
+    for client in clients:
+        link.data_received(frame(DATAGRAM, 0, packed(client, SERVER)))
+    for client, shown in ((clients[0], real), (clients[1], SERVER)):
+        server.sendto(b"", client)
+        await wire.expect(frame(DATAGRAM, 0, packed(shown, client)))
