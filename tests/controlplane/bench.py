@@ -292,6 +292,30 @@ class Bench:
         return {f"{each['type']} {each['reason']}": each["message"] for each in self.link.events}
 
     @property
+    def told(self):
+        """The last step's Events in their order, with repetitions."""
+        return [f"{each['type']} {each['reason']}: {each['message']}" for each in self.link.events]
+
+    @property
+    def asked(self):
+        """All requests of the last step, apart from Events."""
+        return [line for line, _ in self.link.requests]
+
+    @property
+    def timers(self):
+        """What an advance of the clock would wait for, in seconds from the last whole second."""
+        now = math.floor(self._time.now) + self.clock.offset
+        pending = (each for timers in self.clock.timers for each in timers.pending())
+        return sorted((round(when - now, 1), wait.name) for _, when, wait in pending)
+
+    @property
+    def context(self):
+        """The context for a part of a controller that a test drives itself. It sends no Events."""
+        client = Client(self.link, user_agent="components")
+        recorder = EventRecorder(client, "components", self.clock)
+        return ControllerContext(client, self.informers, recorder, self.clock, self._rng)
+
+    @property
     def sources(self):
         return {each["source"]["component"] for each in self.link.events}
 

@@ -12,9 +12,9 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
-from tests.controlplane.controllers.objects import deployment, pod, replica_set
-from tests.controlplane.controllers.world import World, running
+from tests.controlplane.bench import on_bench
 from tests.manifests import owner_reference
+from tests.twin import objects as a
 
 
 def cache(kind: Kind, *objects: Object) -> Informer:
@@ -25,39 +25,25 @@ def cache(kind: Kind, *objects: Object) -> Informer:
     return informer
 
 
-async def labelled(world: World, kind: Kind, obj: Object) -> Object:
-    obj["metadata"]["labels"] = {"app": "web"}
-    return await world.make(kind, obj)
+@on_bench("")
+def test_only_an_owner_that_still_exists_adopts(bench) -> None:
+    def claim(owner, *pods):
+        informer = cache(kinds.POD, *pods)
+        return bench.step(claim_children(bench.context.client, kinds.REPLICA_SET, owner, informer))
 
-
-@pytest.mark.parametrize(
-    ("kind", "owner", "child_kind", "child"),
-    [
-        (kinds.DEPLOYMENT, deployment(0), kinds.REPLICA_SET, replica_set("orphan", 0)),
-        (kinds.REPLICA_SET, replica_set("r", 0), kinds.POD, pod("orphan", nodeName="")),
-    ],
-)
-async def test_an_owner_that_is_gone_adopts_nothing(
-    kind: Kind, owner: Object, child_kind: Kind, child: Object
-) -> None:
-    async with running() as world:
-        await world.end_term()
-        orphan = await labelled(world, child_kind, child)
+    bench.create(a.meta(a.replica_set(0), finalizers=a.HOLD), *map(a.pod, "pqr"))
+    owner, (p, q, r) = bench.get("ReplicaSet"), bench.all("Pod")
+    bench.delete("Pod/p")
+    [adopted] = claim(owner, p, q)
+    assert bench.asked == ["GET replicasets/web", "PATCH pods/p", "PATCH pods/q"]
+    assert meta.owner_references(adopted) == [owner_reference(owner)]
+    assert claim(owner, a.meta(adopted, labels={})) == []
+    assert bench.asked == ["PATCH pods/q"]
+    assert not meta.owner_references(bench.get("Pod/q"))
+    for outdated in (a.meta(owner, name="gone"), a.meta(owner, uid="earlier")):
         with pytest.raises(NotFound):
-            await claim_children(world.client, kind, owner, cache(child_kind, orphan))
-        found = await world.get(child_kind, "orphan")
-        assert meta.owner_references(found) == []
-        alive = await world.make(kind, owner)
-        [adopted] = await claim_children(world.client, kind, alive, cache(child_kind, orphan))
-        assert meta.is_controlled_by(adopted, alive)
-        world.begin_term()
-
-
-async def test_what_lies_in_another_namespace_is_nobodys_child() -> None:
-    owner = replica_set("r", 0)
-    stranger = pod("stranger", owner=owner)
-    stranger["metadata"]["namespace"] = "elsewhere"
-    assert stranger["metadata"]["ownerReferences"] == [owner_reference(owner)]
-    async with running() as world:
-        pods = cache(kinds.POD, stranger)
-        assert await claim_children(world.client, kinds.REPLICA_SET, owner, pods) == []
+            claim(outdated, r)
+    bench.delete("ReplicaSet")
+    with pytest.raises(NotFound):
+        claim(owner, r)
+    assert bench.get("Pod/r") == r

@@ -106,20 +106,6 @@ async def test_an_autoscaler_scales_to_zero_and_back(tmp_path: Path) -> None:
             await world.until_counts("web", replicas=load)
 
 
-async def test_an_autoscaler_says_that_an_adapter_answers_garbage(tmp_path: Path) -> None:
-    async def message() -> str:
-        found = await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web")
-        return (conditions.of(found, "ScalingActive") or {}).get("message", "")
-
-    extension = Extension(tmp_path)
-    extension.answers[f"/apis/{EXTERNAL}/v1beta1/namespaces/default/load"] = {"items": [{}]}
-    async with beside(extension) as world:
-        await extension.register(world.client, EXTERNAL, "v1beta1")
-        await world.make(kinds.DEPLOYMENT, deployment())
-        await scaled_by(world, "External", {"type": "Value", "value": "1"})
-        assert "the response is malformed" in await until(message)
-
-
 @pytest.mark.parametrize("answer", [[], {"items": [1]}, {"items": [{"metadata": 1}]}])
 async def test_an_informer_survives_a_server_that_lists_garbage(
     tmp_path: Path, answer: Any, caplog: pytest.LogCaptureFixture

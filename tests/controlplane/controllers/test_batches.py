@@ -26,3 +26,17 @@ async def test_batches_double_up_to_the_requests_that_may_be_in_flight(failing, 
     assert await batches.slow_start(range(200), write, "test") is (failing and error)
     assert list(Counter(started.values()).values()) == sizes
     assert list(started) == list(range(sum(sizes)))
+
+
+@in_virtual_time
+async def test_a_failure_stops_writes_in_turn_but_not_concurrent_ones():
+    async def write(item):
+        tried.append(item)
+        if item:
+            raise ApiError(str(item))
+
+    tried = []
+    assert await batches.in_turn([0, 0], write) is None
+    assert str(await batches.in_turn([0, 1, 2], write)) == "1"
+    assert str(await batches.all_of([0, 3, 4], write, "test")) == "3"
+    assert tried == [0, 0, 0, 1, 0, 3, 4]

@@ -1,3 +1,5 @@
+from random import Random
+
 from podling.controlplane.controllers.expectations import Expectations
 from tests.controlplane.controllers.objects import pod
 
@@ -20,20 +22,6 @@ def test_what_was_deleted_is_pending_until_it_goes_or_is_going() -> None:
         assert not expectations.pending("r", 1.0)
 
 
-def test_created_and_deleted_by_others_at_once_is_seen_too() -> None:
-    expectations = Expectations()
-    expectations.expect_create("r", "a", now=0.0)
-    expectations.observe("a", None)
-    assert not expectations.pending("r", 1.0)
-
-
-def test_a_write_that_failed_is_not_waited_for() -> None:
-    expectations = Expectations()
-    expectations.expect_create("r", "a", now=0.0)
-    expectations.give_up("a")
-    assert not expectations.pending("r", 1.0)
-
-
 def test_nothing_is_waited_for_forever() -> None:
     expectations = Expectations(timeout=5.0)
     expectations.expect_create("r", "a", now=0.0)
@@ -42,9 +30,29 @@ def test_nothing_is_waited_for_forever() -> None:
     assert not expectations.pending("r", 7.0)
 
 
-def test_owners_do_not_wait_for_each_other() -> None:
-    expectations = Expectations()
-    expectations.expect_create("r", "a", now=0.0)
-    assert not expectations.pending("other", 0.0)
-    expectations.forget("r")
-    assert not expectations.pending("r", 0.0)
+def test_any_sequence_of_writes_and_events_agrees_with_a_plain_list() -> None:
+    rng, expectations, model = Random(0), Expectations(), {}
+    shown = {"there": pod(), "going": pod(deleting=True), "gone": None}
+    keys = [owner + number for owner in "rs" for number in "123"]
+    for now in range(0, 6000, 3):
+        key, step = rng.choice(keys), rng.choice(["write"] * 5 + ["fail", "forget", *shown])
+        if step == "write" and key not in model:
+            creates = rng.random() < 0.5
+            expect = expectations.expect_create if creates else expectations.expect_delete
+            expect(key[0], key, now)
+            model[key] = creates, now + 30
+        elif step == "fail":
+            expectations.give_up(key)
+            model.pop(key, None)
+        elif step == "forget":
+            expectations.forget(key[0])
+            model = {other: each for other, each in model.items() if other[0] != key[0]}
+        elif step in shown:
+            expectations.observe(key, shown[step])
+            if key in model and (model[key][0] or step != "there"):
+                del model[key]
+        model = {other: each for other, each in model.items() if each[1] > now}
+        for owner in "rs":
+            waits = [end - now for other, (_, end) in model.items() if other[0] == owner]
+            assert expectations.pending(owner, now) == min(waits, default=0)
+        assert set(filter(expectations.expects, keys)) == set(model)

@@ -4,12 +4,14 @@ import asyncio
 
 import pytest
 
+from podling.controlplane.controllers import fencing
 from podling.kube.kinds import NODE, PERSISTENT_VOLUME_CLAIM, POD, STATEFUL_SET
 from podling.kube.objects import meta, pod_state
 from podling.kube.objects.meta import Object
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.simulated import events, simulated
+from tests.twin import objects as a
 
 two_nodes = simulated(nodes=2, max_nodes=2, heartbeat=60)
 
@@ -75,3 +77,12 @@ async def test_the_silence_of_a_node_that_podling_does_not_run_is_no_proof(user:
     with user.always("both pods stay", lambda: len(user.state.of(POD, "")) == 2):
         await asyncio.sleep(400)
     assert events(user, "db-0", "WaitingForNode") and events(user, "queue-0", "WaitingForNode")
+
+
+def test_only_a_node_that_is_not_ready_can_be_declared_out_of_service() -> None:
+    other, fence = a.taint("NoExecute"), a.taint("NoSchedule", "node.kubernetes.io/out-of-service")
+    assert fencing.is_out_of_service({"spec": {"taints": [other, fence]}})
+    for node in ({}, {"spec": {"taints": [other]}}, a.node("a", taints=[fence])):
+        assert not fencing.is_out_of_service(node)
+        assert not fencing.has_kubelet(node)
+    assert fencing.has_kubelet({"status": {"nodeInfo": {"containerRuntimeVersion": "x://1"}}})

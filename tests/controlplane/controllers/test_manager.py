@@ -1,14 +1,18 @@
 """Terms of leadership, and which controllers run in them."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
 
 from podling.controlplane.controllers import selection
-from podling.controlplane.controllers.manager import ControllerConfig
+from podling.controlplane.controllers.manager import ControllerConfig, ControllerManager
 from podling.kube import kinds
+from podling.simulate.api_server import TOKEN_KEY
+from tests.controlplane.bench import Bench, on_bench
 from tests.controlplane.controllers.objects import deployment
 from tests.controlplane.controllers.world import CONFIG, running
+from tests.twin import objects as a
 
 
 async def test_what_happened_between_two_terms_is_made_up_for() -> None:
@@ -69,3 +73,81 @@ def test_the_short_names_are_those_of_kube_controller_manager() -> None:
     assert len(selection.enabled(",".join(aliases.split()))) == len(aliases.split())
     with pytest.raises(ValueError, match=r'"jobs" is not in the list .* job, namespace'):
         selection.enabled("jobs")
+
+
+class Part:
+    def __init__(self, name, log):
+        self.name, self.log = name, log
+
+    async def start(self):
+        self.log.append(f"start {self.name}")
+
+    async def stop(self):
+        self.log.append(f"stop {self.name}")
+
+
+@pytest.mark.parametrize("controllers", ["", "serviceaccount-token"])
+@on_bench("")
+def test_a_standby_only_fills_its_caches_and_a_term_leaves_nothing_behind(bench, controllers):
+    async def serve():
+        config = replace(bench.config, controllers=controllers, discovery_period=4)
+        config = replace(config, service_account_key=TOKEN_KEY)
+        manager = ControllerManager(
+            config, bench.context, others=lambda: [Part(n, log) for n in "ab"]
+        )
+        await manager.start()
+        await asyncio.sleep(1)
+        assert (log, roles) == ([], {"controllers": False})
+        assert ("GET serviceaccounts" in bench.asked) == bool(controllers)
+        term = asyncio.get_running_loop().create_task(manager.lead())
+        await asyncio.sleep(4)
+        assert roles == {"controllers": True}
+        term.cancel()
+        await asyncio.wait([term])
+        await manager.stop()
+
+    bench.stop()
+    log, roles = [], bench.clock.activity.roles
+    roles.clear()
+    with bench.refusing("GET secrets", 500):  # Their key may be away.
+        bench.step(serve(), 9)
+    assert bench.asked.count("GET /apis") == 1
+    assert log == (["start a", "start b", "stop b", "stop a"] if controllers else [])
+
+
+@on_bench("")
+def test_no_controller_acts_before_all_caches_are_filled(bench):
+    bench.stop()
+    bench.create(a.replica_set(1))
+    bench.config = replace(bench.config, controllers="replicaset")
+    with bench.refusing("GET pods", 500):
+        bench.start()
+        assert not bench.writes
+    bench.wait(9)
+    assert bench.sent("POST pods")
+
+
+@pytest.mark.parametrize(
+    ("controllers", "leaves", "served"),
+    [("job", False, True), ("job", True, False), ("", False, False)],
+)
+def test_a_made_up_node_gets_a_network_only_in_a_whole_cluster(controllers, leaves, served):
+    with Bench(controllers, leaves_test_nodes=leaves, node_cidr_mask_size=17).running() as bench:
+        bench.create(*a.nodes("abc"))
+        assert ("podCIDR" in bench.get("Node")["spec"]) is served
+        assert bench.sources == ({"cidrAllocator"} if served else set())
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "service-cidr-controller",
+        "storage-version-migrator-controller",
+        "taint-eviction",
+        "volumeattributesclass-protection",
+    ],
+)
+def test_an_unknown_name_is_answered_with_the_newer_controllers_too(name):
+    with pytest.raises(ValueError, match=rf" {name}(,|$)"):
+        selection.enabled("-*")
+    assert selection.enabled(name) == {f"{name.removesuffix('-controller')}-controller"}

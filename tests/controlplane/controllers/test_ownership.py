@@ -37,15 +37,6 @@ def test_an_owner_that_goes_takes_and_gives_nothing() -> None:
     assert (claims.mine, claims.adopt, claims.release) == ([], [], [])
 
 
-def test_patches_change_the_reference_of_this_very_object_only() -> None:
-    orphan = pod()
-    patch = ownership.adoption_patch(orphan, OWNER)["metadata"]
-    assert patch["uid"] == meta.uid(orphan)
-    assert patch["ownerReferences"] == [meta.controller_reference(OWNER)]
-    owned = pod(owner=OWNER)
-    assert ownership.release_patch(owned, OWNER)["metadata"]["ownerReferences"] is None
-
-
 @pytest.mark.parametrize(
     "selector", [None, {}, {"matchExpressions": [{"key": "app", "operator": "In", "values": []}]}]
 )
@@ -55,3 +46,28 @@ def test_who_selects_everything_or_nonsense_gets_nothing(selector: Object | None
     assert not ownership.selects(owner, pod())
     with pytest.raises(SelectorError):
         ownership.selector(owner)
+
+
+@pytest.mark.parametrize(
+    ("finalizer", "added"), [("", {}), ("held", {}), ("new", {"finalizers": ["new", "held"]})]
+)
+def test_a_patch_keeps_other_owners_and_applies_only_to_what_was_seen(finalizer, added) -> None:
+    seen, other = {"uid": "u", "resourceVersion": "7"}, {"uid": "other"}
+    own = meta.controller_reference(OWNER)
+    shared = pod(**seen, ownerReferences=[other, own | {"controller": False}])
+    shared["metadata"]["finalizers"] = ["held"]
+    adopted = seen | added | {"ownerReferences": [own, other]}
+    assert ownership.adoption_patch(shared, OWNER, finalizer) == {"metadata": adopted}
+    for obj, left in ((shared, [other]), (pod(**seen, owner=OWNER), None)):
+        assert ownership.release_patch(obj, OWNER) == {"metadata": seen | {"ownerReferences": left}}
+
+
+def test_an_owner_adds_its_own_terms_and_looks_past_what_it_cannot_have() -> None:
+    terms = ownership.Terms(
+        lambda _, obj: meta.name(obj) != "stranger", lambda obj: meta.name(obj) != "fixed"
+    )
+    mine, adopt, release = pod("fixed", owner=OWNER), pod(), pod("stranger", owner=OWNER)
+    pods = [pod(owner=OTHER), pod("fixed"), pod("stranger"), mine, adopt, release]
+    claims = ownership.claim(OWNER, SELECTOR, pods, terms)
+    assert claims == ownership.Claims([mine], [adopt], [release])
+    assert not ownership.selects({}, adopt)

@@ -1,5 +1,7 @@
 """Subscriptions and relations, on an informer that the test fills by hand."""
 
+import asyncio
+
 import orjson
 
 from podling.controlplane.controllers.relations import Subscriptions
@@ -64,3 +66,15 @@ async def test_a_subscriber_that_fails_does_not_keep_others_from_hearing() -> No
 
     await Subscriptions().add(informer, choosy)
     assert heard == ["c0", "c2"]
+
+
+async def test_a_long_backlog_is_heard_once_and_lets_other_work_run() -> None:
+    informer, heard = Informer(Source(kinds.CONFIG_MAP)), []
+    names = [f"c{number:03}" for number in range(450)]
+    for name in names:
+        put(informer, config_map(name, name))
+    asyncio.get_running_loop().call_soon(heard.append, "other work")
+    await Subscriptions().relate(informer, owner_of, heard.append)
+    assert 0 < heard.index("other work") < len(names)
+    put(informer, config_map("c000", "c000"))
+    assert sorted(heard) == ["c000", *names, "other work"]

@@ -1,6 +1,9 @@
 """The kinds that the collectors follow come from definitions and from discovery."""
 
+import contextlib
 from random import Random
+
+import pytest
 
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.served_kinds import ServedKinds
@@ -43,3 +46,109 @@ def test_a_kind_is_followed_in_its_best_served_version_for_as_long_as_it_exists(
     assert kinds.POD in served.kinds
     assert kinds.TOKEN_REVIEW not in served.kinds
     bench.run(served.stop())
+
+
+WIDGET = KINDS["Widget"]
+
+
+@contextlib.contextmanager
+def following(bench, *known, **options):
+    served = ServedKinds(bench.context, known, **options)
+    bench.step(served.start())
+    yield served
+    bench.run(served.stop())
+
+
+def announce(bench, verbs, freshness="Current"):
+    """Have discovery list only ConfigMaps, and Widgets with these verbs."""
+    for path, kind, allowed in (
+        ("api", kinds.CONFIG_MAP, "delete list watch"),
+        ("apis", WIDGET, verbs),
+    ):
+        resource = {"resource": kind.plural, "scope": "Namespaced", "verbs": allowed.split()}
+        resource["responseKind"] = {"kind": kind.kind}
+        version = {"version": "v1", "resources": [resource], "freshness": kind.group and freshness}
+        group = {"metadata": {"name": kind.group}, "versions": [version]}
+        bench.link.answers[f"GET /{path}"] = 200, {"items": [group]}
+
+
+@on_bench("")
+def test_discovery_is_repeated_and_brings_the_kinds_that_can_be_collected(bench):
+    def observe(kind, _, key):
+        seen.append(f"{kind.kind} {key}")
+
+    seen = []
+    bench.create(a.config_map("early"), a.thing("Secret"))
+    with following(bench, kinds.SECRET, kinds.EVENT, period=5) as served:
+        bench.step(served.observe(observe))
+        assert seen == ["Secret default/web"]
+        with bench.refusing("GET /api", 500):
+            bench.wait(4)
+        assert (bench.asked, served.stale) == (["GET /api"], [])
+        for verbs in ("list watch", "delete watch", "delete list"):
+            announce(bench, verbs)
+            bench.wait(5)
+            assert served.kinds == [kinds.CONFIG_MAP]
+        served.end(observe)
+        served.end(observe)
+        bench.create(a.config_map("late"), a.thing("Secret", "late"))
+        own = [each for each in seen if "default/" in each]
+        assert own == ["Secret default/web", "Secret default/web", "ConfigMap default/early"]
+    bench.wait(5)
+    assert not bench.asked
+
+
+@pytest.mark.parametrize(("freshness", "seconds"), [("Current", 30), ("Stale", 0)])
+@on_bench("")
+def test_an_observer_waits_for_a_kind_that_cannot_be_listed_unless_its_server_is_down(
+    bench, caplog, freshness, seconds
+):
+    def observe(*_):
+        pass
+
+    announce(bench, "delete list watch", freshness)
+    with following(bench, period=999) as served, bench.refusing("GET widgets", 500):
+        bench.step(served.refresh())
+        assert served.stale == ([] if seconds else ["example.com/v1"])
+        before = bench.clock()
+        bench.run(served.observe(observe))
+        assert round(bench.clock() - before) == seconds
+        warned = [each for each in caplog.messages if "have not synced" in each]
+        assert [("widgets" in each, "configmaps" in each) for each in warned] == [
+            (True, False)
+        ] * bool(seconds)
+        served.end(observe)
+
+
+@on_bench("")
+def test_a_definition_outlasts_an_older_answer_of_discovery(bench):
+    with following(bench, period=9) as served:
+        bench.link.answer_delay = 2
+        bench.wait(11)
+        assert bench.asked == ["GET /api", "GET /apis"]
+        bench.create(a.DEFINITION)
+        bench.wait(2)
+        assert {kinds.POD, WIDGET} < set(served.kinds)
+
+
+@on_bench("")
+def test_a_definition_whose_names_are_refused_or_built_in_serves_nothing(bench):
+    def defining(plural, kind, group="example.com"):
+        spec = {"names": {"plural": plural, "kind": kind}, "group": group, "scope": "Cluster"}
+        made = a.thing(
+            "CustomResourceDefinition", f"{plural}.{group}", spec=a.DEFINITION["spec"] | spec
+        )
+        return a.meta(made, annotations={"api-approved.kubernetes.io": "unapproved"})
+
+    with following(bench, kinds.LEASE) as served:
+        bench.create(a.DEFINITION)
+        bench.create(defining("rivals", "Widget"), defining("leases", "Other", kinds.LEASE.group))
+        bench.create(defining("gadgets", "Gadget"))
+        gadget = kinds.Kind("example.com", "v1", "Gadget", "gadgets", False)
+        assert served.kinds == [kinds.LEASE, WIDGET, gadget]
+        assert served.find("example.com/v1", "gadget") == gadget
+        assert (
+            served.find("example.com/v2", "gadget")
+            is served.find("example.com/v1", "GADGET")
+            is None
+        )

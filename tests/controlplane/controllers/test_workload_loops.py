@@ -83,14 +83,6 @@ async def test_a_broken_template_stops_at_what_may_be_unavailable() -> None:
         await complete(world, 4)
 
 
-async def test_a_long_name_is_shortened_to_make_room_for_the_hash() -> None:
-    async with running() as world:
-        made = deployment(1)
-        made["metadata"]["name"] = "web" + 250 * "b"
-        await world.make(kinds.DEPLOYMENT, made)
-        await world.until_counts(meta.name(made), observedGeneration=1)
-
-
 async def test_a_replica_set_adopts_and_releases() -> None:
     async with running() as world:
         await world.make(kinds.POD, pod("orphan", nodeName=""))

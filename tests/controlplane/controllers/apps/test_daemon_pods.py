@@ -10,6 +10,7 @@ from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.kube.objects.node_selection import node_selection
 from tests.controlplane.controllers.objects import metadata, node, pod, template
+from tests.twin import objects as a
 
 NOW = 10_000.0
 DRAIN = {"key": "drain", "effect": "NoExecute"}
@@ -186,3 +187,118 @@ def test_which_changes_of_a_node_cause_a_sync(
 ) -> None:
     owner = daemon_set() | {"status": {"numberMisscheduled": misscheduled}}
     assert daemon_pods.is_concerned(owner, node(taints=taints), has_pod) is concerned
+
+
+def test_a_daemon_tolerates_what_kubernetes_documents() -> None:
+    effects = dict.fromkeys(("not-ready", "unreachable"), "NoExecute") | dict.fromkeys(
+        ("disk-pressure", "memory-pressure", "pid-pressure", "unschedulable"), "NoSchedule"
+    )
+    brief = DRAIN | {"tolerationSeconds": 5}
+    owner = daemon_set({"tolerations": [brief]})
+    assert meta.labels(daemon_pods.new_pod(owner, "n", "new", "a")) == a.WEB | {
+        POD_HASH_LABEL: "new"
+    }
+    del owner["spec"]["template"]["metadata"]
+    here = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n"]}]}
+    added = [
+        {"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": effect}
+        for key, effect in effects.items()
+    ]
+    assert daemon_pods.new_pod(owner, "n", "new", "a")["spec"] == template()["spec"] | {
+        "affinity": a.required("nodeAffinity", {"nodeSelectorTerms": [here]}),
+        "tolerations": [brief, *added],
+    }
+
+
+def headed_for(name: str, on: str, **fields: Any) -> Object:
+    useless = [{"key": "other", "values": ["x"]}, {"key": "metadata.name"}]
+    terms = [{}, {"matchFields": [*useless, {"key": "metadata.name", "values": [on]}]}]
+    return daemon(
+        name, "", affinity=a.required("nodeAffinity", {"nodeSelectorTerms": terms}), **fields
+    )
+
+
+def test_a_bound_pod_comes_before_an_older_one_and_a_pod_without_a_target_is_left_out() -> None:
+    waiting, bound = headed_for("a", "n"), daemon("b", "n", created=9)
+    assert daemon_pods.by_node([daemon("c", ""), waiting, bound]) == {"n": [bound, waiting]}
+
+
+def test_of_the_pods_of_a_removed_node_only_unbound_ones_are_deleted() -> None:
+    lost = headed_for("a", "gone")
+    pods = [lost, headed_for("b", "gone", deleting=True), daemon("c", "gone"), headed_for("d", "n")]
+    plan = daemon_pods.plan_pods(
+        daemon_set({"nodeName": ""}), [node("n")], daemon_pods.by_node(pods), "new"
+    )
+    assert plan == daemon_pods.DaemonPlan(delete=[lost])
+
+
+def test_at_most_250_pods_are_created_and_deleted_at_once() -> None:
+    nodes = [node(str(number)) for number in range(252)]
+    failed = [daemon("a", "0", phase="Failed")] * 251
+    plan = daemon_pods.plan_pods(daemon_set(), nodes, {"0": failed}, "new")
+    assert (len(plan.create), len(plan.delete), plan.ended) == (250, 250, failed)
+
+
+@pytest.mark.parametrize(
+    ("strategy", "ready", "deleted"),
+    [("RollingUpdate", True, []), ("RollingUpdate", False, ["old"]), ("OnDelete", True, ["new"])],
+)
+def test_only_a_surge_keeps_a_ready_old_pod_beside_the_new_one(strategy, ready, deleted) -> None:
+    owner = daemon_set(maxSurge=1)
+    owner["spec"]["updateStrategy"]["type"] = strategy
+    pods = {"n": [daemon("old", "n", "old", ready=ready), daemon("new", "n")]}
+    assert (
+        list(map(meta.name, daemon_pods.plan_pods(owner, [node("n")], pods, "new").delete))
+        == deleted
+    )
+
+
+@pytest.mark.parametrize(
+    ("rolling", "places", "create", "delete"),
+    [
+        ({"maxUnavailable": 0}, "O O", "", "0"),
+        ({}, "ON O", "", "1"),
+        ({}, "On O", "", ""),
+        ({}, "T O", "", ""),
+        ({}, "n n O O", "", ""),
+        ({}, "E O", "", "0"),
+        ({}, "!EO O", "", "1"),
+        ({}, "!U O", "", "0"),
+        ({"maxUnavailable": "50%"}, "O O ! ! !", "", "0"),
+        ({"maxSurge": 1}, "On On O O", "", ""),
+        ({"maxSurge": 3}, "On On O O", "2", ""),
+        ({"maxSurge": 1}, "o o O", "012", ""),
+        ({"maxSurge": 1}, "!O !O n", "", "0"),
+        ({"maxSurge": 1}, "!O !O n n n", "", ""),
+        ({"maxSurge": 1}, "!O On ON", "", "20"),
+    ],
+)
+def test_an_update_keeps_within_its_bounds(rolling, places, create, delete) -> None:
+    """Each word is a node, which `!` taints. Its pods are `O`ld, `N`ew, `T`erminating, `U`nlabeled
+    or of an `E`arlier release. Those in capitals have just become ready.
+    """
+    nodes, pods = [], []
+    for number, word in enumerate(places.split()):
+        nodes.append(node(name := str(number), taints=[DEDICATED] if "!" in word else []))
+        for letter in word.lstrip("!"):
+            state = {"ready": letter.isupper(), "ready_at": NOW, "deleting": letter == "T"}
+            made = daemon(name, name, "new" if letter in "Nn" else "old", **state)
+            labels = {"U": {}, "E": {POD_HASH_LABEL: "old"}}.get(letter, meta.labels(made))
+            pods.append(a.meta(made, labels=labels))
+    plan = daemon_pods.plan_update(
+        daemon_set(**rolling), nodes, daemon_pods.by_node(pods), "new", NOW
+    )
+    assert ("".join(plan.create), "".join(map(meta.name, plan.delete))) == (create, delete)
+
+
+def test_the_status_keeps_its_required_zeros_and_counts_every_misscheduled_pod() -> None:
+    pods = {name: [daemon(name, name, ready_at=NOW)] for name in "ab"}
+    nodes = [node(name, taints=[DEDICATED]) for name in "abc"]
+    zeros = dict.fromkeys(("currentNumberScheduled", "desiredNumberScheduled", "numberReady"), 0)
+    status = daemon_pods.plan_status(daemon_set(), nodes, pods, "new", NOW)
+    assert status == zeros | {"numberMisscheduled": 2, "observedGeneration": 2}
+    assert (
+        daemon_pods.plan_status(daemon_set(), [node("a")], pods, "new", NOW)["numberAvailable"] == 1
+    )
+    assert not daemon_pods.is_concerned(daemon_set(), node(), True)
+    assert not daemon_pods.is_concerned(daemon_set(), nodes[0], False)

@@ -1,9 +1,14 @@
-from podling.controlplane.controllers.apps import deployment_status
-from podling.controlplane.controllers.apps.deployment import plan_deployment
+import pytest
+
+from podling.controlplane.controllers.apps import deployment_status, revisions
+from podling.controlplane.controllers.apps.deployment import DeploymentPlan, plan_deployment
 from podling.controlplane.controllers.apps.deployment_status import Progress, plan_status
 from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import deployment, replica_set
+from tests.twin import objects as a
 
 NOW = 10_000.0
 
@@ -140,3 +145,131 @@ def test_the_longest_deadline_means_none() -> None:
 def test_a_paused_one_neither_judges_progress_nor_touches_a_replica_set_of_its_size() -> None:
     plan = plan_deployment(deployment(paused=True), [replica_set()], old_pods_running=False)
     assert (plan.rolling_out, plan.scale) == (False, ())
+
+
+REVISION = "deployment.kubernetes.io/revision"
+RECREATE = {"type": "Recreate"}
+
+
+@pytest.mark.parametrize(("own", "expected"), [(2, 5), (7, 7)])
+def test_the_current_template_has_the_highest_number_in_every_state(own, expected) -> None:
+    sets = [
+        replica_set("new", annotations={REVISION: str(own)}),
+        replica_set("old", 0, image="web:0", annotations={REVISION: "4"}),
+    ]
+    for web, rolls in (
+        (deployment(), True),
+        (deployment(strategy=RECREATE), True),
+        (deployment(paused=True), False),
+        (a.meta(deployment(), deletionTimestamp=format_time(NOW)), False),
+    ):
+        assert plan_deployment(web, sets, True) == DeploymentPlan(
+            revision=expected, rolling_out=rolls
+        )
+
+
+def test_recreate_waits_for_each_set_that_wants_or_reports_pods() -> None:
+    web, empty = deployment(strategy=RECREATE), replica_set("old", 0, image="web:0")
+    for busy in (empty | {"status": {"replicas": 1}}, replica_set(image="web:0") | {"status": {}}):
+        assert plan_deployment(web, [empty, busy], False).create is None
+
+
+@pytest.mark.parametrize("notes", [{}, revisions.sizes(2, 3)])
+def test_history_is_not_cut_while_a_set_is_scaled(notes) -> None:
+    web, old = deployment(1, revisionHistoryLimit=0), replica_set("old", 0, image="web:0")
+    web["status"] = plan_status(web, replica_set("new", 1), [], NOW)
+    plan = plan_deployment(web, [replica_set("new", 2, annotations=notes), old], False)
+    assert (len(plan.scale), plan.delete) == (1, ())
+
+
+@on_bench("deployment")
+def test_each_step_of_a_rollout_takes_one_write_of_each_object(bench) -> None:
+    numbered = ["PATCH deployments/web/status", "PUT deployments/web/status"]
+    with bench.lagging("Deployment"):
+        bench.create(a.deployment(2))
+    assert bench.writes[:3] == ["POST replicasets", *numbered]
+    [first] = bench.names("ReplicaSet")
+    assert bench.sent("PATCH *")[0] == {"metadata": {"annotations": {REVISION: "1"}}}
+    written = bench.sent("PUT *")[0]
+    assert written["status"] == bench.status("Deployment")
+    assert written["status"]["unavailableReplicas"] == 2
+    assert conditions.of(written, "Progressing")["message"] == f'Created new replica set "{first}"'
+    bench.patch("Deployment", metadata={"labels": {"look": "again"}})
+    assert not bench.asked
+    for change, unavailable in (
+        ({"spec": {"replicas": 3}}, 3),
+        ({"spec": {"minReadySeconds": 1}}, 3),
+        ({"metadata": {"annotations": {"why": "not"}}}, 3),
+    ):
+        bench.patch("Deployment", **change)
+        assert bench.writes[:2] == [f"PUT replicasets/{first}", numbered[1]]
+        assert len(bench.sent("PUT replicasets/*")) == 1
+        assert bench.sent(numbered[1])[0]["status"]["unavailableReplicas"] == unavailable
+    bench.change("Deployment", paused=True, template=a.template("ready:2"))
+    assert bench.writes == numbered[1:]
+
+
+@on_bench("deployment")
+def test_a_name_that_a_foreign_or_different_set_has_counts_a_collision(bench) -> None:
+    with bench.lagging("ReplicaSet"):
+        bench.create(a.deployment(1))
+        bench.change("Deployment", revisionHistoryLimit=5)
+        status = bench.status("Deployment")
+        assert (status["observedGeneration"], status.get("collisionCount"), bench.told) == (
+            2,
+            None,
+            [],
+        )
+    bench.patch(
+        "ReplicaSet", metadata={"ownerReferences": [a.owner("Namespace/default", controller=True)]}
+    )
+    assert bench.sent("PUT deployments/web/status")[0]["status"] == status | {"collisionCount": 1}
+    _, second = bench.names("ReplicaSet")
+    bench.change(f"ReplicaSet/{second}", template={"spec": a.pod_spec("ready:2")})
+    assert (bench.status("Deployment")["collisionCount"], len(bench.all("ReplicaSet"))) == (2, 3)
+
+
+@on_bench("deployment")
+def test_a_refused_set_is_a_condition_only_if_there_is_a_deadline(bench) -> None:
+    bench.create(a.deployment(1, progressDeadlineSeconds=2**31 - 1, paused=True))
+    before = bench.conditions("Deployment")
+    assert list(before) == ["Available"]
+    with bench.refusing("POST replicasets"):
+        bench.change("Deployment", paused=False)
+        assert set(bench.writes) == {"POST replicasets"}
+        text = f'Failed to create new replica set "{meta.name(bench.sent("POST *")[0])}": no'
+        assert set(bench.told) == {f"Warning ReplicaSetCreateError: {text}"}
+        bench.change("Deployment", progressDeadlineSeconds=9)
+        assert bench.conditions("Deployment") == before | {
+            "Progressing": "False ReplicaSetCreateError"
+        }
+
+
+@on_bench("deployment")
+def test_an_expired_set_that_is_gone_already_holds_nothing_up(bench) -> None:
+    bench.create(a.meta(a.replica_set(0, "ready:0"), labels=a.WEB))
+    bench.report("ReplicaSet/web", observedGeneration=1, terminatingReplicas=1)
+    with bench.refusing("DELETE *", 404):
+        bench.create(a.deployment(0, paused=True, revisionHistoryLimit=0))
+    assert bench.sent("DELETE *")[0]["propagationPolicy"] == "Background"
+    assert bench.status("Deployment")["terminatingReplicas"] == 0
+
+
+@on_bench("deployment")
+def test_recreate_waits_for_every_old_pod_but_for_no_new_one(bench) -> None:
+    bench.create(a.meta(a.replica_set(0, "ready:0"), name="old", labels=a.WEB))
+    old = bench.get("ReplicaSet")
+    bench.create(a.pod("p", owner=old), a.pod("q", owner=old))
+    bench.create(a.deployment(1, strategy=RECREATE))
+    assert "Progressing" not in bench.conditions("Deployment")
+    bench.become("exit:0", "p")
+    assert not bench.writes
+    bench.delete("Pod/q")
+    new = bench.get("ReplicaSet/web-*")
+    bench.create(a.pod("r", owner=new), a.pod("s", owner=a.meta(old, name="gone", uid="x")))
+    bench.change("ReplicaSet/web-*", replicas=0)
+    assert bench.get("ReplicaSet/web-*")["spec"]["replicas"] == 1
+    bench.create(a.meta(a.deployment(0, strategy=RECREATE), name="other"))
+    bench.delete("Deployment/web")
+    bench.delete("Pod/r")
+    assert not bench.writes

@@ -13,11 +13,15 @@ from podling.kube.kinds import Kind
 from podling.kube.objects import conditions, meta, timestamps
 from podling.kube.objects.errors import TooManyRequests
 from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import deployment, metadata, pod
 from tests.controlplane.controllers.simulated import simulated
 from tests.controlplane.controllers.world import World, running
+from tests.manifests import an_owner
+from tests.twin import objects as a
 
 NOW = 10_000.0
 
@@ -164,3 +168,101 @@ async def test_a_stored_selector_that_cannot_be_read_is_reported() -> None:
             return any("Failed to get pods" in event["message"] for event in events)
 
         await world.until("an Event says so", said)
+
+
+BUDGET = "PodDisruptionBudget/web"
+
+
+def test_the_whole_status_keeps_the_time_of_its_condition_and_only_recent_evictions() -> None:
+    ages = {"recent": 119, "lapsed": 120, "going": 1, "gone": 1}
+    marked = {name: format_time(NOW - age) for name, age in ages.items()}
+    known = {"type": "DisruptionAllowed", "status": "True", "lastTransitionTime": format_time(1)}
+    pods = [pod("recent"), pod("lapsed"), pod("going", deleting=True)]
+    of = budget({"disruptedPods": marked, "conditions": [known]}, maxUnavailable=1)
+    assert disruption.plan_status(of, pods, 1, NOW) == {
+        "currentHealthy": 1,
+        "desiredHealthy": 0,
+        "expectedPods": 1,
+        "disruptionsAllowed": 1,
+        "observedGeneration": 1,
+        "disruptedPods": {"recent": marked["recent"]},
+        "conditions": [
+            known | {"reason": "SufficientPods", "message": "", "observedGeneration": 1}
+        ],
+    }
+    assert disruption.plan_status(of, pods, 0, NOW)["disruptionsAllowed"] == 0
+
+
+@on_bench("disruption")
+def test_a_budget_allows_nothing_and_says_why_if_a_controller_has_no_scale(bench) -> None:
+    [version] = a.DEFINITION["spec"]["versions"]
+    versions = [version | {"name": "v2", "storage": False, "subresources": None}, version]
+    bench.create(a.DEFINITION | {"spec": a.DEFINITION["spec"] | {"versions": versions}})
+    bench.create(a.budget(maxUnavailable=1))
+    gone, lacks = 'found no controllers for pod "p"', "does not implement the scale subresource"
+    for owner, why in (
+        (an_owner("Job"), f"jobs.batch {lacks}"),
+        (an_owner("ReplicaSet"), gone),
+        (an_owner("Gadget"), 'no matches for kind "Gadget" in version "apps/v1"'),
+        (an_owner("Widget") | {"apiVersion": "example.com/v1"}, gone),
+        (an_owner("Widget") | {"apiVersion": "example.com/v2"}, f"widgets.example.com {lacks}"),
+    ):
+        bench.create(a.pod(owner=owner))
+        [found] = bench.status(BUDGET)["conditions"]
+        assert (found["reason"], found["message"], found["observedGeneration"]) == (
+            "SyncFailed",
+            why,
+            1,
+        )
+        assert not bench.timers
+        bench.delete("Pod")
+
+
+@on_bench("disruption")
+def test_a_scale_is_read_once_and_only_if_the_cache_lacks_it(bench) -> None:
+    def expected():
+        bench.patch(BUDGET, metadata={"labels": {"look": str(round(bench.clock()))}})
+        return bench.status(BUDGET)["expectedPods"], bench.asked
+
+    bench.create(a.deployment(50), a.budget(maxUnavailable=9), a.DEFINITION)
+    bench.create(
+        a.meta(
+            a.stateful_set(3),
+            ownerReferences=[a.owner("Deployment/web", "apps/v1", controller=True)],
+        ),
+        a.thing("Widget", spec={"replicas": 0}),
+    )
+    bench.create(
+        a.meta(
+            a.replica_set(2),
+            ownerReferences=[a.owner("StatefulSet/web", "apps/v1", controller=True)],
+        )
+    )
+    owners = {"p": "StatefulSet", "q": "ReplicaSet", "r": "Widget", "s": "Widget"}
+    bench.create(*(a.pod(name, owner=bench.get(kind)) for name, kind in owners.items()))
+    bench.become("ready")
+    assert expected() == (5, ["GET widgets/web/scale"])
+    with bench.refusing("GET widgets/*", 500):
+        assert expected()[0] == 5
+        assert bench.status(BUDGET)["disruptionsAllowed"] == 0
+    bench.wait(9)
+    assert bench.status(BUDGET)["disruptionsAllowed"] == 1
+    with bench.lagging("ReplicaSet"):
+        bench.delete("Pod/q")
+        bench.delete("ReplicaSet")
+        bench.create(a.replica_set(4))
+        bench.create(a.pod("q", owner=bench.get("ReplicaSet")))
+        assert expected()[0] == 7
+
+
+@on_bench("disruption")
+def test_a_budget_wakes_for_the_first_eviction_and_is_silent_about_one_that_happened(bench) -> None:
+    other = a.budget("other", selector=a.term("app", "db"))
+    bench.create(a.budget(minAvailable=1), other)
+    bench.create(*(a.pod(name, nodeName="n") for name in "pq"))
+    assert not bench.told
+    now = bench.clock() + 1
+    bench.report(BUDGET, disruptedPods={"p": format_time(now), "q": format_time(now - 20)})
+    assert (bench.timers, bench.told) == ([(100, "EXACT")], [])
+    bench.delete("Pod/q", grace=30)
+    assert (list(bench.status(BUDGET)["disruptedPods"]), bench.told) == (["p"], [])

@@ -3,7 +3,10 @@ import pytest
 from podling.controlplane.controllers.apps import history
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import metadata, template
+from tests.manifests import owner_reference
+from tests.twin import objects as a
 
 LABEL = "hash"
 
@@ -63,3 +66,73 @@ def test_the_oldest_revisions_go_but_none_that_is_in_use(
     of = owner("web:4", revisionHistoryLimit=limit) | {"kind": kind}
     found = history.expired(of, known, set(map(meta.name, known[2:])))
     assert [one["revision"] for one in found] == gone
+
+
+def test_a_revision_is_a_patch_with_sorted_keys_that_brings_the_template_back() -> None:
+    web = a.meta(owner("web:1"), annotations={"why": "first"})
+    made = history.plan(web, [], LABEL).create
+    digest = meta.labels(made)[LABEL]
+    assert made == {
+        "apiVersion": "apps/v1",
+        "kind": "ControllerRevision",
+        "metadata": {
+            "name": f"web-{digest}",
+            "namespace": "default",
+            "labels": {"app": "web", LABEL: digest},
+            "annotations": {"why": "first"},
+            "ownerReferences": [owner_reference(web)],
+        },
+        "data": {"spec": {"template": template() | {"$patch": "replace"}}},
+        "revision": 1,
+    }
+    assert list(made["data"]["spec"]["template"]) == ["$patch", "metadata", "spec"]
+    assert len(digest) <= 10
+
+
+def test_the_newest_equal_revision_is_current_or_else_one_that_differs_only_by_defaults() -> None:
+    web, defaulted = owner("web:1"), numbered("web:1", 9)
+    defaulted["data"]["spec"]["template"]["spec"]["restartPolicy"] = "Always"
+    unreadable = {"revision": 1, "data": {"spec": {"template": "x"}}}
+    assert history.plan(web, [unreadable], LABEL).create["revision"] == 2
+    assert history.plan(web, [unreadable, defaulted], LABEL) == history.HistoryPlan(
+        current=defaulted
+    )
+    equal = [numbered("web:1", number) for number in (2, 4, 3)]
+    assert history.plan(web, equal, LABEL).current is equal[1]
+    assert history.plan(web, [*equal, defaulted], LABEL).renumber == equal[1] | {"revision": 10}
+
+
+@on_bench("statefulset daemonset")
+def test_neither_a_slow_cache_nor_a_namesake_of_the_other_kind_is_a_collision(bench) -> None:
+    with bench.lagging("ControllerRevision"):
+        bench.create(a.daemon_set())
+        bench.create(a.stateful_set(0))
+        bench.change("StatefulSet", minReadySeconds=1)
+    _, second = bench.names("ControllerRevision")
+    status = bench.status("StatefulSet")
+    assert (status["collisionCount"], status["updateRevision"]) == (0, second)
+    assert "collisionCount" not in bench.status("DaemonSet")
+
+
+@on_bench("statefulset")
+def test_each_revision_whose_name_is_taken_counts_a_collision(bench) -> None:
+    def take(labels):
+        name = bench.status("StatefulSet")["updateRevision"]
+        bench.delete(f"ControllerRevision/{name}")
+        bench.create(
+            a.meta(a.thing("ControllerRevision", name, revision=1, data={"x": 1}), labels=labels)
+        )
+        bench.patch("StatefulSet", metadata={"labels": {"look": name}})
+        assert (
+            bench.status("StatefulSet")["updateRevision"]
+            == bench.names("ControllerRevision")[-1]
+            != name
+        )
+        return bench.status("StatefulSet")["collisionCount"]
+
+    bench.create(a.stateful_set(0))
+    assert [take(labels) for labels in ({"controller.kubernetes.io/hash": "x"}, {}, {})] == [
+        1,
+        1,
+        2,
+    ]

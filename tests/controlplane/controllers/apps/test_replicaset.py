@@ -146,3 +146,23 @@ def test_the_delay_grows_with_the_rounds_of_rejections(missing, rejected, wait) 
     failed = {"phase": "Failed", "created": NOW, "message": "Pod was rejected: no room"}
     pods = [pod(**failed)] * rejected + [pod(**failed, deleting=True)]
     assert plan_replica_set(replica_set(size=missing), pods, [], NOW).wait == wait
+
+
+def test_the_delay_counts_from_the_last_rejected_pod() -> None:
+    pods = [pod(phase="Failed", created=NOW - age, message="Pod was rejected") for age in (9, 1, 7)]
+    plans = [plan_replica_set(replica_set(size=1), pods, [], NOW + later) for later in (0, 3, 9)]
+    assert [(each.wait, each.create) for each in plans] == [(3, 0), (0, 1), (0, 1)]
+    assert plan_replica_set(replica_set(size=1), pods[:1] * 1100, [], NOW).wait == 291
+
+
+def test_at_most_500_pods_are_deleted_at_once() -> None:
+    assert len(plan_replica_set(replica_set(size=0), [pod()] * 501, [], NOW).delete) == 500
+
+
+def test_a_pod_is_available_at_once_by_default_and_foreign_conditions_stay() -> None:
+    foreign = [{"type": "Other", "status": "True"}]
+    owner = replica_set() | {"status": {"conditions": foreign}}
+    pods = [pod(ready_at=NOW), pod(phase="Failed", deleting=True)]
+    status = plan_status(owner, pods, None, NOW)
+    assert (status["availableReplicas"], status["terminatingReplicas"]) == (1, 0)
+    assert (status["conditions"], next_availability(owner, pods, NOW)) == (foreign, None)

@@ -7,6 +7,7 @@ from podling.controlplane.controllers.apps.rollout import Limits, Scale
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.controllers.objects import deployment, replica_set
+from tests.twin import objects as a
 
 
 def bounded(replicas: int, surge: Any, unavailable: Any) -> Object:
@@ -133,3 +134,82 @@ def test_proportional_scaling_stops_when_all_is_shared_out() -> None:
         "larger": 6,
         "smaller": 4,
     }
+
+
+@pytest.mark.parametrize(
+    ("before", "replicas", "surge", "after"),
+    [
+        ([3, 2], 3, 0, [2, 1]),
+        ([1, 8], 4, 0, [0, 4]),
+        ([2, 3, 2], 10, 0, [3, 4, 3]),
+        ([3, 8, 2], 8, 0, [2, 5, 1]),
+        ([1, 1, 1], 4, 0, [1, 1, 2]),
+        ([1, 1, 1], 2, 0, [0, 1, 1]),
+        ([2, 2], 5, 0, [2, 3]),
+        ([1, 2, 3], 0, 0, [0, 0, 0]),
+        ([6, 6], 20, 2, [11, 11]),
+        ([8, 5], 50, 6, [34, 22]),
+        ([3, 7], 14, 0, [4, 10]),
+        ([2, 2], 1, 1, [1, 1]),
+        ([1, 1, 1, 1], 2, 0, [0, 1, 1, 1]),
+        ([1, 1, 1, 1], 6, 0, [1, 1, 2, 2]),
+        ([2, 2, 2, 2, 2], 7, 0, [1, 1, 1, 2, 2]),
+    ],
+)
+def test_a_remainder_goes_to_the_newest_and_is_taken_from_the_oldest(
+    before, replicas, surge, after
+):
+    """The sizes are listed oldest first. Without annotations, the status has the earlier total."""
+    web, total = bounded(replicas, surge, 1), sum(before)
+    noted = [annotated(str(n), size, total, total, n) for n, size in enumerate(before)]
+    bare = [replica_set(str(n), size, created=n) for n, size in enumerate(before)]
+    expected = {str(n): size for n, size in enumerate(after)}
+    assert sizes(rollout.plan_resize(web, noted[-1], noted[:-1])) == expected
+    assert sizes(rollout.plan_resize(web | {"status": {"replicas": total}}, None, bare)) == expected
+
+
+def test_without_any_earlier_total_the_largest_takes_the_whole_change():
+    old = [replica_set("a", 2), replica_set("b", 3)]
+    assert sizes(rollout.plan_resize(bounded(10, 0, 1), None, old)) == {"a": 2, "b": 8}
+
+
+@pytest.mark.parametrize(("size", "desired", "available"), [(3, 4, 4), (4, 3, 4), (4, 4, 3)])
+def test_old_pods_stay_unless_the_new_set_is_saturated_in_every_respect(size, desired, available):
+    new = replica_set("new", size, available, annotations=revisions.sizes(desired, 5))
+    old = annotated("old", 5 - size, 4, 5)
+    assert sizes(rollout.plan_resize(bounded(4, 1, 1), new, [old])) == {
+        "new": size,
+        "old": 5 - size,
+    }
+
+
+def test_a_set_of_the_right_size_still_learns_the_new_size_of_its_deployment():
+    stale, fresh = annotated("r", 1, 0, 0), annotated("s", 1, 1, 1)
+    assert sizes(rollout.plan_resize(deployment(1), stale, [])) == {"r": 1}
+    assert rollout.is_resized({"spec": {}}, [fresh, stale])
+    assert not rollout.is_resized({"spec": {}}, [fresh])
+
+
+def test_absent_fields_have_their_defaults():
+    bare = {"spec": {}}
+    assert (rollout.size(bare), rollout.available(bare), rollout.pods(bare)) == (1, 0, 0)
+    assert rollout.limits(bare) == Limits(1, 0, 1)
+    assert rollout.limits({"spec": {"strategy": a.rolling(maxSurge=2)}}) == Limits(1, 2, 0)
+    assert rollout.limits(bounded(200, "100%", "50%")) == Limits(200, 200, 100)
+    old = [annotated(name, 1, 3, 3) for name in "ab"]
+    assert sizes(rollout.plan_resize(bare, None, old)) == {"a": 0, "b": 1}
+
+
+def test_only_a_rolling_update_is_held_back_by_old_pods():
+    old, recreating = [replica_set("old", 9)], deployment(4, strategy={"type": "Recreate"})
+    assert rollout.new_size(bounded(4, 1, 1), replica_set("new", 2), old) == 2
+    assert rollout.new_size(recreating, None, old) == 4
+    assert rollout.limits(recreating) == Limits(4, 0, 0)
+
+
+def test_the_oldest_set_shrinks_first_and_none_grows_for_lack_of_room():
+    old = [replica_set("a", 2, created=2), replica_set("b", 2, created=1)]
+    assert sizes(rollout.plan_scale_down(bounded(4, 1, 1), replica_set("new", 1, 0), old)) == {
+        "b": 1
+    }
+    assert rollout.plan_scale_down(bounded(9, 1, 1), replica_set("new", 6, 0), old) == []

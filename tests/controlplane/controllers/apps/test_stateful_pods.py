@@ -12,6 +12,7 @@ from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import metadata, pod, template
 from tests.manifests import owner_reference
+from tests.twin import objects as a
 
 NOW = 10_000.0
 
@@ -212,3 +213,117 @@ def test_a_pod_that_is_deleted_at_once_is_waited_for_only_briefly() -> None:
     assert not stateful_pods.is_vanishing(pod, NOW + 3)
     pod["metadata"]["finalizers"] = ["example.com/hold"]
     assert not stateful_pods.is_vanishing(pod, NOW + 1)
+
+
+def test_a_claim_is_its_template_with_the_name_of_the_pod_and_the_labels_of_the_selector() -> None:
+    wanted = a.meta(a.claim(), annotations={"note": "x"}, labels={"app": "own"})
+    for selector, app in ((a.SELECTOR, "web"), (a.term("app", "web"), "own"), (None, "own")):
+        owner = stateful_set(volumeClaimTemplates=[wanted], selector=selector)
+        expected = a.meta(wanted, name="data-db-1", namespace="default", labels={"app": app})
+        assert stateful_claims.claims(owner, member(1)) == [expected | {"apiVersion": "v1"}]
+
+
+@pytest.mark.parametrize(
+    ("deletes", "before", "after", "stale", "contested"),
+    [
+        ("", "set pod friend", "friend", False, False),
+        ("", "boss", "boss", False, False),
+        ("whenDeleted", "friend pod", "friend set", False, False),
+        ("whenDeleted", "namesake sibling", "namesake sibling set", False, False),
+        ("whenDeleted", "friend boss set", "friend boss", False, True),
+        ("whenDeleted", "earlier pod", "earlier pod", False, True),
+        ("whenScaled", "set friend", "friend pod", False, False),
+        ("whenScaled", "pod friend", "friend pod", True, False),
+        ("whenScaled", "", "pod", False, False),
+    ],
+)
+def test_the_other_owners_of_a_claim_are_respected(deletes, before, after, stale, contested):
+    owner = stateful_set(
+        persistentVolumeClaimRetentionPolicy={deletes: "Delete"} if deletes else {}
+    )
+    of = member(9)
+    references = {
+        "set": owner_reference(owner),
+        "pod": owner_reference(of),
+        "earlier": owner_reference(owner) | {"uid": "earlier"},
+        "friend": {"kind": "Backup", "name": "x", "uid": "1"},
+        "boss": {"kind": "Backup", "name": "y", "uid": "2", "controller": True},
+        "namesake": {"kind": "Backup", "name": "db", "uid": "3"},
+        "sibling": {"kind": "Pod", "name": "db-1", "uid": "4"},
+    }
+    claim = {"metadata": {"ownerReferences": [references[each] for each in before.split()]}}
+    assert stateful_claims.owner_references(owner, of, claim) == [
+        references[each] for each in after.split()
+    ]
+    assert stateful_claims.is_stale(owner, of, claim) is stale
+    assert stateful_claims.is_contested(owner, of, claim) is contested
+
+
+def test_a_repair_replaces_a_volume_that_has_the_name_of_a_claim_template() -> None:
+    identity = {"statefulset.kubernetes.io/pod-name": "db-1", "apps.kubernetes.io/pod-index": "1"}
+    owner = stateful_set()
+    assert stateful_pods.repair(owner, member(1, volumes=a.uses("other"))) == {
+        "metadata": {"labels": identity},
+        "spec": {"volumes": a.uses("data-db-1")},
+    }
+    made = stateful_pods.new_pod(owner, templates(owner), 1)
+    assert meta.labels(made) == a.WEB | identity | {POD_HASH_LABEL: "db-new"}
+
+
+def test_the_status_names_the_current_revision_unless_that_is_gone() -> None:
+    old, new = revision("old", stateful_set()), revision("new", stateful_set())
+    for status, current in (
+        (None, new),
+        ({"currentRevision": "old"}, old),
+        ({"currentRevision": "x"}, new),
+    ):
+        found = stateful_pods.templates({"status": status}, history.Revisions(new, (old, new)))
+        assert found == Templates(current, new)
+
+
+def test_a_parallel_set_looks_at_every_pod_and_deletes_none_twice() -> None:
+    owner = stateful_set(4, podManagementPolicy="Parallel")
+    pods = [
+        member(0, "db-old", phase="Failed", deleting=True),
+        member(1, "db-old", phase="Succeeded"),
+        member(2, phase="Pending", ready=False),
+        member(3, "db-old", deleting=True),
+        member(10),
+        pod("db-1x"),
+    ]
+    assert stateful_pods.plan_pods(
+        owner, templates(owner), pods, NOW
+    ) == stateful_pods.StatefulPlan(
+        keep=pods[2:4], pending=pods[2:3], finished=pods[1:2], surplus=pods[4:5], delete=pods[4:5]
+    )
+
+
+@pytest.mark.parametrize(
+    ("pods", "delete"),
+    [
+        ([member(0, **GOING)], []),
+        ([member(0, "db-old"), member(1, ready_at=NOW)], ["db-0"]),
+        ([member(0, "db-old"), member(1), member(2)], ["db-2"]),
+        ([member(0, "db-old"), member(1), member(2, **UNREADY), member(3, **UNREADY)], []),
+    ],
+)
+def test_an_ordered_set_updates_only_when_it_has_its_size(pods, delete) -> None:
+    owner = stateful_set(2)
+    plan = stateful_pods.plan_pods(owner, templates(owner), pods, NOW)
+    assert (plan.create, list(map(meta.name, plan.delete))) == ([], delete)
+
+
+def test_the_whole_status_of_a_set_that_lacks_a_pod() -> None:
+    owner, pods = stateful_set(2), [member(0, ready_at=NOW)]
+    counts = (
+        "replicas",
+        "readyReplicas",
+        "availableReplicas",
+        "updatedReplicas",
+        "observedGeneration",
+    )
+    assert stateful_pods.plan_status(owner, templates(owner), pods, NOW) == dict.fromkeys(
+        counts, 1
+    ) | {"currentRevision": "db-old", "updateRevision": "db-new", "collisionCount": 0}
+    pods[0]["metadata"] |= {"deletionTimestamp": format_time(NOW), "deletionGracePeriodSeconds": 0}
+    assert [age for age in range(-1, 4) if stateful_pods.is_vanishing(pods[0], NOW + age)] == [0, 1]

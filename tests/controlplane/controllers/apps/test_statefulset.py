@@ -1,94 +1,151 @@
-"""The retention policy of claims holds whatever the cache has seen."""
+"""What a StatefulSet does to its claims and pods, whatever the cache has seen."""
 
 import pytest
 
-from podling.kube.kinds import EVENT, POD, STATEFUL_SET
-from podling.kube.kinds import PERSISTENT_VOLUME_CLAIM as CLAIM
 from podling.kube.objects import meta
-from podling.simulate.cluster.scenarios import specs
-from tests.controlplane.controllers.world import ControllersTransport, World, running
+from tests.controlplane.bench import Bench, on_bench
+from tests.twin import objects as a
+
+SET, CLAIM = "StatefulSet/web", "PersistentVolumeClaim"
+PARALLEL = {"podManagementPolicy": "Parallel"}
+RETAIN = {"whenScaled": "Retain", "whenDeleted": "Retain"}
 
 
-async def create_set(world: World) -> None:
-    spec = specs.workload(
-        "db",
-        volumeClaimTemplates=[{"metadata": {"name": "data"}, "spec": specs.claim()}],
-        persistentVolumeClaimRetentionPolicy={"whenScaled": "Delete", "whenDeleted": "Delete"},
-    )
-    await world.make(STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec})
-
-    async def has_pod() -> bool:
-        return not await world.gone(POD, "db-0")
-
-    await world.until("the pod exists", has_pod)
-
-
-async def is_owned_by(world: World, name: str) -> bool:
-    owners = meta.owner_references(await world.get(CLAIM, "data-db-0"))
-    return [one["name"] for one in owners] == [name]
-
-
-async def test_a_claim_that_is_not_cached_gets_its_owners(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ControllersTransport, "unwatched", CLAIM.plural)
-    async with running() as world:
-        await create_set(world)
-        assert await is_owned_by(world, "db")
-        await world.patch(STATEFUL_SET, "db", {"spec": {"replicas": 0}})
-        await world.until("the pod is gone", lambda: world.gone(POD, "db-0"))
-        assert await is_owned_by(world, "db-0")
-
-
-async def test_scaling_down_takes_the_claim_of_a_pod_that_is_terminating(cluster: World) -> None:
-    await create_set(cluster)
-    await cluster.patch(POD, "db-0", {"metadata": {"finalizers": ["example.com/hold"]}})
-    await cluster.client.delete(POD, "db-0", "default")
-    await cluster.patch(STATEFUL_SET, "db", {"spec": {"replicas": 0}})
-    await cluster.until("the pod owns its claim", lambda: is_owned_by(cluster, "db-0"))
-
-
-async def test_a_claim_that_is_going_holds_up_its_pod_and_later_ones(cluster: World) -> None:
-    held = {"name": "data-db-0", "finalizers": ["example.com/hold"]}
-    await cluster.make(CLAIM, {"metadata": held, "spec": specs.claim()})
-    await cluster.client.delete(CLAIM, "data-db-0", "default")
-    claims = [{"metadata": {"name": "data"}, "spec": specs.claim()}]
-    spec = specs.workload("db", replicas=2, podManagementPolicy="Parallel")
-    await cluster.make(
-        STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec | {"volumeClaimTemplates": claims}}
+def with_claims(replicas=1, **spec):
+    policy = dict.fromkeys(RETAIN, "Delete")
+    return a.stateful_set(
+        replicas,
+        volumeClaimTemplates=[a.claim()],
+        persistentVolumeClaimRetentionPolicy=policy,
+        **spec,
     )
 
-    async def is_reported() -> bool:
-        return any("data-db-0 is being deleted" in e["message"] for e in await cluster.list(EVENT))
 
-    await cluster.until("the set has an Event", is_reported)
-    assert not await cluster.list(POD)
+def owners(bench):
+    return [one["name"] for claim in bench.all(CLAIM) for one in meta.owner_references(claim)]
 
 
-async def test_the_event_about_a_pod_that_cannot_be_created_has_its_name(cluster: World) -> None:
-    spec = specs.workload("db")
-    spec["template"]["spec"]["priorityClassName"] = "missing"
-    await cluster.make(STATEFUL_SET, {"metadata": {"name": "db"}, "spec": spec})
-
-    async def failures() -> list[str]:
-        return [e["message"] for e in await cluster.list(EVENT) if e["reason"] == "FailedCreate"]
-
-    await cluster.until("the set has an Event", failures)
-    assert 'pods "db-0" is forbidden' in (await failures())[0]
+def touch(bench):
+    bench.patch(SET, metadata={"labels": {"look": str(round(bench.clock()))}})
 
 
-@pytest.mark.parametrize("has_claim", [False, True])
-async def test_no_claim_is_owned_while_a_foreign_pod_has_the_name(
-    cluster: World, has_claim
-) -> None:
-    foreign = specs.workload("other")["template"]["spec"]
-    await cluster.make(POD, {"metadata": {"name": "db-0"}, "spec": foreign})
-    if has_claim:
-        await cluster.make(CLAIM, {"metadata": {"name": "data-db-0"}, "spec": specs.claim()})
-    await create_set(cluster)
+@on_bench("statefulset")
+def test_a_claim_that_is_not_cached_gets_its_owners(bench):
+    with bench.lagging(CLAIM):
+        bench.create(with_claims())
+        assert bench.told == [
+            "Normal SuccessfulCreate: create Claim data-web-0 Pod web-0 in StatefulSet web success",
+            "Normal SuccessfulCreate: create Pod web-0 in StatefulSet web successful",
+        ]
+        assert owners(bench) == ["web"]
+        with bench.refusing("PATCH *"):
+            bench.change(SET, replicas=0)
+            assert (bench.names("Pod"), bench.status(SET)["currentReplicas"]) == (["web-0"], 1)
+        bench.wait(9)
+        assert "currentReplicas" not in bench.sent("PUT statefulsets/*")[0]["status"]
+        assert bench.sent("PUT statefulsets/*")[0]["status"]["replicas"] == 1
+        assert (bench.names("Pod"), owners(bench)) == ([], ["web-0"])
+    bench.change(SET, replicas=1)
+    assert (bench.names("Pod"), bench.timers) == ([], [(1, "EXACT")])
 
-    async def is_synced() -> bool:
-        return "observedGeneration" in (await cluster.get(STATEFUL_SET, "db"))["status"]
 
-    await cluster.until("the set was synced", is_synced)
-    assert not meta.owner_references(await cluster.get(CLAIM, "data-db-0"))
-    await cluster.client.delete(POD, "db-0", "default")
-    await cluster.until("the set owns the claim", lambda: is_owned_by(cluster, "db"))
+@on_bench("statefulset")
+def test_scaling_down_takes_the_claim_of_a_pod_that_is_terminating(bench):
+    bench.create(with_claims(pods={"nodeName": "n"}))
+    bench.delete("Pod", grace=30)
+    bench.change(SET, replicas=0)
+    assert owners(bench) == ["web-0"]
+    touch(bench)
+    assert not bench.asked
+
+
+@on_bench("statefulset")
+def test_a_claim_that_is_going_holds_up_its_pod_and_later_ones(bench):
+    bench.create(a.claim("data-web-0"))
+    bench.delete(CLAIM)
+    bench.create(with_claims(2, **PARALLEL))
+    assert set(bench.told) == {
+        "Warning FailedCreate: create Pod web-0 in StatefulSet web failed error: "
+        "pvc data-web-0 is being deleted"
+    }
+    assert not bench.all("Pod")
+
+
+@pytest.mark.parametrize("claims", [[], [a.claim("data-web-0")]])
+@on_bench("statefulset")
+def test_no_claim_is_owned_while_a_foreign_pod_has_the_name(bench, claims):
+    bench.create(a.pod("web-0", labels={}), *claims)
+    bench.create(with_claims())
+    assert (bench.names(CLAIM), owners(bench)) == (["data-web-0"], [])
+    assert "Warning FailedCreate" not in bench.events
+    bench.delete("Pod")
+    bench.wait(9)
+    assert owners(bench) == ["web"]
+
+
+@on_bench("statefulset")
+def test_only_the_claim_that_strays_from_the_policy_is_written(bench):
+    made = with_claims()
+    made["spec"]["volumeClaimTemplates"].append(a.claim("logs"))
+    bench.create(made)
+    touch(bench)
+    assert (bench.asked, bench.told) == ([], [])
+    bench.become("ready")
+    bench.patch(CLAIM, metadata={"ownerReferences": None})
+    bench.change(SET, persistentVolumeClaimRetentionPolicy=RETAIN)
+    assert bench.asked == ["PATCH persistentvolumeclaims/logs-web-0", "PUT statefulsets/web/status"]
+    assert bench.sent("PATCH *") == [{"metadata": {"ownerReferences": None}}]
+    bench.report(SET, conditions=[{"type": "Foreign", "status": "True"}])
+    assert not bench.asked
+
+
+@pytest.mark.parametrize(("policy", "tried"), [("OrderedReady", 2), ("Parallel", 3)])
+@on_bench("statefulset")
+def test_a_failure_stops_an_ordered_set_at_once_and_a_parallel_one_after_its_batch(
+    bench, policy, tried
+):
+    names = [f"web-{number}" for number in range(4)]
+    bench.create(*map(a.pod, names))
+    for name in names:
+        bench.become("ready", name)
+    bench.stop()
+    bench.create(a.stateful_set(4, podManagementPolicy=policy))
+    bench.patch(
+        "Pod/web-1", metadata={"ownerReferences": [a.owner(SET, "apps/v1", controller=True)]}
+    )
+    with bench.refusing("PATCH pods/web-1"):
+        bench.start()
+    assert {each["message"].split()[2] for each in bench.link.events} == set(names[:tried])
+    assert bench.names("Pod") == names
+
+
+@on_bench("statefulset")
+def test_an_adopted_pod_without_its_volume_gets_a_claim_and_blocks_the_set(bench):
+    bench.create(a.pod("web-0"))
+    bench.become("ready")
+    bench.create(with_claims(2))
+    assert (bench.names(CLAIM), bench.names("Pod")) == (["data-web-0"], ["web-0"])
+    assert "Warning FailedUpdate" in bench.events
+
+
+@on_bench("statefulset")
+def test_a_deleted_set_reports_until_a_revision_is_orphaned(bench):
+    bench.create(a.meta(a.stateful_set(0), finalizers=a.HOLD))
+    bench.change(SET, template=a.template("ready:2"))
+    bench.delete(SET)
+    assert bench.writes == ["PUT statefulsets/web/status"]
+    bench.patch("ControllerRevision", metadata={"ownerReferences": None})
+    bench.change(SET, replicas=1)
+    assert not bench.writes
+
+
+@pytest.mark.parametrize(("gates", "deleted"), [((), 2), (["MaxUnavailableStatefulSet"], 1)])
+def test_an_earlier_version_updates_one_pod_at_a_time(gates, deleted):
+    with Bench("statefulset", disabled_gates=frozenset(gates)).running() as bench:
+        bench.create(a.stateful_set(2, **PARALLEL))
+        with bench.refusing("DELETE *"):
+            bench.change(SET, template=a.template("ready:2"))
+        assert set(bench.told) == {
+            f"Warning FailedDelete: delete Pod web-{number} in StatefulSet web failed error: no"
+            for number in (1, 0)[:deleted]
+        }

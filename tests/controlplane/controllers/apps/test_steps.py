@@ -260,18 +260,6 @@ def test_a_daemon_set_replaces_its_pods_and_forgets_a_removed_node(bench):
     assert not bench.all("Pod")
 
 
-@on_bench("statefulset")
-def test_a_revision_whose_name_is_taken_counts_a_collision(bench):
-    bench.create(a.stateful_set(0))
-    first = bench.get("ControllerRevision")
-    bench.delete(STATEFUL_SET)
-    bench.delete("ControllerRevision")
-    taken = a.thing("ControllerRevision", meta.name(first), revision=1, data={"other": 1})
-    bench.create(a.meta(taken, labels={"controller.kubernetes.io/hash": "x"}), a.stateful_set(0))
-    assert bench.status(STATEFUL_SET)["collisionCount"] == 1
-    assert bench.status(STATEFUL_SET)["updateRevision"] == bench.names("ControllerRevision")[1]
-
-
 @on_bench("disruption")
 def test_a_budget_expects_the_replicas_of_each_workload_once(bench):
     bench.create(a.budget(maxUnavailable=1), a.deployment(5), a.stateful_set(2), a.DEFINITION)
@@ -360,3 +348,35 @@ def test_a_missing_claim_does_not_keep_the_next_from_its_owner(bench):
     assert meta.is_controlled_by(
         bench.get("PersistentVolumeClaim/second-*"), bench.get(STATEFUL_SET)
     )
+
+
+@pytest.mark.parametrize("kind", ["ReplicaSet", "StatefulSet", "DaemonSet"])
+@on_bench("replicaset statefulset daemonset")
+def test_an_advance_stops_for_the_first_pod_to_become_available_but_not_for_each_retry(bench, kind):
+    workload = {
+        "ReplicaSet": a.replica_set(2, minReadySeconds=4),
+        "StatefulSet": a.stateful_set(2, minReadySeconds=4, podManagementPolicy="Parallel"),
+        "DaemonSet": a.daemon_set(minReadySeconds=4),
+    }[kind]
+    bench.create(*a.nodes("ab"), workload)
+    bench.stop()
+    for name in bench.names("Pod"):
+        bench.become("ready", name)
+    bench.start()
+    assert bench.timers == [(2, "EXACT")]
+    bench.wait(4)
+    bench.change(kind, minReadySeconds=0)
+    bench.become("ready")
+    assert not bench.timers
+    for _ in range(5):
+        bench.report(f"Pod/{bench.names('Pod')[-1]}", phase="Failed", message="Pod was rejected: x")
+        if not bench.sent("POST pods"):
+            break
+    assert [wait for _, wait in bench.timers] == ["REPEATING"]
+
+
+@on_bench("replicaset")
+def test_a_replica_set_without_a_controller_ignores_crowded_nodes(bench):
+    bench.create(*(a.pod(name, nodeName=on) for name, on in ("pa", "qb", "rb")))
+    bench.create(a.replica_set(2))
+    assert [each for each in bench.writes if "DELETE" in each] == ["DELETE pods/p"]

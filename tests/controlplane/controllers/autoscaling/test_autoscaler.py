@@ -14,10 +14,12 @@ from podling.controlplane.controllers.autoscaling.autoscaler_limits import Histo
 from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     AutoscalerConfig,
     AverageValue,
+    Groups,
     MetricError,
     PodMetric,
     Tolerances,
     Utilization,
+    amount_text,
     group,
     measured,
     replicas,
@@ -25,7 +27,7 @@ from podling.controlplane.controllers.autoscaling.autoscaler_replicas import (
     requests,
 )
 from podling.kube import kinds
-from podling.kube.objects import conditions, meta, timestamps
+from podling.kube.objects import meta, timestamps
 from podling.kube.objects.meta import Object
 from tests import manifests
 from tests.controlplane.apiserver.api import FakeLog, FakeNodeLogs
@@ -52,13 +54,6 @@ def wanted(
     groups = group(pods, metrics, "cpu", AutoscalerConfig(), NOW)
     target = Utilization(percent, requested)
     return replicas(groups, target, len(pods) if current is None else current, TOLERANCES)
-
-
-def test_an_advance_waits_for_a_limit_that_passes_but_not_for_disabled_scaling() -> None:
-    limited = {"type": "ScalingLimited", "status": "True", "reason": "ScaleDownLimit"}
-    status = {"conditions": [{"type": "ScalingActive", "status": "True"}, limited]}
-    assert is_held_back({"behavior": {"scaleUp": {"selectPolicy": "Disabled"}}}, status)
-    assert not is_held_back({"behavior": {"scaleDown": {"selectPolicy": "Disabled"}}}, status)
 
 
 def test_requests_include_sidecars_and_may_not_be_missing() -> None:
@@ -280,31 +275,6 @@ async def test_the_metric_that_asks_for_the_most_wins(
         await world.until("it is scaled by that metric", rescaled)
 
 
-async def test_what_cannot_be_had_is_said() -> None:
-    target = {"type": "AverageValue", "averageValue": "1"}
-    external = {"type": "External", "external": {"metric": {"name": "queue"}, "target": target}}
-    async with running(FAST) as world:
-        await world.make(kinds.DEPLOYMENT, deployment())
-        await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, autoscaler("web", external))
-
-        async def says() -> bool:
-            found = await world.get(kinds.HORIZONTAL_POD_AUTOSCALER, "web")
-            active = conditions.of(found, "ScalingActive") or {}
-            return "could not find the requested resource (get " in active.get("message", "")
-
-        await world.until("the condition says why", says)
-
-
-async def test_the_version_of_the_target_does_not_matter() -> None:
-    async with running(FAST, nodes=Load()) as world:
-        await world.make(kinds.DEPLOYMENT, deployment())
-        old = autoscaler("web")
-        old["spec"]["scaleTargetRef"]["apiVersion"] = "apps/v1beta2"
-        old["spec"]["minReplicas"] = 2
-        await world.make(kinds.HORIZONTAL_POD_AUTOSCALER, old)
-        await world.until_counts("web", replicas=2)
-
-
 @pytest.mark.parametrize(
     ("fields", "counts_as"),
     [
@@ -384,3 +354,87 @@ def test_a_total_is_shared_by_the_pods_that_run_and_are_ready() -> None:
     for useless in (target, {}):
         with pytest.raises(MetricError):
             replicas_for_total(9000, useless, [], 3, TOLERANCES)
+
+
+@pytest.mark.parametrize("reason", ["UpLimit", "DownLimit", "UpStabilized", "DownStabilized"])
+def test_an_advance_waits_for_a_limit_that_passes_but_not_for_disabled_scaling(reason) -> None:
+    active, limited = {"type": "ScalingActive", "status": "True"}, {"reason": f"Scale{reason}"}
+    for way in ("Up", "Down"):
+        spec = {"behavior": {f"scale{way}": {"selectPolicy": "Disabled"}}}
+        assert is_held_back(spec, {"conditions": [active, limited]}) is (reason != f"{way}Limit")
+    for listed in (None, [active], [limited]):
+        assert not is_held_back({}, {"conditions": listed})
+
+
+@pytest.mark.parametrize(
+    ("used", "unready", "missing", "current", "expected"),
+    [
+        (10, "x", "y", 1, 1),
+        (10, "", "y", 9, 9),
+        (15, "x", "", 2, 2),
+        (15, "x", "y", 9, 9),
+        (30, "x", "y", 4, 6),
+        (30, "x", "y", 5, 6),
+        (30, "x", "y", 7, 7),
+        (30, "vwx", "y", 2, 2),
+        (16, "", "y", 2, 2),
+        (18, "", "y", 3, 4),
+        (4, "x", "y", 4, 2),
+        (4, "x", "y", 1, 1),
+        (9, "", "y", 9, 9),
+    ],
+)
+def test_two_pods_with_a_target_of_ten_are_joined_by_silent_ones(
+    used, unready, missing, current, expected
+) -> None:
+    groups = Groups(dict.fromkeys("ab", used), set(unready), set(missing))
+    assert replicas(groups, AverageValue(10), current, TOLERANCES) == expected
+
+
+def test_utilization_is_a_whole_percentage_of_what_the_measured_pods_request() -> None:
+    target = Utilization(50, {"a": 300, "b": 1000, "c": 0})
+    assert target.status({"a": 2000, "stranger": 9}) == {"averageUtilization": 666}
+    assert (target.share("b"), Utilization(150, {"b": 1000}).share("b")) == (1000, 1500)
+    with pytest.raises(MetricError, match="no metrics returned matched known pods"):
+        target.ratio({"c": 1})
+    with pytest.raises(MetricError, match="no pods returned by selector"):
+        wanted({})
+    with pytest.raises(MetricError, match="missing request for cpu"):
+        requests([pod("a")], "cpu")
+    assert [amount_text(1_024_000, each) for each in ("memory", "cpu")] == ["1Ki", "1024"]
+
+
+def test_a_total_within_the_tolerance_changes_nothing() -> None:
+    pods = [pod("a"), manifests.pod("new")]
+    for field, total in (("value", 1100), ("averageValue", 5500)):
+        assert replicas_for_total(total, {field: "1"}, pods, 5, TOLERANCES) == (5, {field: "1100m"})
+    assert replicas_for_total(1100, {"value": "1"}, pods, 1, TOLERANCES)[0] == 1
+
+
+@pytest.mark.parametrize(("change", "desired"), [(5, 20), (-5, 1)])
+def test_a_policy_that_is_overdrawn_or_absent_never_turns_the_direction(change, desired) -> None:
+    for policies in ([policy("Pods", 8)], None):
+        history, rules = History(), {"policies": policies}
+        history.scale(change, NOW - 2)
+        history.scale(change, NOW - 1)
+        assert limit(behaving(rules, rules), history, 10, desired, NOW, 0).replicas == 10
+
+
+def test_percentages_are_exact_and_a_wish_at_the_limit_is_within_range() -> None:
+    rules = {"policies": [policy("Percent", 10)]}
+    spec = behaving(rules, rules, maxReplicas=9999)
+    found = [limit(spec, History(), 1000, wish, NOW, 0) for wish in (899, 900, 1100, 1101)]
+    assert [(each.replicas, each.is_limited) for each in found] == [
+        (900, True),
+        (900, False),
+        (1100, False),
+        (1100, True),
+    ]
+
+
+def test_an_earlier_wish_holds_for_up_to_an_hour_but_by_default_not_upward() -> None:
+    history = History([(NOW - 3599, 6)])
+    for _ in range(2):
+        held = limit({"maxReplicas": 9}, history, 4, 5, NOW, 3600)
+        assert (held.replicas, held.stable.reason) == (6, "ScaleDownStabilized")
+    assert limit(behaving(), history, 4, 8, NOW, 300).replicas == 8

@@ -1,6 +1,7 @@
 """What each field of a HorizontalPodAutoscaler does. The metrics APIs give fixed answers."""
 
 from podling.controlplane.controllers.autoscaling import autoscaler_limits
+from podling.kube.objects import meta
 from podling.kube.objects.timestamps import format_time
 from tests.controlplane.bench import on_bench
 from tests.controlplane.tables import check, given
@@ -269,3 +270,124 @@ def test_a_target_needs_a_known_kind_and_a_selector_that_can_be_read(bench):
     assert bench.events == {
         "Warning FailedGetScale": 'no matches for kind "Gadget" in group "apps"'
     }
+
+
+def summary(bench, **spec):
+    """Return the message of a new autoscaler's last Event."""
+    bench.change("Deployment", replicas=2)
+    bench.create(a.thing(SCALER, spec=USUAL | spec))
+    text = bench.link.events[-1]["message"]
+    bench.delete(SCALER)
+    return text
+
+
+@on_bench("horizontalpodautoscaling")
+def test_the_event_names_the_metric_that_asks_for_the_most(bench):
+    serve_metrics(bench)
+    cpu, share = {"name": "cpu"}, "utilization (percentage of request)"
+    for winner, called in (
+        (metric("Resource", cpu, averageValue="1"), "cpu resource"),
+        (metric("Resource", cpu, averageUtilization=50), f"cpu resource {share}"),
+        (
+            metric("ContainerResource", cpu | {"container": "main"}, averageUtilization=75),
+            f"cpu container resource {share}",
+        ),
+        (metric("Pods", LOAD, averageValue="3"), "pods metric load"),
+        (metric("Object", LOAD | OF_JOB, value="3"), "Job metric load"),
+        (metric("External", NARROWED, value="6"), "external metric load(verb=get)"),
+    ):
+        text = summary(bench, metrics=[*queue("8").spec["metrics"], winner])
+        assert text == f"New size: 4; reason: {called} above target"
+
+
+@on_bench("horizontalpodautoscaling")
+def test_the_event_names_the_first_metric_that_cannot_be_had(bench):
+    serve_metrics(bench)
+    bench.link.answers["GET pods"] = 200, {"items": []}
+    cpu, none = {"name": "cpu"}, "no metrics returned from {} metrics API".format
+    silent = f"unable to get metrics for resource cpu: {none('resource')}"
+    for broken, called, why in (
+        (
+            metric("Resource", cpu, averageValue="1"),
+            "cpu resource",
+            f"failed to get cpu usage: {silent}",
+        ),
+        (
+            metric("ContainerResource", cpu | {"container": "main"}, averageUtilization=1),
+            "main container",
+            f"failed to get cpu utilization: {silent}",
+        ),
+        (BROKEN, "pods", f"unable to get metric unknown: {none('custom')}"),
+        (
+            metric("Object", UNKNOWN | OF_JOB, value="1"),
+            "object",
+            f"unable to get metric unknown on Job default/x: {none('custom')}",
+        ),
+        (
+            metric("External", UNKNOWN, value="1"),
+            "unknown external",
+            f"unable to get external metric default/unknown/nil: {none('external')}",
+        ),
+    ):
+        assert summary(bench, metrics=[broken, BROKEN]) == (
+            "invalid metrics (2 invalid out of 2), "
+            f"first error is: failed to get {called} metric value: {why}"
+        )
+    asked = a.thing(SCALER, spec=USUAL)
+    with bench.refusing("GET pods"):
+        bench.create(asked)
+    assert bench.told[0].endswith("unable to fetch metrics from resource metrics API: no")
+    assert len(bench.told) == 2
+    assert bench.link.requests[1][1].path == "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods"
+
+
+@on_bench("horizontalpodautoscaling")
+def test_a_steady_autoscaler_only_polls_and_one_that_is_held_back_is_waited_for(bench):
+    serve_metrics(bench)
+    bench.create(a.thing(SCALER, spec=USUAL | queue("12", minReplicas=2).spec))
+    assert bench.conditions(SCALER)["ScalingActive"] == "True ValidMetricFound"
+    assert meta.resource_version(bench.sent("PUT *")[0])
+    bench.wait(15)
+    assert (bench.writes, bench.timers) == ([], [(15, "REPEATING")])
+    bench.change(SCALER, **queue("24", minReplicas=1).spec)
+    assert bench.timers == [(14, "EXACT")]
+    bench.skip(300)
+    [scale], [written] = bench.sent("PUT deployments/web/scale"), bench.sent("PUT */status")
+    assert (scale["metadata"], scale["spec"]) == (
+        {"name": "web", "namespace": "default"},
+        {"replicas": 1},
+    )
+    assert not meta.resource_version(written), "no conflict may lose ScaledToZero"
+    bench.change("Deployment", replicas=0)
+    bench.wait(15)
+    assert not bench.status(SCALER).get("currentMetrics")
+
+
+@on_bench("horizontalpodautoscaling", disabled_gates=frozenset({"HPAGeneration", "HPAScaleToZero"}))
+def test_an_autoscaler_of_an_earlier_version_looks_only_once_in_a_period(bench):
+    bench.create(a.deployment(1), a.autoscaler(2, 9))
+    assert not bench.asked
+    bench.change(SCALER, scaleTargetRef={"apiVersion": "apps/v1beta2"})  # It is no longer served.
+    bench.rests_for(14)
+    assert (size(bench), bench.conditions(SCALER)) == (2, {"AbleToScale": "True SucceededRescale"})
+    assert "observedGeneration" not in bench.status(SCALER)
+
+
+@on_bench("horizontalpodautoscaling")
+def test_autoscalers_are_rivals_if_they_share_one_pod_in_one_namespace(bench):
+    def is_ambiguous(name, selector, namespace="default"):
+        scale = {"spec": {"replicas": 1}, "status": {"selector": selector}}
+        bench.link.answers["GET *replicationcontrollers/x/scale"] = 200, scale
+        spec = USUAL | {"scaleTargetRef": {"kind": "ReplicationController", "name": "x"}}
+        bench.create(a.meta(a.thing(SCALER, name, spec=spec), namespace=namespace))
+        return "Warning AmbiguousSelector" in bench.events
+
+    bench.create(a.pod("p"), a.pod("q", labels={"app": "db"}), a.pod("r", labels={"app": "x"}))
+    assert not is_ambiguous("far", "app", "kube-system")
+    assert not is_ambiguous("web", "app=web")
+    assert not is_ambiguous("db", "app=db")
+    assert is_ambiguous("all", "app")
+    assert [each["message"] for each in bench.link.events] == 2 * [
+        "pods by selector app are controlled by more than one HPA "
+        "(e.g. [default/all default/db default/web])"
+    ]

@@ -10,6 +10,7 @@ from podling.controlplane.controllers.batch import cron_schedule
 from podling.controlplane.controllers.batch.cron_schedule import ScheduleError
 from podling.kube.objects import cron, timestamps
 from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import metadata
 
 NOW = datetime(2026, 12, 17, 12, 0, 30, tzinfo=UTC).timestamp()
@@ -100,3 +101,39 @@ def test_the_latest_of_very_many_starts_is_due_after_a_long_first_interval() -> 
     found = cron_schedule.starts(cron_job("* 0-12 17 * *", "2026-11-17T12:58:00Z"), NOW)
     assert found.due == datetime(2026, 12, 17, 12, tzinfo=UTC)
     assert found.upcoming == 30
+
+
+@pytest.mark.parametrize("minutes", [0, 1, 2, 3, 100, 101])
+@pytest.mark.parametrize("seconds", [0, 59.5])
+def test_a_start_is_due_from_its_very_second_and_over_a_hundred_are_many(minutes, seconds) -> None:
+    noon = datetime(2026, 12, 17, 12, tzinfo=UTC)
+    of = cron_job("* * * * *", format_time(noon.timestamp() - 60 * minutes)) | {"status": None}
+    expected = cron_schedule.Starts(noon if minutes else None, 60 - seconds, minutes > 100)
+    assert cron_schedule.starts(of, noon.timestamp() + seconds) == expected
+
+
+@pytest.mark.parametrize("minute", [99, 100, 101, 102, 103, 500, 779, 1400])
+def test_the_search_among_dense_starts_ends_at_the_last(minute) -> None:
+    midnight = timestamps.parse_time("2026-12-17T00:00:00Z")
+    of = cron_job("* 0-12 17 * *", "2026-11-17T12:58:00Z")
+    assert cron_schedule.starts(of, midnight + 60 * minute).due.timestamp() == midnight + 60 * min(
+        minute, 779
+    )
+
+
+def test_a_deadline_does_not_bring_back_a_start_that_was_made() -> None:
+    of = cron_job("* * * * *", "2026-12-17T12:00:00Z", startingDeadlineSeconds=600)
+    assert cron_schedule.starts(of, NOW).due is None
+
+
+def test_only_the_schedule_and_the_zone_reschedule() -> None:
+    after = [
+        cron_job("@daily"),
+        cron_job("@hourly", timeZone="UTC"),
+        cron_job("@hourly", suspend=True),
+    ]
+    assert [cron_schedule.is_rescheduled(cron_job("@hourly"), each) for each in after] == [
+        True,
+        True,
+        False,
+    ]

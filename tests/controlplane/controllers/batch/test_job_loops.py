@@ -146,33 +146,3 @@ async def test_the_back_off_grows_although_the_failed_pods_are_gone(user: User) 
         await user.until_count(POD, "work", 0)
         await user.until("another pod runs", lambda: user.ready("work"))
         assert now() - evicted == pytest.approx(delay, abs=3)
-
-
-@simulated()
-async def test_a_job_of_another_controller_expires_too(user: User) -> None:
-    spec = specs.job(managedBy="example.com/queue", ttlSecondsAfterFinished=5)
-    created = (await user.create(JOB, "work", spec))["metadata"]["creationTimestamp"]
-    ended = [
-        {"type": one, "status": "True", "lastTransitionTime": created}
-        for one in ("FailureTarget", "Failed")
-    ]
-    status = {"startTime": created, "conditions": ended}
-    await user.client.patch(JOB, "work", {"status": status}, "default", subresource="status")
-    await user.until_count(JOB, "work", 0)
-
-
-@simulated()
-async def test_a_cron_job_is_not_written_for_each_change_of_its_running_job(user: User) -> None:
-    await user.create(CRON_JOB, "tick", specs.cron_job("* * * * *"))
-    versions = set()
-
-    def has_one_reference() -> bool:
-        (cron_job,) = user.state.of(CRON_JOB)
-        versions.update(each["resourceVersion"] for each in cron_job["status"].get("active", ()))
-        return len(versions) <= 1
-
-    with user.always("the reference stays as it is", has_one_reference):
-        await user.until(
-            "a Job succeeded", lambda: "lastSuccessfulTime" in user.state.of(CRON_JOB)[0]["status"]
-        )
-    assert versions

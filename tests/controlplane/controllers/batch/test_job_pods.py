@@ -4,13 +4,15 @@ from typing import Any
 
 import pytest
 
-from podling.controlplane.controllers.batch import job_pods, job_policies
+from podling.controlplane.controllers.batch import job_pods, job_policies, job_tally
 from podling.controlplane.controllers.batch.job_backoff import Streak
 from podling.controlplane.controllers.batch.job_pods import JobPlan
 from podling.controlplane.controllers.batch.job_tally import FINALIZER, INDEX, INDEX_FAILURES
 from podling.kube.objects import conditions, job_indexes, meta, timestamps
 from podling.kube.objects.meta import Object
+from podling.kube.objects.timestamps import format_time
 from tests.controlplane.controllers.objects import metadata, pod, template
+from tests.twin import objects as a
 
 NOW = 10_000.0
 LONG_AGO = 1_000.0
@@ -249,3 +251,211 @@ def test_a_job_that_is_being_deleted_can_complete_but_not_be_suspended() -> None
 def test_of_equal_pods_the_one_that_became_ready_last_is_deleted() -> None:
     first, last = worker("a", ready_at=LONG_AGO), worker("b", ready_at=LONG_AGO + 1)
     assert plan(job(), first, last).delete == [last]
+
+
+IGNORED = "batch.kubernetes.io/job-index-ignored-failure-count"
+DISRUPTED = {"type": "DisruptionTarget", "status": "True"}
+
+
+def retried(name, index, failures, ignored, ago=0, code=1):
+    made = worker(name, "Failed", index, code)
+    made["metadata"]["annotations"] |= {INDEX_FAILURES: str(failures), IGNORED: str(ignored)}
+    made["status"]["containerStatuses"][0]["state"]["terminated"]["finishedAt"] = format_time(
+        NOW - ago
+    )
+    return made
+
+
+def test_an_index_waits_and_counts_on_from_its_pod_with_the_most_failures() -> None:
+    policy = {"rules": [a.on_exit(7, "Ignore")]}
+    of = job(backoffLimitPerIndex=9, podFailurePolicy=policy, **INDEXED | {"completions": 4})
+    pods = [
+        retried("a", 0, 1, 2, 5),
+        retried("b", 0, 2, 0),
+        retried("c", 1, "x", "٣", 3),
+        retried("d", 2, 0, 0, code=7),
+    ]
+    found = plan(of, *pods)
+    assert (found.create, found.wait, found.release) == ([], 7, pods[1:2])
+    assert plan(of, *pods[:2]).wait == 75
+    assert [job_tally.next_failures(job_tally.Tally(of, pods), index) for index in range(4)] == [
+        {INDEX_FAILURES: "2", IGNORED: "2"},
+        {INDEX_FAILURES: "1"},
+        {INDEX_FAILURES: "0", IGNORED: "1"},
+        {INDEX_FAILURES: "0"},
+    ]
+    assert (plan(of).create, plan(of).wait) == ([0, 1, 2], 0)
+
+
+def test_a_failed_pod_is_counted_once_its_index_needs_it_no_more() -> None:
+    failed, limited = worker("a", "Failed", 0), INDEXED | {"backoffLimitPerIndex": 1}
+    for of, others in (
+        (job(**INDEXED), []),
+        (job(**limited), [worker("b", index=0)]),
+        (job({"completedIndexes": "0"}, **limited), []),
+        (job(activeDeadlineSeconds=1, **limited), []),
+    ):
+        found = plan(of, failed, *others)
+        assert (found.release, found.status["uncountedTerminatedPods"]) == (
+            [failed],
+            {"failed": ["a"]},
+        )
+
+
+def test_an_index_that_allows_no_failure_survives_an_ignored_one_or_a_success() -> None:
+    of = job(
+        backoffLimitPerIndex=0, podFailurePolicy={"rules": [a.on_exit(7, "Ignore")]}, **INDEXED
+    )
+    found = plan(
+        of, retried("a", 0, 0, 0, code=7), worker("b", "Failed", 1), worker("c", "Succeeded", 1)
+    )
+    assert (found.create, found.wait, found.status["failedIndexes"]) == ([2], 10, "")
+
+
+def test_pods_with_an_invalid_or_a_repeated_index_go_before_other_surplus() -> None:
+    indexes = {"a": 0, "b": 0, "c": 0, "d": 1, "e": None, "f": 3, "g": "x", "h": "١", "i": 2}
+    pods = [worker(name, index=index) for name, index in indexes.items()]
+    for parallelism, deleted in ((3, "abefgh"), (2, "abefghc"), (1, "abefghcd")):
+        found = plan(job(**INDEXED | {"parallelism": parallelism}), *pods)
+        assert "".join(map(meta.name, found.delete)) == deleted
+    beyond = plan(job(**INDEXED), worker("a", "Succeeded", 3), worker("b", "Failed", 3))
+    assert (beyond.status.get("succeeded"), beyond.status["uncountedTerminatedPods"]) == (None, {})
+    assert (
+        plan(job(**INDEXED | {"completions": 0}), worker("a", "Succeeded", 0)).status.get(
+            "succeeded"
+        )
+        is None
+    )
+
+
+def test_at_most_500_pods_are_created_or_deleted_at_once() -> None:
+    assert plan(job(completionMode="Indexed", completions=600, parallelism=600)).create == list(
+        range(500)
+    )
+    assert len(plan(job(parallelism=0), *[worker("a")] * 501).delete) == 500
+
+
+def test_a_job_that_misses_no_pod_does_not_wait() -> None:
+    assert plan(job(), worker("a"), retried("b", 0, 0, 0)).wait == 0
+
+
+def test_new_ends_join_those_that_are_listed_already() -> None:
+    listed = {"succeeded": ["a", "gone"], "failed": ["b", "lost", "too"]}
+    of = job({"uncountedTerminatedPods": listed, "failed": 1}, completions=9, backoffLimit=5)
+    pods = [
+        worker("a", "Succeeded"),
+        worker("b", "Failed"),
+        worker("c", "Succeeded", deleting=True),
+        worker("d", "Failed"),
+    ]
+    assert plan(of, *pods).status == job()["status"] | {
+        "uncountedTerminatedPods": {"succeeded": ["a", "c"], "failed": ["b", "d"]},
+        "succeeded": 1,
+        "failed": 3,
+        "ready": 0,
+        "terminating": 0,
+    }
+    assert job_pods.to_count(of, [*pods, worker("e")], NOW) == pods[2:]
+
+
+def test_a_failing_job_counts_each_unfinished_pod_once_unless_it_is_ignored() -> None:
+    policy = {"rules": [{"action": "Ignore", "onPodConditions": [DISRUPTED]}]}
+    of = job(activeDeadlineSeconds=1, podFailurePolicy=policy)
+    pods = [
+        worker("a", "Succeeded"),
+        worker("b", deleting=True),
+        worker("c"),
+        worker("d", status={"conditions": [DISRUPTED]}),
+    ]
+    assert job_pods.to_count(of, pods, NOW) == pods[:3]
+    found = plan(of, *pods)
+    assert found.status["uncountedTerminatedPods"] == {"succeeded": ["a"], "failed": ["b", "c"]}
+    assert (found.release, found.wait) == (pods, 0)
+
+
+def test_a_job_that_ends_or_goes_lets_all_pods_go_and_creates_none() -> None:
+    going, leaving = (
+        a.meta(job(parallelism=2, completions=2), deletionTimestamp=format_time(NOW)),
+        worker("b", deleting=True),
+    )
+    found = plan(going, running := worker("a"))
+    assert (found.release, found.create, found.delete) == ([running], [], [])
+    assert plan(job({"succeeded": 1}, podReplacementPolicy="Failed"), leaving).release == [leaving]
+
+
+@pytest.mark.parametrize("why", [{}, {"reason": "Why", "message": "because"}])
+def test_the_final_condition_repeats_the_verdict_when_the_last_pod_is_settled(why) -> None:
+    verdict, later = {"type": "SuccessCriteriaMet", "status": "True", **why}, format_time(NOW + 9)
+    of = job({"conditions": [verdict], "startTime": later}, **INDEXED)
+    for left in (
+        counted(worker("a")),
+        counted(worker("a", deleting=True)),
+        worker("a", "Succeeded", 0),
+    ):
+        assert plan(of, left).status["conditions"] == [verdict]
+    times = dict.fromkeys(("lastProbeTime", "lastTransitionTime"), format_time(NOW))
+    assert plan(of).status["conditions"] == [verdict, verdict | times | {"type": "Complete"}]
+    assert plan(of).status["completionTime"] == later, "the clock was set back"
+
+
+def test_the_start_is_recorded_once_and_again_on_resuming() -> None:
+    now = format_time(NOW)
+    for mode in ({}, INDEXED | {"backoffLimitPerIndex": 1}):
+        new = job(activeDeadlineSeconds=5, **mode) | {"status": None}
+        assert (plan(new).status["startTime"], plan(new).wait, job_pods.is_finished(new)) == (
+            now,
+            5,
+            False,
+        )
+    never = plan(job(completions=0, suspend=True) | {"status": None}).status
+    assert (never.get("startTime"), never["completionTime"]) == (None, now)
+    resumed = plan(job({"conditions": [{"type": "Suspended", "status": "True"}]})).status
+    [said] = resumed["conditions"]
+    assert (resumed["startTime"], said["status"], said["reason"]) == (now, "False", "JobResumed")
+
+
+@pytest.mark.parametrize(
+    ("limit", "restarts", "fails"), [({}, 5, False), ({}, 6, True), ({"backoffLimit": 0}, 1, True)]
+)
+def test_the_restarts_of_pending_pods_use_up_the_limit_too(limit, restarts, fails) -> None:
+    of = job() | {"spec": {"template": a.template(restartPolicy="OnFailure"), **limit}}
+    silent = worker("b", status={"containerStatuses": [{"name": "main"}]})
+    assert bool(end(plan(of, worker("a", "Pending", restarts=restarts), silent))) is fails
+
+
+def test_a_verdict_names_the_container_or_condition_and_the_rule() -> None:
+    rules = [
+        {"action": "FailJob", "onExitCodes": {"operator": "NotIn", "values": [9]}},
+        {"action": "Ignore"},
+        {"action": "FailJob", "onPodConditions": [{"type": "Other"}, {"type": "DisruptionTarget"}]},
+    ]
+    of = job(podFailurePolicy={"rules": rules})
+    states = [None, {"terminated": {}}, *({"terminated": {"exitCode": code}} for code in (0, 9, 2))]
+    containers = [{"name": f"c{n}", "state": state} for n, state in enumerate(states)]
+    for status, text in (
+        (
+            {"containerStatuses": containers},
+            "Container c4 for pod default/p failed with exit code 2 "
+            "matching FailJob rule at index 0",
+        ),
+        (
+            {"conditions": [{"type": "Other", "status": "False"}, DISRUPTED]},
+            "Pod default/p has condition DisruptionTarget matching FailJob rule at index 2",
+        ),
+    ):
+        assert (
+            plan(of, worker("a"), pod(phase="Failed", status=status)).status["conditions"][0][
+                "message"
+            ]
+            == text
+        )
+    assert job_policies.judge(of, a.pod()) == job_policies.Failure("Count", "")
+
+
+def test_a_later_rule_can_declare_success() -> None:
+    rules = [{}, {"succeededIndexes": "1"}, {"succeededIndexes": "2", "succeededCount": 0}]
+    assert (
+        job_policies.success(job(successPolicy={"rules": rules}, **INDEXED), {0})
+        == "Matched rules at index 2"
+    )
+    assert job_policies.success(job(), {0}) == ""
