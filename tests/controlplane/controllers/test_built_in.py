@@ -63,3 +63,9 @@ def test_as_many_objects_are_synced_at_once_as_configured(bench, workload):
     bench.link.answer_delay = 5
     bench.create(*(a.meta(workload, name=name) for name in "xyz"))
     assert len(bench.writes) == 2
+
+
+@on_bench("service", load_balancer_pool="10.3.0.1/32")
+def test_the_events_about_services_have_the_sources_of_kubernetes(bench):
+    bench.create(*(a.service(name, type="LoadBalancer") for name in ("one", "two")))
+    assert bench.sources == {"service-controller"}

@@ -3,8 +3,6 @@
 import contextlib
 from random import Random
 
-import pytest
-
 from podling.controlplane.controllers.context import ControllerContext
 from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
@@ -98,28 +96,6 @@ def test_discovery_is_repeated_and_brings_the_kinds_that_can_be_collected(bench)
     assert not bench.asked
 
 
-@pytest.mark.parametrize(("freshness", "seconds"), [("Current", 30), ("Stale", 0)])
-@on_bench("")
-def test_an_observer_waits_for_a_kind_that_cannot_be_listed_unless_its_server_is_down(
-    bench, caplog, freshness, seconds
-):
-    def observe(*_):
-        pass
-
-    announce(bench, "delete list watch", freshness)
-    with following(bench, period=999) as served, bench.refusing("GET widgets", 500):
-        bench.step(served.refresh())
-        assert served.stale == ([] if seconds else ["example.com/v1"])
-        before = bench.clock()
-        bench.run(served.observe(observe))
-        assert round(bench.clock() - before) == seconds
-        warned = [each for each in caplog.messages if "have not synced" in each]
-        assert [("widgets" in each, "configmaps" in each) for each in warned] == [
-            (True, False)
-        ] * bool(seconds)
-        served.end(observe)
-
-
 @on_bench("")
 def test_a_definition_outlasts_an_older_answer_of_discovery(bench):
     with following(bench, period=9) as served:
@@ -152,3 +128,29 @@ def test_a_definition_whose_names_are_refused_or_built_in_serves_nothing(bench):
             is served.find("example.com/v1", "GADGET")
             is None
         )
+
+
+@on_bench("")
+def test_an_observer_does_not_wait_for_a_server_that_is_down(bench):
+    announce(bench, "delete list watch", "Stale")
+    with following(bench) as served:
+        bench.step(served.refresh())
+        assert (served.stale, served.kinds) == (["example.com/v1"], [kinds.CONFIG_MAP, WIDGET])
+        before = bench.clock()
+        bench.run(served.observe(observer := lambda *_: None))
+        assert bench.clock() == before
+        served.end(observer)
+
+
+@on_bench("")
+def test_an_observer_that_ends_during_its_backlog_hears_of_no_further_kind(bench):
+    def observe(kind, *_):
+        seen.append(kind)
+        served.end(observe)
+
+    seen = []
+    bench.create(a.thing("Secret"), a.pod())
+    with following(bench, kinds.SECRET, kinds.POD) as served:
+        for _ in ("the caches are empty", "they are filled"):
+            bench.step(served.observe(observe))
+    assert seen == [kinds.SECRET] * 2

@@ -165,7 +165,10 @@ async def test_a_stored_selector_that_cannot_be_read_is_reported() -> None:
 
         async def said() -> bool:
             events = await world.list(kinds.EVENT)
-            return any("Failed to get pods" in event["message"] for event in events)
+            return any(
+                each["reason"] == "NoPods" and "Failed to get pods" in each["message"]
+                for each in events
+            )
 
         await world.until("an Event says so", said)
 

@@ -268,6 +268,8 @@ def test_a_repair_replaces_a_volume_that_has_the_name_of_a_claim_template() -> N
     }
     made = stateful_pods.new_pod(owner, templates(owner), 1)
     assert meta.labels(made) == a.WEB | identity | {POD_HASH_LABEL: "db-new"}
+    del owner["spec"]["template"]["metadata"]
+    assert len(meta.labels(stateful_pods.new_pod(owner, templates(owner), 1))) == 3
 
 
 def test_the_status_names_the_current_revision_unless_that_is_gone() -> None:

@@ -378,5 +378,6 @@ def test_an_advance_stops_for_the_first_pod_to_become_available_but_not_for_each
 @on_bench("replicaset")
 def test_a_replica_set_without_a_controller_ignores_crowded_nodes(bench):
     bench.create(*(a.pod(name, nodeName=on) for name, on in ("pa", "qb", "rb")))
-    bench.create(a.replica_set(2))
+    bench.create(a.replica_set(3))
+    bench.change("ReplicaSet", replicas=2)
     assert [each for each in bench.writes if "DELETE" in each] == ["DELETE pods/p"]

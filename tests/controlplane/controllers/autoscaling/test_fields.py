@@ -391,3 +391,13 @@ def test_autoscalers_are_rivals_if_they_share_one_pod_in_one_namespace(bench):
         "pods by selector app are controlled by more than one HPA "
         "(e.g. [default/all default/db default/web])"
     ]
+
+
+@on_bench("horizontalpodautoscaling")
+def test_a_workload_at_zero_comes_back_when_its_minimum_is_raised(bench):
+    serve_metrics(bench)
+    bench.link.answers["GET load"] = 200, {"items": [{"value": "0"}]}
+    bench.create(a.thing(SCALER, spec=USUAL | TO_ZERO.spec))
+    assert size(bench) == 0
+    bench.change(SCALER, minReplicas=2)
+    assert bench.told == ["Normal SuccessfulRescale: New size: 2; reason: All metrics below target"]

@@ -61,7 +61,9 @@ def test_a_start_is_too_late_after_its_deadline() -> None:
     ],
 )
 def test_what_cannot_be_read_is_told_once(of: Object, reason: str) -> None:
-    with pytest.raises(ScheduleError) as caught:
+    with pytest.raises(
+        ScheduleError, match=r'^(unparseable schedule|invalid timeZone): "'
+    ) as caught:
         cron_schedule.starts(of, NOW)
     assert caught.value.reason == reason
 

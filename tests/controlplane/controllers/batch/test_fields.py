@@ -125,6 +125,7 @@ JOB = [
     indexed()
     .when(pods="SR")
     .then(create="2", completedIndexes="0", succeeded=1, uncounted={}, failedIndexes=None),
+    indexed(podReplacementPolicy="Failed", completions=4).when(pods="TRS").then(create="3"),
     indexed().when(completedIndexes="1").then(create="02"),
     indexed().when(pods="RRRR").then(delete="3"),
     indexed(parallelism=2).then(create="01"),
