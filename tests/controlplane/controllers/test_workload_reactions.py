@@ -57,13 +57,3 @@ async def test_a_budget_hears_only_of_the_pods_that_it_selects(user: User) -> No
     await asyncio.sleep(1)
     assert events(user, "two", "MultiplePodDisruptionBudgets")
     assert events(user, "bare", "NoPods")
-
-
-@simulated()
-async def test_a_job_tracks_an_adopted_pod_and_keeps_the_index_in_a_long_name(user: User) -> None:
-    await user.create(POD, "one", specs.pod(), metadata=WEB)
-    template = specs.template("web", restartPolicy="Never")
-    await user.create(JOB, "web", specs.selecting("web", manualSelector=True, template=template))
-    await user.until("it is tracked", lambda: meta.finalizers(user.state.get(POD, "one")))
-    await user.create(JOB, "x" * 60, specs.job(completionMode="Indexed", completions=1))
-    await user.until_count(POD, "x" * 55 + "-0-", 1)

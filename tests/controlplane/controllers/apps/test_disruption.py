@@ -269,3 +269,15 @@ def test_a_budget_wakes_for_the_first_eviction_and_is_silent_about_one_that_happ
     assert (bench.timers, bench.told) == ([(100, "EXACT")], [])
     bench.delete("Pod/q", grace=30)
     assert (list(bench.status(BUDGET)["disruptedPods"]), bench.told) == (["p"], [])
+
+
+@on_bench("disruption")
+def test_a_large_budget_gathers_the_changes_of_its_pods(bench) -> None:
+    async def shrink():
+        for number in range(5):
+            await bench.client.delete(kinds.POD, f"p{number}", "default")
+            await asyncio.sleep(0.001)
+
+    bench.create(*(a.pod(f"p{number}") for number in range(55)), a.budget(minAvailable=1))
+    bench.step(shrink())
+    assert (len(bench.writes) <= 2, bench.status(BUDGET)["expectedPods"]) == (True, 50)

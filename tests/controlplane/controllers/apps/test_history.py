@@ -136,3 +136,11 @@ def test_each_revision_whose_name_is_taken_counts_a_collision(bench) -> None:
         1,
         2,
     ]
+
+
+@on_bench("daemonset")
+def test_a_daemon_set_keeps_as_many_old_revisions_as_its_limit(bench) -> None:
+    bench.create(a.daemon_set(revisionHistoryLimit=1))
+    for tag, kept in ((2, [1, 2]), (1, [3, 2]), (3, [3, 4])):
+        bench.change("DaemonSet", template=a.template(f"ready:{tag}"))
+        assert [each["revision"] for each in bench.all("ControllerRevision")] == kept

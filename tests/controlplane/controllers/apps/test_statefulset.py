@@ -149,3 +149,29 @@ def test_an_earlier_version_updates_one_pod_at_a_time(gates, deleted):
             f"Warning FailedDelete: delete Pod web-{number} in StatefulSet web failed error: no"
             for number in (1, 0)[:deleted]
         }
+
+
+@on_bench("statefulset")
+def test_the_controller_of_a_foreign_pods_claim_is_no_conflict(bench):
+    boss = a.owner("Namespace/default", controller=True)
+    bench.create(a.pod("web-0", labels={}), a.meta(a.claim("data-web-0"), ownerReferences=[boss]))
+    bench.create(with_claims())
+    assert not bench.told
+
+
+@on_bench("statefulset")
+def test_only_rejections_delay_a_replacement_and_not_that_of_a_namesake(bench):
+    def is_replaced(message):
+        bench.report("Pod/*", phase="Failed", message=message)
+        return bool(bench.sent("POST pods"))
+
+    bench.create(a.stateful_set(1))
+    for _ in range(5):
+        bench.skip(60)
+        assert is_replaced("Pod was rejected: x")
+    assert is_replaced("Evicted")
+    assert not is_replaced("Pod was rejected: x")
+    bench.delete(SET)
+    bench.delete("Pod")
+    bench.create(a.stateful_set(1))
+    assert is_replaced("Pod was rejected: x")

@@ -138,3 +138,11 @@ def test_only_a_pod_with_an_index_or_a_limit_for_it_is_told_so(bench):
         assert (meta.annotations(pod), meta.labels(pod)["app"]) == (notes, "web")
         assert meta.finalizers(pod) == [*a.HOLD, *TRACKED["finalizers"]]
         assert len(pod["spec"]["containers"][0].get("env", ())) == bool(notes)
+
+
+@on_bench("job")
+def test_an_adopted_pod_is_tracked_until_it_belongs_to_no_job(bench):
+    bench.create(a.pod(), a.job(manualSelector=True, selector=a.SELECTOR))
+    assert meta.finalizers(bench.get("Pod/p")) == TRACKED["finalizers"]
+    bench.patch("Pod/p", metadata={"labels": None})
+    assert not meta.finalizers(bench.get("Pod/p"))
