@@ -1,11 +1,13 @@
 import tempfile
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
 
+from podling.aiokit import low_ports
 from podling.aiokit.clock import system_wall_clock
 from podling.aiokit.ids import random_uuid, system_rng
+from podling.aiokit.moved_ports import MovedPorts
 from podling.kube.client.client import Client
 from podling.node.hollow.memory_runtime import MemoryRuntime
 from podling.node.network.pod_network import LoopbackNetwork
@@ -79,3 +81,12 @@ async def real(certificates: Certificates) -> AsyncIterator[Node]:
             await server.stop()
             await api.stop()
             shim.close()
+
+
+@pytest.fixture
+def moved(tmp_path: Path) -> Iterator[MovedPorts]:
+    """Make the process part of a cluster on 127.9.0.0/16, in which only the test moves ports."""
+    before = low_ports.moved
+    low_ports.moved = MovedPorts(tmp_path, "127.9.0.1", lambda *_: False, system_wall_clock)
+    yield low_ports.moved
+    low_ports.moved = before

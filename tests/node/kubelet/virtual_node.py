@@ -5,6 +5,7 @@ Each test also fails if the kubelet logs an error, or leaves a task behind when 
 
 import asyncio
 import inspect
+import itertools
 import logging
 import tempfile
 from collections.abc import Awaitable, Callable
@@ -16,6 +17,7 @@ from typing import Any
 
 import grpc
 
+from podling.aiokit.cluster_clock import ClusterClock
 from podling.aiokit.ids import random_uuid
 from podling.kube import kinds
 from podling.kube.client.client import Client
@@ -28,6 +30,7 @@ from podling.node.kubelet.config import KubeletConfig
 from podling.node.kubelet.kubelet import Kubelet
 from podling.node.kubelet.parts import KubeletParts
 from podling.node.kubelet.planning.eviction_thresholds import EvictionPolicy
+from podling.simulate.api_link import ApiLink
 from podling.simulate.api_server import MemoryApiServer
 from tests.virtual_time import in_virtual_time
 
@@ -81,6 +84,9 @@ class VirtualNode:
         self.wire = Wire(self.runtime)
         self.parts = KubeletParts(node_api=hollow.HollowNodeApi, csi=hollow.HollowCsiGate)
         self.kubelet: Any = None
+        self.jump = 0.0
+        """Seconds by which a test has set the kubelet's wall clock forward."""
+        self.clock = ClusterClock(lambda: clock() + self.jump)
         self.config = KubeletConfig(
             "node-1",
             "",
@@ -97,7 +103,7 @@ class VirtualNode:
         client = Client(self.api, user_agent="kubelet")
         self._informers = InformerFactory(client, Random(1))
         self.kubelet = Kubelet(
-            self.config, client, self._informers, clock, Random(1), parts=self.parts
+            self.config, client, self._informers, self.clock, Random(1), parts=self.parts
         )
         await self._informers.start()
         await self.kubelet.start()
@@ -132,7 +138,7 @@ class VirtualNode:
         await asyncio.sleep(seconds)
 
     async def events(self, *reasons: str, kind: str = "") -> list[str]:
-        """Return the Events as `TYPE REASON FIELD: MESSAGE`, oldest first."""
+        """Return the Events as `TYPE REASON FIELD: MESSAGE`, by object and then by age."""
         return [
             f"{e['type']} {e['reason']} {e['involvedObject'].get('fieldPath', '')}".strip()
             + f": {e['message']}"
@@ -181,3 +187,25 @@ def on_virtual_node(test: Callable[..., Awaitable[Any]]) -> Callable[..., Any]:
     _, *parameters = inspect.signature(test).parameters.values()
     run.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
     return run
+
+
+class ApiWire(ApiLink):
+    """A connection to the API server that records each request, also while it is down."""
+
+    def __init__(self, api: MemoryApiServer) -> None:
+        super().__init__(api)
+        self.client = Client(self, user_agent="kubelet")
+        self.calls: list[tuple[float, str]] = []
+        """The method of each request, after the seconds since the connection was made."""
+        self._began = now()
+
+    async def request(self, request: Any, *, timeout: float) -> Any:
+        self.calls.append((round(now() - self._began, 2), request.method))
+        return await super().request(request, timeout=timeout)
+
+
+def assert_backs_off(times: list[float], cap: float) -> None:
+    """Check that retries begin within a second, and slow down to about `cap`."""
+    gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
+    assert gaps[0] + gaps[1] < 0.5
+    assert cap * 0.7 < max(gaps) <= cap + 0.02

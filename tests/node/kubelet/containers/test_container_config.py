@@ -1,5 +1,9 @@
+import json
+from dataclasses import astuple
+
 from podling.node.cripb import api_pb2 as cri
-from podling.node.kubelet.containers import container_config
+from podling.node.kubelet.containers import container_config, linux_resources
+from podling.node.kubelet.containers.node_facts import NodeFacts
 from podling.node.kubelet.containers.pod_dns import DnsDefaults
 from tests.node.kubelet.builders import UID, container_spec, pod
 
@@ -46,3 +50,54 @@ def test_the_pull_policy_is_defaulted_by_the_image_s_tag() -> None:
     for image, expected in cases.items():
         assert container_config.pull_policy(container_spec(image=image)) == expected, image
     assert container_config.pull_policy(container_spec(imagePullPolicy="Never")) == "Never"
+
+
+def test_a_container_has_the_marks_that_tools_and_later_releases_look_for() -> None:
+    hook = {"preStop": {"sleep": {"seconds": 1}}}
+    spec = container_spec(
+        restartPolicy="Always", lifecycle=hook, resources={"requests": {"memory": "1Ki"}}
+    )
+    whole = pod(container_name="main", initContainers=[container_spec("setup"), spec])
+    config = container_config.container(whole, spec, 3, {"A": "\udcff"}, [])
+    linux_resources.add_to(config, whole, spec, NodeFacts())
+    assert config.labels == {
+        "io.kubernetes.pod.name": "web",
+        "io.kubernetes.pod.namespace": "default",
+        "io.kubernetes.pod.uid": UID,
+        "io.kubernetes.container.name": "app",
+    }
+    notes = dict(config.annotations)
+    assert json.loads(notes.pop("podling.io/stop")) == {
+        "lifecycle": hook,
+        "ports": [],
+        "sidecar": 0,
+    }
+    assert notes == {
+        # With any other hash, an upgrade would restart every container.
+        "io.kubernetes.container.hash": "02c28880",
+        "io.kubernetes.container.restartCount": "3",
+        "io.kubernetes.pod.terminationGracePeriod": "30",
+        "podling.io/memory-request": "1024",
+    }
+    assert config.image == cri.ImageSpec(image="app:1", user_specified_image="app:1")
+    assert config.envs[0].value == b"\xff"
+
+
+def test_a_container_with_only_a_name_gets_nothing_else() -> None:
+    config = container_config.container(pod(), {"name": "app"}, 0, {}, [])
+    assert (config.image, config.working_dir) == (cri.ImageSpec(), "")
+    assert "podling.io/stop" not in config.annotations
+    assert config.linux.security_context.seccomp == cri.SecurityProfile(profile_type="Unconfined")
+    assert container_config.pull_policy({"image": "app:latest@sha256:0123"}) == "IfNotPresent"
+    assert container_config.pull_policy({"image": "a/b:5000/app"}) == "Always"
+
+
+def test_resources_that_a_runtime_reports_as_unlimited_or_not_at_all() -> None:
+    assert linux_resources.reported(cri.ContainerStatus()) is None
+    unlimited = {"cpu_shares": 2, "cpu_quota": -1, "memory_limit_in_bytes": -1}
+    status = cri.ContainerStatus(resources={"linux": unlimited})
+    assert astuple(linux_resources.reported(status)) == (2, 0, 0, 0)
+    limits = [
+        linux_resources.of_sandbox(pod(), NodeFacts(pod_pids_limit=n)).unified for n in (-1, 0, 1)
+    ]
+    assert limits == [{"pids.max": each} for each in ("max", "max", "1")]

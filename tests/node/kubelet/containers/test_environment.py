@@ -109,3 +109,32 @@ def test_resources_of_the_container(resource: str, divisor: str, expected: str) 
 def test_what_is_missing_is_named(source: Object, text: str) -> None:
     with pytest.raises(MissingReferenceError, match=text):
         value_of(source)
+
+
+def test_bytes_that_are_no_text_survive_and_a_pod_without_an_address_has_no_variable_for_it() -> (
+    None
+):
+    key = {"name": "B", "valueFrom": {"secretKeyRef": {"name": "s", "key": "A"}}}
+    spec = container_spec(envFrom=[{"secretRef": {"name": "s"}}], env=[key])
+    sources = Sources({("Secret", "s"): {"data": {"A": "/w=="}}})
+    inputs = EnvironmentInputs(sources, {}, PodFacts((), (), {}), tolerates=pytest.fail)
+    assert environment.build(pod(), spec, inputs) == {"A": "\udcff", "B": "\udcff"}
+
+
+def test_a_strict_node_finds_no_key_in_binary_data() -> None:
+    spec = container_spec(
+        env=[{"name": "A", "valueFrom": {"configMapKeyRef": {"name": "c", "key": "raw"}}}]
+    )
+    inputs = EnvironmentInputs(
+        Sources({("ConfigMap", "c"): CONFIG_MAP}), {}, FACTS, tolerates=lambda _: False
+    )
+    with pytest.raises(MissingReferenceError, match="couldn't find key raw"):
+        environment.build(pod(), spec, inputs)
+
+
+def test_a_file_may_set_a_variable_to_nothing() -> None:
+    source = {"fileKeyRef": {"volumeName": "v", "path": "p", "key": "K"}}
+    inputs = EnvironmentInputs(Sources(), {}, FACTS, lambda *_: "  K=''\nK='later'")
+    assert (
+        environment.build(pod(), {"env": [{"name": "A", "valueFrom": source}]}, inputs)["A"] == ""
+    )

@@ -1,6 +1,6 @@
 import pytest
 
-from podling.node.kubelet.containers.expansion import expand
+from podling.node.kubelet.containers.expansion import expand, names
 
 VALUES = {"A": "1", "B": "$(A)", "POD_IP": "127.9.64.2"}
 
@@ -26,3 +26,7 @@ VALUES = {"A": "1", "B": "$(A)", "POD_IP": "127.9.64.2"}
 )
 def test_references_are_replaced_once_and_escapes_kept(text: str, expected: str) -> None:
     assert expand(text, VALUES) == expected
+
+
+def test_an_escaped_reference_names_no_variable() -> None:
+    assert names("$(A) $$(B) $() $(C)") == ["A", "C"]

@@ -57,3 +57,8 @@ def test_both_forms_of_the_file_are_read() -> None:
 @pytest.mark.parametrize("broken", [[], {"auths": 1}, {"auths": {"example.com": 7}}, "text"])
 def test_a_secret_that_makes_no_sense_logs_nobody_in(broken: Any) -> None:
     assert auths("example.com/a", **{".dockerconfigjson": broken}) == []
+
+
+def test_a_pod_can_do_without_its_pull_secrets() -> None:
+    found = pull_secrets.of_pod({"spec": {"imagePullSecrets": [{"name": "a"}]}})
+    assert found == [Reference(SECRET, "a", optional=True)]

@@ -12,6 +12,7 @@ from tests.node.kubelet.builders import container_spec, pod
         (cri.Image(uid={"value": 0}), "image will run as root"),
         (cri.Image(uid={"value": 1 << 32}), "invalid user id (4294967296)"),
         (cri.Image(uid={"value": -1}), "invalid user id (-1)"),
+        (cri.Image(uid={"value": 1 << 31}), "invalid user id (2147483648)"),
         (cri.Image(username="web"), "non-numeric user (web)"),
         (cri.Image(uid={"value": 1000}), ""),
     ],

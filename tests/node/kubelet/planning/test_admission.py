@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning import admission
+from podling.node.kubelet.planning import admission, sysctls
 from tests.node.kubelet.builders import container_spec, pod
 
 
@@ -109,3 +109,29 @@ def test_only_taints_that_would_evict_the_pod_keep_it_out(
     tainted = node({"key": "gone", "value": "yes", "effect": effect})
     found = admission.check(pod(tolerations=tolerations), tainted, reserved([]))
     assert found == (None if taken else admission.Rejection("TaintToleration", TAINTS))
+
+
+def test_one_fault_among_several_resources_ports_or_taints_is_enough() -> None:
+    greedy = pod(container=requesting(**{"example.com/gpu": "1", "cpu": "1001m"}))
+    assert admission.check(greedy, node(), reserved([])).reason == "OutOfcpu"
+    bound = with_port(80, hostIP="192.0.2.1")
+    for wanted in (bound, with_port(80)):
+        assert (
+            admission.check(wanted, node(pods="9"), reserved([with_port(81), bound])).message
+            == PORTS
+        )
+    tainted = node(*({"key": key, "effect": "NoExecute"} for key in "ab"))
+    assert admission.check(pod(tolerations=[{"key": "a"}]), tainted, reserved([])).message == TAINTS
+
+
+def test_the_documented_safe_sysctls_need_no_permission() -> None:
+    network = """ip_local_port_range tcp_syncookies ping_group_range ip_unprivileged_port_start
+        ip_local_reserved_ports tcp_keepalive_time tcp_fin_timeout tcp_keepalive_intvl
+        tcp_keepalive_probes tcp_rmem tcp_wmem"""
+    names = [
+        "kernel.shm_rmid_forced",
+        *(f"net.ipv4.{each}" for each in network.split()),
+        "net.other",
+    ]
+    wanted = pod(securityContext={"sysctls": [{"name": name, "value": "1"} for name in names]})
+    assert sysctls.forbidden(wanted, ()) == 'forbidden sysctl: "net.other" not allowlisted'

@@ -5,6 +5,7 @@ from unittest.mock import ANY
 
 import pytest
 
+from podling.node import real_images
 from podling.node.kubelet.planning import (
     admission,
     pod_spec,
@@ -15,7 +16,7 @@ from podling.node.kubelet.planning import (
     stop_record,
 )
 from podling.node.kubelet.planning.pod_plan import Kill, PodPlan, Start, plan
-from podling.node.kubelet.planning.pod_view import Eviction, Halt, Hold, Waiting
+from podling.node.kubelet.planning.pod_view import Eviction, Halt, Health, Hold, Waiting
 from podling.node.kubelet.pods.status_manager import patch_of
 from tests.node.kubelet.builders import (
     NOW,
@@ -334,3 +335,64 @@ def test_a_rejection_removes_the_kubelet_s_earlier_conditions() -> None:
     first["conditions"].append({"type": "Other"})
     rejected = status_of(view(pod(), rejection=admission.Rejection("A", "b")), first)
     assert patch_of({"status": first}, rejected)["conditions"] == [{"type": "Other"}]
+
+
+def test_a_sparse_status_in_the_api_counts_as_a_first_run() -> None:
+    recorded = {"name": "app", "containerID": "r://app-2"}
+    known = pod(containerStatuses=[recorded])
+    assert entry(view(known)).items() >= {"image": "", "imageID": "", "restartCount": 0}.items()
+    assert plan(view(known, sandbox()), NOW).start == [Start("app", 1, restart=True)]
+    assert entry(view(known, sandbox(), running(attempt=1)))["lastState"] == VANISHED
+    for statuses in ([], [RAN]):
+        assert (
+            entry(view(pod(containerStatuses=statuses), sandbox(), running(attempt=2)))["lastState"]
+            == {}
+        )
+
+
+def test_a_lost_or_interrupted_container_has_ended_once_its_pod_is_over() -> None:
+    known = [RAN | {"state": RUNNING}]
+    assert entry(view(pod(deleting=True, containerStatuses=known), sandbox()))["state"] == VANISHED
+    job = pod(containers=MAIN, initContainers=APP, restartPolicy="Never", containerStatuses=known)
+    assert entry(view(job, exited("main")))["state"] == VANISHED
+    assert "terminated" in entry(view(job, exited("main"), exited(), to_restart={"app-0"}))["state"]
+    assert entry(view(pod(deleting=True)))["state"] == {"terminated": LOST}
+
+
+def test_only_a_running_container_that_has_passed_its_probes_is_started_or_ready() -> None:
+    for part, health in ((exited(), Health()), (running(), Health(False, False))):
+        found = entry(view(pod(), sandbox(), part, health={"app-0": health}))
+        assert (found["started"], found["ready"]) == (False, False)
+
+
+def test_a_status_has_the_runtime_s_name_of_a_program_and_knows_a_relative_mount() -> None:
+    program = running(
+        image="x:1", image_ref=real_images.program_id("x:1"), recursive_read_only=("/v",)
+    )
+    found = entry(
+        view(
+            pod(volumeMounts=[{"name": "v", "mountPath": "v", "readOnly": True}]),
+            sandbox(),
+            program,
+        )
+    )
+    assert (found["image"], found["volumeMounts"][0]["recursiveReadOnly"]) == ("x:1", "Enabled")
+    assert "stopSignal" not in entry(view(pod(), sandbox(), running(has_stop_signal=True)))
+
+
+def test_only_a_running_container_with_resources_shows_the_runtime_s() -> None:
+    old, spec = (
+        resources.LinuxResources(3, 0, 0),
+        container_spec(resources={"requests": {"cpu": "1"}}),
+    )
+    shown = [
+        resize.container_status(pod(), spec, each)["resources"]["requests"]["cpu"]
+        for each in (running(resources=old), exited(resources=old), running())
+    ]
+    assert shown == ["3m", "1", "1"]
+    assert resize.container_status(pod(), {}, running(resources=old)) == {"resources": {}}
+    both = runtime(running("main", resources=old), running(resources=old))
+    assert [each.name for _, each in resize.outdated(pod(containers=[*MAIN, spec]), both)] == [
+        "app"
+    ]
+    assert not resize.needs_restart(pod(), {"resizePolicy": [{}]}, running())

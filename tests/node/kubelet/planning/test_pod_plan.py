@@ -5,6 +5,7 @@ from dataclasses import replace
 from podling.node.kubelet.planning.container_hash import spec_hash
 from podling.node.kubelet.planning.pod_plan import Kill, PodPlan, Start, plan
 from podling.node.kubelet.planning.pod_view import Health, Hold, Waiting
+from podling.node.kubelet.planning.resize import ResizeState
 from podling.node.kubelet.planning.restart_policy import DelayRange, RestartHistory
 from tests.node.kubelet.builders import (
     NOW,
@@ -231,3 +232,113 @@ def test_restarting_all_includes_a_container_that_was_being_started_meanwhile() 
     assert ([kill.name for kill in result.kill], result.start) == (["late"], [])
     again = exited("setup", 1, created_at=NOW - 3), running("late", 1, created_at=NOW - 2)
     assert plan(view(three, *before, *again), NOW).kill == []
+
+
+RESTARTS_ALL = container_spec(
+    restartPolicy="Never",
+    restartPolicyRules=[
+        {"action": "RestartAllContainers", "exitCodes": {"operator": "NotIn", "values": [1]}}
+    ],
+)
+
+
+def test_the_earliest_of_several_waits_wakes_the_pod() -> None:
+    holds = {name: Hold(NOW + wait, Waiting("A")) for name, wait in (("a", 3), ("b", 2))}
+    three = pod(containers=[container_spec(name) for name in ("a", "app", "b")])
+    result = plan(
+        view(three, sandbox(), exited(finished_at=NOW - 9.5), holds=holds, history=crashed_once()),
+        NOW,
+    )
+    assert (result.wake_after, result.start, list(result.waiting)) == (0.5, [], ["a", "app", "b"])
+
+
+def test_a_delay_that_is_over_leaves_no_trace_and_holds_back_no_replacement() -> None:
+    over = view(pod(), sandbox(), exited(), history=crashed_once())
+    assert plan(over, NOW + 5) == PodPlan(start=[Start("app", 1, restart=True)])
+    assert plan(view(pod(), sandbox(), exited(finished_at=NOW + 9)), NOW).start
+    assert plan(view(pod(), sandbox(), created(), history=crashed_once()), 1).start
+
+
+def test_a_sandbox_stays_until_the_last_kill_has_returned() -> None:
+    assert plan(view(deleting(), sandbox(), exited(), killing={"app-0"}), NOW) == PodPlan()
+
+
+def test_only_empty_old_sandboxes_and_ended_old_containers_are_removed() -> None:
+    sandboxes = sandbox(0, ready=False), sandbox(1, ready=False), sandbox(2)
+    result = plan(view(pod(), *sandboxes, running(), exited(attempt=1), exited(attempt=2)), NOW)
+    assert (result.remove_sandboxes, result.remove) == (["sandbox-1"], [])
+
+
+def test_an_init_container_is_not_waited_for_when_the_pod_stops() -> None:
+    both = pod(deleting=True, initContainers=[container_spec("setup")])
+    assert [
+        kill.after for kill in plan(view(both, sandbox(), running("setup"), running()), NOW).kill
+    ] == [(), ()]
+
+
+def test_init_containers_are_over_once_a_main_container_has_begun_in_the_sandbox() -> None:
+    init = pod(initContainers=[container_spec("setup")])
+    parts = sandbox(ready=False), exited(), sandbox(1), exited(attempt=1, sandbox_id="sandbox-1")
+    assert plan(view(init, *parts), NOW).start == [Start("app", 2, restart=True)]
+
+
+def test_an_interrupted_init_container_and_an_ended_sidecar_hold_the_others_back() -> None:
+    for policy, more in (
+        (None, {"interrupted": {"a-0"}}),
+        ("Always", {"health": {"a-0": Health()}}),
+    ):
+        init = pod(initContainers=[container_spec("a", restartPolicy=policy)])
+        assert plan(view(init, sandbox(), exited("a"), **more), NOW).start == [
+            Start("a", 1, restart=True)
+        ]
+
+
+def test_a_container_whose_probes_are_not_known_yet_has_not_started() -> None:
+    assert view(pod()).health_of(running()) == Health(started=False, ready=False)
+
+
+def test_a_container_that_the_spec_lacks_is_killed_with_its_sandbox() -> None:
+    result = plan(view(pod(), sandbox(ready=False), running("a"), exited("b")), NOW)
+    assert [kill.name for kill in result.kill] == ["a"]
+
+
+def test_a_restart_of_all_begins_with_the_init_containers_and_keeps_its_evidence() -> None:
+    whole = pod(
+        containers=[RESTARTS_ALL, container_spec("new")], initContainers=[container_spec("setup")]
+    )
+    assert view(whole, sandbox(), running()).restart_trigger is None
+    before = sandbox(), exited("setup"), exited()
+    result = plan(view(whole, *before), NOW)
+    assert (result.start, list(result.waiting)) == (
+        [Start("setup", 1, restart=True)],
+        ["setup", "app"],
+    )
+    runs = [exited("setup", n, created_at=NOW + n) for n in range(1, 5)]
+    result = plan(view(whole, *before, runs[0]), NOW)
+    assert (result.start, list(result.waiting)) == (
+        [Start("app", 1, restart=True), Start("new", 0)],
+        ["app"],
+    )
+    assert plan(view(whole, *before, *runs), NOW).remove == ["setup-2", "setup-0"]
+
+
+def test_the_delay_of_a_restart_of_all_ends_when_its_cause_runs_again() -> None:
+    both = pod(containers=[RESTARTS_ALL, container_spec("new")])
+    seen = view(
+        both, sandbox(), exited(), running(attempt=1, created_at=NOW), history=crashed_once()
+    )
+    assert plan(seen, NOW) == PodPlan(start=[Start("new", 0)])
+
+
+def test_an_interruption_counts_as_sigterm_only_if_the_exit_code_hides_it() -> None:
+    rule = {"action": "Restart", "exitCodes": {"operator": "In", "values": [143]}}
+    spec = container_spec(restartPolicy="Never", restartPolicyRules=[rule])
+    seen = view(pod(container=spec), exited(), interrupted={"app-0"})
+    assert [seen.restarts(spec, code) for code in (0, 1)] == [True, False]
+
+
+def test_a_container_that_a_resize_stops_is_replaced_only_after_its_end_in_a_live_pod() -> None:
+    state = ResizeState(restarted={"app-0", "removed"})
+    assert plan(view(pod(), sandbox(), running(), resize=state), NOW) == PodPlan()
+    assert view(deleting(), exited(), resize=state).current("app") == exited()
+    assert view(pod(), exited(), to_restart={"app-0"}).replaced_at < 0

@@ -6,6 +6,7 @@ import pytest
 from podling.kube.objects.meta import Object
 from podling.node import real_images
 from podling.node.kubelet.planning import pod_plan, pod_status
+from podling.node.kubelet.planning.admission import Rejection
 from podling.node.kubelet.planning.pod_view import Hold, PodView, Waiting
 from tests.node.kubelet.builders import (
     NOW,
@@ -207,3 +208,97 @@ def test_a_container_s_status_says_how_its_volumes_are_mounted() -> None:
         {"name": "v", "mountPath": "/b", "readOnly": True, "recursiveReadOnly": "Disabled"},
         {"name": "v", "mountPath": "/c", "readOnly": True, "recursiveReadOnly": "Enabled"},
     ]
+
+
+@pytest.mark.parametrize(
+    ("policy", "codes", "phase"),
+    [
+        ("Never", (0, 1), "Failed"),
+        ("Never", (0, 0), "Succeeded"),
+        ("Never", (1, None), "Running"),
+        ("OnFailure", (0, 1), "Running"),
+    ],
+)
+@pytest.mark.parametrize("ready", [True, False])
+def test_every_container_counts_for_the_phase(policy, codes, phase, ready) -> None:
+    parts = [
+        running(n) if code is None else exited(n, code=code)
+        for n, code in zip("ab", codes, strict=True)
+    ]
+    two = pod(containers=[container_spec(name) for name in "ab"], restartPolicy=policy)
+    assert status_of(view(two, sandbox(ready=ready), *parts))["phase"] == phase
+
+
+def test_a_later_init_container_can_fail_the_pod() -> None:
+    init = pod(initContainers=[container_spec(name) for name in "ab"], restartPolicy="Never")
+    assert status_of(view(init, sandbox(), exited("a"), running("b")))["phase"] == "Pending"
+    assert status_of(view(init, sandbox(), exited("a"), exited("b", code=1)))["phase"] == "Failed"
+
+
+def test_a_pod_stays_initialized_and_running_while_its_sidecar_restarts() -> None:
+    side = [container_spec("side", restartPolicy="Always")]
+    parts, holds = (sandbox(), exited("side"), exited()), {"app": Hold(NOW + 1, Waiting("A"))}
+    for more, phase in (([], "Running"), ([container_spec("new")], "Pending")):
+        whole = pod(containers=[container_spec(), *more], initContainers=side)
+        status = status_of(view(whole, *parts, holds=holds))
+        assert (status["phase"], conditions(status)["Initialized"]) == (phase, "True")
+
+
+@pytest.mark.parametrize(
+    ("part", "initialized", "ready"),
+    [
+        (running(), {}, {}),
+        (exited(), {"reason": "PodCompleted"}, {"status": "False", "reason": "PodCompleted"}),
+        (exited(code=1), {}, {"status": "False", "reason": "PodFailed"}),
+    ],
+)
+def test_conditions_have_upstream_s_order_and_no_empty_fields(part, initialized, ready) -> None:
+    status = status_of(
+        view(pod(restartPolicy="Never"), replace(sandbox(), handler="sandboxed"), part)
+    )
+    expected = {
+        "PodReadyToStartContainers": {},
+        "Initialized": initialized,
+        "Ready": ready,
+        "ContainersReady": ready,
+        "PodScheduled": {},
+        "podling.io/Isolated": {"reason": "Sandboxed"},
+    }
+    usual = {"status": "True", "lastTransitionTime": "1970-01-12T13:46:40Z"}
+    assert status["conditions"] == [
+        {"type": kind} | usual | more for kind, more in expected.items()
+    ]
+    assert not status.keys() & {"observedGeneration", "reason", "message", "initContainerStatuses"}
+
+
+@pytest.mark.parametrize(("back", "changed"), [(2, []), (3, ["Ready"])])
+def test_a_pod_is_not_ready_since_a_time_in_the_future(back, changed) -> None:
+    seen = view(pod(), sandbox(), running())
+    first = status_of(seen)
+    again = status_of(seen, first, NOW - back)["conditions"]
+    assert [each["type"] for each in again if each not in first["conditions"]] == changed
+
+
+def test_a_failure_keeps_its_start_and_its_reason() -> None:
+    before = {"startTime": "then", "reason": "A", "message": "Pod was rejected: b"}
+    for seen in (view(pod(), rejection=Rejection("A", "b")), view(pod(phase="Failed"), exited())):
+        assert status_of(seen, before).items() >= before.items()
+    assert "reason" not in status_of(view(pod(), sandbox(), running()), before)
+
+
+@pytest.mark.parametrize(
+    ("parts", "is_deleted", "reason"),
+    [
+        ([], False, "PodFailed"),
+        ([exited("a")], True, "ContainersNotReady"),
+        ([exited("a"), exited("b"), exited("c")], True, "ContainersNotReady"),
+    ],
+)
+def test_a_pending_pod_s_conditions_call_it_failed_unless_it_was_deleted(
+    parts, is_deleted, reason
+) -> None:
+    whole = pod(
+        initContainers=list(map(container_spec, "ab")), containers=list(map(container_spec, "cd"))
+    )
+    status = status_of(view(whole, *parts, gone=is_deleted, deadline_passed=True))
+    assert (status["phase"], status["conditions"][2]["reason"]) == ("Failed", reason)

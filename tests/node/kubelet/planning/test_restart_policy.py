@@ -1,6 +1,9 @@
 import pytest
 
+from podling.node.kubelet.planning.pod_view import Hold, Waiting
 from podling.node.kubelet.planning.restart_policy import DelayRange, RestartHistory, should_restart
+from podling.node.kubelet.planning.start_failures import StartFailures
+from tests.node.kubelet.builders import pod
 
 
 @pytest.mark.parametrize(
@@ -41,3 +44,21 @@ def test_containers_do_not_wait_for_each_other() -> None:
     history = RestartHistory(DelayRange(initial=10, cap=50))
     history.restarted("app", 0)
     assert history.delay("other", 1) == 0
+
+
+def test_a_late_restart_is_no_long_run_and_an_earlier_attempt_waits_no_more() -> None:
+    history = RestartHistory(DelayRange(initial=10, cap=50))
+    history.restarted("app", 0, 1)
+    history.restarted("app", 500, 2, ended_at=5)
+    assert [history.delay("app", 501, attempt) for attempt in (1, 2)] == [0, 20]
+
+
+def test_failed_starts_never_wait_beyond_the_cap_and_a_success_clears_them() -> None:
+    failures, waiting = StartFailures(DelayRange()), Waiting("ErrImagePull", "why")
+    for _ in range(1100):  # More doublings than a float can hold.
+        failures.failed({}, "app", waiting, 0)
+    assert failures.holds["app"].until == 300
+    failures.succeeded("app")
+    assert failures.holds == {}
+    assert failures.failed(pod(), "app", waiting, 5) == waiting
+    assert failures.holds == {"app": Hold(15, waiting)}

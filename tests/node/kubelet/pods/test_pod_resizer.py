@@ -1,90 +1,86 @@
-"""Resizing in place, on a node with two cores."""
+"""Resizing in place, on a node with four cores."""
 
-from collections.abc import AsyncIterator
-
-import pytest
+import asyncio
 
 from podling.kube import kinds
-from podling.kube.objects import conditions
-from podling.kube.objects.meta import Object
-from podling.node.kubelet.planning.resize import IN_PROGRESS, PENDING
+from podling.node.cripb import api_pb2 as cri
 from tests.node.kubelet.builders import container_spec, pod
-from tests.node.kubelet.certificates import Certificates
-from tests.node.kubelet.node_harness import Node, condition, node, restarts_of
+from tests.node.kubelet.virtual_node import on_virtual_node
 
 RESTART_FOR_MEMORY = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
 
 
-def sized(cpu: str = "500m", memory: str = "64Mi") -> Object:
+def app(cpu: str = "1", memory: str = "64Mi", name: str = "app"):
     amounts = {"cpu": cpu, "memory": memory}
-    return {"requests": amounts, "limits": amounts}
+    return container_spec(
+        name, resources={"requests": amounts, "limits": amounts}, resizePolicy=RESTART_FOR_MEMORY
+    )
 
 
-def app(resources: Object) -> Object:
-    return container_spec(resources=resources, resizePolicy=RESTART_FOR_MEMORY)
+async def resize(node, *containers, name: str = "web") -> None:
+    patch = {"spec": {"containers": containers}}
+    await node.client.patch(kinds.POD, name, patch, "default", subresource="resize")
+    await asyncio.sleep(1)
 
 
-@pytest.fixture
-async def small(certificates: Certificates) -> AsyncIterator[Node]:
-    """It runs the pod `web`."""
-    async with node(certificates, capacity={"cpu": "2"}) as made:
-        await made.ready()
-        await made.create(pod(container=app(sized()), restartPolicy="OnFailure"))
-        await made.until_ready()
-        yield made
+async def shown(node, after: float = 0) -> list[object]:
+    """Return the first container's limits and restarts, and what keeps a resize from its end."""
+    status = await node.status(after)
+    first = status["containerStatuses"][0]
+    limits = first["resources"]["limits"]
+    reasons = [c.get("reason", c["type"]) for c in status["conditions"] if "Resize" in c["type"]]
+    return [limits["cpu"], limits["memory"], first["restartCount"], *reasons]
 
 
-async def resize(on: Node, resources: Object) -> None:
-    patch = {"spec": {"containers": [app(resources)]}}
-    await on.client.patch(kinds.POD, "web", patch, "default", subresource="resize")
+@on_virtual_node
+async def test_only_a_resource_whose_policy_says_so_restarts_the_container(node) -> None:
+    node.runtime.stubborn.add("app")
+    await node.run(pod(container=app(), restartPolicy="OnFailure"))
+    await resize(node, app("2"))
+    assert await shown(node) == ["2", "64Mi", 0]
+    assert node.runtime.container("web", "app").status.resources.linux.cpu_quota == 200_000
+    await resize(node, app("2", "128Mi"))
+    assert await shown(node) == ["2", "64Mi", 0, "PodResizeInProgress"]
+    node.runtime.exit("web", "app", 0)  # Otherwise the end of a pod that restarts OnFailure.
+    assert await shown(node, 5) == ["2", "128Mi", 1]
+    assert node.wire.times("UpdateContainerResources") == [5]
+    assert node.wire.times("UpdatePodSandboxResources") == [5, 7]
 
 
-async def until_resized(on: Node, resources: Object) -> Object:
-    def done(found: Object) -> bool:
-        (status,) = found["status"]["containerStatuses"]
-        busy = condition(found, PENDING) or condition(found, IN_PROGRESS)
-        return status["resources"] == resources and "running" in status["state"] and not busy
-
-    return await on.until_pod(done, "the resize")
-
-
-async def until_reason(on: Node, kind: str, reason: str) -> Object:
-    """Returns the container's status."""
-
-    def holds(found: Object) -> bool:
-        return (conditions.find(found["status"]["conditions"], kind) or {}).get("reason") == reason
-
-    status: Object = (await on.until_pod(holds, reason))["status"]["containerStatuses"][0]
-    return status
+@on_virtual_node
+async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(node) -> None:
+    for name in ("other", "web"):
+        await node.run(pod(name=name, container=app()))
+    await node.stop()
+    await resize(node, app("4"))
+    for cores, reason in (("3", "Infeasible"), ("4", "Deferred")):
+        await node.stop()
+        await node.start(capacity=node.config.capacity | {"cpu": cores})
+        assert await shown(node, 5) == ["1", "64Mi", 0, reason]
+    await node.delete(2, "other")
+    assert await shown(node) == ["4", "64Mi", 0]
 
 
-def quota(on: Node) -> int:
-    return on.runtime.container("web", "app").status.resources.linux.cpu_quota
+@on_virtual_node
+async def test_a_resize_that_was_taken_back_keeps_no_other_waiting(node) -> None:
+    for name, cores in (("big", "2"), ("other", "1"), ("web", "1")):
+        await node.run(pod(name=name, container=app(cores)), 0.1)
+    for name, cores in (("other", "2"), ("web", "2"), ("other", "1")):
+        await resize(node, app(cores), name=name)
+    await node.delete(3, "big")
+    assert await shown(node) == ["2", "64Mi", 0]
 
 
-async def test_only_a_resource_whose_policy_says_so_restarts_the_container(small: Node) -> None:
-    await resize(small, sized("1"))
-    assert restarts_of(await until_resized(small, sized("1"))) == 0
-    assert quota(small) == 100_000
-    small.runtime.stubborn.add("app")
-    await resize(small, sized("1", "128Mi"))
-    await small.until_event("Killing")
-    small.runtime.exit("web", "app", 0)  # Otherwise the end of a pod that restarts OnFailure.
-    assert restarts_of(await until_resized(small, sized("1", "128Mi"))) == 1
-
-
-async def test_a_resize_waits_for_room_also_across_a_restart_of_the_kubelet(small: Node) -> None:
-    await small.create(pod(name="other", container=app(sized("1"))))
-    await small.until_running("other")
-    await small.stop_kubelet()
-    await resize(small, sized("2"))
-    before, small.changes = small.changes, {"capacity": {"cpu": "1500m"}}
-    await small.ready()
-    await until_reason(small, PENDING, "Infeasible")
-    await small.stop_kubelet()
-    small.changes = before
-    await small.ready()
-    status = await until_reason(small, PENDING, "Deferred")
-    assert (status["allocatedResources"]["cpu"], quota(small)) == ("500m", 50_000)
-    await small.client.delete(kinds.POD, "other", "default")
-    await until_resized(small, sized("2"))
+@on_virtual_node
+async def test_a_newer_resize_follows_at_once_and_one_without_effect_every_two_seconds(
+    node,
+) -> None:
+    await node.run(pod(container=app()))
+    node.wire.answers["UpdateContainerResources"] = cri.UpdateContainerResourcesResponse()
+    node.wire.delays["UpdateContainerResources"] = 3
+    for cores in "23":
+        await resize(node, app(cores))
+    await asyncio.sleep(10)
+    node.runtime.stubborn.add("app")
+    await node.delete(10)
+    assert node.wire.times("UpdateContainerResources") == [5, 8, 13]

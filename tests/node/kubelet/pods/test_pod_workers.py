@@ -26,7 +26,7 @@ def volume(node, name: str = "v") -> Path:
 async def test_advancing_the_cluster_ends_back_offs_deadlines_and_grace_periods(node) -> None:
     node.runtime.stubborn.add("app")
     await node.run(pod(activeDeadlineSeconds=500))
-    clock = node.kubelet._clock
+    clock = node.clock
     for _ in range(2):
         node.runtime.exit("web", "app", 1)
         await asyncio.sleep(1)
@@ -41,7 +41,7 @@ async def test_advancing_the_cluster_ends_back_offs_deadlines_and_grace_periods(
 @on_virtual_node
 async def test_a_pod_that_is_gone_leaves_no_task_timer_or_watch(node) -> None:
     def held():
-        timers = [name for each in node.kubelet._clock.timers for name, *_ in each.pending()]
+        timers = [name for each in node.clock.timers for name, *_ in each.pending()]
         return timers, node.api.watches, [t for t in asyncio.all_tasks() if "pod/" in t.get_name()]
 
     await node.start(volume_delay=99)

@@ -1,110 +1,168 @@
-"""What reaches the API server, whatever else is written there at the same time."""
+"""What reaches the API server and when, whatever else is written there at the same time."""
 
 import asyncio
-from collections.abc import AsyncIterator
+import contextlib
 from random import Random
 
 import pytest
 
 from podling.kube import kinds
-from podling.kube.objects.meta import Object
 from podling.node.kubelet.pods.status_manager import StatusManager, patch_of
-from tests.node.kubelet.builders import pod as build_pod
-from tests.node.kubelet.node_harness import Node, phase_is
+from tests.node.kubelet.builders import pod
+from tests.node.kubelet.virtual_node import ApiWire, assert_backs_off, on_virtual_node
+
+FAILED = {"phase": "Failed"}
 
 
-@pytest.fixture
-async def manager(idle_node: Node) -> AsyncIterator[StatusManager]:
-    made = StatusManager(idle_node.client, Random(1))
-    await made.start()
-    yield made
-    await made.stop()
+@contextlib.asynccontextmanager
+async def reporting(node, **fields):
+    """Yield a manager, its connection and a pod. The manager gets time to finish at the end."""
+    wire = ApiWire(node.api)
+    manager = StatusManager(wire.client, Random(1))
+    await manager.start()
+    try:
+        yield manager, wire, await node.client.create(kinds.POD, pod(uid="", **fields))
+        await asyncio.sleep(10)
+        assert manager.idle
+    finally:
+        await manager.stop()
 
 
-def ready(status: str) -> Object:
+def ready(status: str):
     return {"phase": "Running", "conditions": [{"type": "Ready", "status": status}]}
 
 
-async def test_the_newest_status_is_written(idle_node: Node, manager: StatusManager) -> None:
-    pod = await idle_node.create(build_pod())
-    for status in ("False", "True", "False"):
-        manager.publish(pod, ready(status))
-    found = await idle_node.until_pod(phase_is("Running"), "the status")
-    assert found["status"]["conditions"][0]["status"] == "False"
+async def set_status(node, status):
+    return await node.client.patch(
+        kinds.POD, "web", {"status": status}, "default", subresource="status"
+    )
 
 
-async def test_nothing_is_written_that_is_there_already(
-    idle_node: Node, manager: StatusManager
-) -> None:
-    pod = await idle_node.create(build_pod())
-    manager.publish(pod, ready("True"))
-    found = await idle_node.until_pod(phase_is("Running"), "the status")
-    manager.publish(found, ready("True"))
-    await idle_node.until(lambda: manager._reconciler.idle, "the manager to be idle")
-    assert await idle_node.pod() == found
+@on_virtual_node
+async def test_only_the_newest_status_is_written_and_again_only_if_somebody_changes_it(node):
+    # The API drops the unknown field, so its status never equals this one.
+    last = ready("False") | {"unknown": "a"}
+    async with reporting(node) as (manager, wire, web):
+        assert manager.newest(web) is web
+        for status in (ready("True"), last):
+            manager.publish(web, status)
+        assert not manager.idle
+        written = await node.status(1)
+        assert written["conditions"][0]["status"] == "False"
+        assert manager.newest(web)["status"] == written
+        manager.publish(web, last)
+        assert manager.idle
+        manager.publish(await set_status(node, ready("True")), last)
+        assert await node.status(1) == written
+        manager.publish(web, ready("True"))
+        manager.forget(web["metadata"]["uid"])
+    assert wire.calls == [(0, "PATCH"), (1, "PATCH")]
 
 
-async def test_a_stale_view_wipes_out_nobody_s_condition(
-    idle_node: Node, manager: StatusManager
-) -> None:
-    stale = await idle_node.create(build_pod())
-    other = {"status": {"conditions": [{"type": "lb", "status": "True"}]}}
-    await idle_node.client.patch(kinds.POD, "web", other, "default", subresource="status")
-    manager.publish(stale, ready("True"))
-    found = await idle_node.until_pod(phase_is("Running"), "the status")
-    assert {entry["type"] for entry in found["status"]["conditions"]} == {"lb", "Ready"}
+@on_virtual_node
+async def test_a_stale_view_wipes_out_nobody_s_condition(node):
+    async with reporting(node) as (manager, wire, stale):
+        await set_status(node, {"conditions": [{"type": "lb", "status": "True"}]})
+        manager.publish(stale, ready("True"))
+    assert [each["type"] for each in (await node.status())["conditions"]] == ["lb", "Ready"]
+    assert wire.calls == [(0, "PATCH"), (0, "GET"), (0, "PATCH")]
 
 
-async def test_a_status_outlives_an_api_server_that_is_away(
-    idle_node: Node, manager: StatusManager
-) -> None:
-    pod = await idle_node.create(build_pod())
-    idle_node.api.down = True
-    manager.publish(pod, ready("True"))
-    idle_node.api.down = False
-    await idle_node.until_pod(phase_is("Running"), "the status")
+@on_virtual_node
+async def test_a_status_outlives_an_api_server_that_is_away(node):
+    async with reporting(node) as (manager, wire, web):
+        wire.down = True
+        manager.publish(web, FAILED)
+        await asyncio.sleep(100)
+        wire.down = False
+    assert (await node.status())["phase"] == "Failed"
+    assert_backs_off([at for at, _ in wire.calls], 5)
 
 
-async def test_the_last_status_is_followed_by_the_deletion(
-    idle_node: Node, manager: StatusManager
-) -> None:
-    await idle_node.create(build_pod())
-    deleting = await idle_node.client.delete(kinds.POD, "web", "default")
-    manager.publish(deleting, {"phase": "Failed"}, finished=True)
-    await idle_node.until_gone()
+@pytest.mark.parametrize(
+    ("first", "methods"), [(FAILED, "PATCH DELETE"), (ready("True"), "PATCH PATCH DELETE")]
+)
+@on_virtual_node
+async def test_one_deletion_follows_the_last_status_even_if_another_is_on_its_way(
+    node, first, methods
+):
+    async with reporting(node, metadata={"finalizers": ["example.com/kept"]}) as (manager, wire, _):
+        wire.answer_delay = 1
+        web = await node.client.delete(kinds.POD, "web", "default")
+        manager.publish(web, first)
+        for seconds in (0.5, 5):
+            await asyncio.sleep(seconds)
+            manager.publish(web, FAILED, finished=True)
+    assert wire.calls == list(enumerate(methods.split()))
+    assert (await node.status())["phase"] == "Failed"
 
 
-@pytest.mark.slow
-async def test_the_last_status_is_written_even_if_it_comes_while_another_is_on_its_way(
-    idle_node: Node, manager: StatusManager
-) -> None:
-    for turns in range(40):
-        pod = build_pod(name=f"web-{turns}")
-        pod["metadata"] |= {"finalizers": ["example.com/kept"], "uid": ""}
-        await idle_node.create(pod)
-        deleting = await idle_node.client.delete(kinds.POD, f"web-{turns}", "default")
-        manager.publish(deleting, ready("True"))
-        for _ in range(turns):
-            await asyncio.sleep(0)
-        manager.publish(deleting, {"phase": "Failed"}, finished=True)
-    await idle_node.until(lambda: manager._reconciler.idle, "the manager to be idle")
-    pods = (await idle_node.client.list(kinds.POD)).items
-    assert [pod["status"]["phase"] for pod in pods] == ["Failed"] * 40
+@on_virtual_node
+async def test_the_deletion_is_final_and_spares_a_new_pod_of_the_same_name(node):
+    pending = {"phase": "Pending"}
+    async with reporting(node) as (manager, wire, old):
+        manager.publish(old, pending, finished=True)
+        await asyncio.sleep(1)
+        assert (wire.calls, await node.leftovers()) == ([(0, "DELETE")], [])
+        manager.forget(old["metadata"]["uid"])
+        new = await node.client.create(kinds.POD, pod(uid=""))
+        for status in (pending, FAILED):
+            manager.publish(old, status, finished=True)
+            await asyncio.sleep(1)
+    assert await node.leftovers() == [new]
+    assert [method for _, method in wire.calls[1:]] == ["DELETE", "GET", "PATCH", "GET"]
 
 
-async def test_a_new_pod_of_the_same_name_is_not_touched(
-    idle_node: Node, manager: StatusManager
-) -> None:
-    old = await idle_node.create(build_pod())
-    await idle_node.client.delete(kinds.POD, "web", "default", grace_period_seconds=0)
-    new = await idle_node.create(build_pod())
-    manager.publish(old, {"phase": "Failed"}, finished=True)
-    await idle_node.until(lambda: manager._reconciler.idle, "the manager to be idle")
-    assert await idle_node.pod() == new
+@on_virtual_node
+async def test_a_pod_that_was_forgotten_during_a_write_is_not_deleted(node):
+    async with reporting(node) as (manager, wire, web):
+        wire.answer_delay = 2
+        manager.publish(web, FAILED, finished=True)
+        await asyncio.sleep(1)
+        manager.forget(web["metadata"]["uid"])
+    assert wire.calls == [(0, "PATCH")]
 
 
-def test_a_patch_says_only_what_changes() -> None:
-    old = {"status": {"phase": "Running", "reason": "Old", "qosClass": "Burstable"}}
-    assert patch_of(old, {"phase": "Running"}) == {"reason": None}
-    assert patch_of({"status": {"phase": "Running"}}, {"phase": "Running"}) == {}
-    assert patch_of({}, {"phase": "Pending"}) == {"phase": "Pending"}
+@on_virtual_node
+async def test_the_more_statuses_can_wait_the_longer_they_do_and_eight_go_at_once(node):
+    gone = [
+        pod(name="gone", uid=str(number), metadata={"resourceVersion": "1"}) for number in range(26)
+    ]
+    async with reporting(node) as (manager, wire, web):
+        for batch in (gone, [web]):
+            for each in batch:
+                manager.publish(each, FAILED, urgent=False)
+            await asyncio.sleep(10)
+        assert [at for at, _ in wire.calls] == [*(n / 5 for n in range(1, 26)), 5, 10.2]
+        assert manager.newest(unversioned := pod(name="gone", uid="0")) is unversioned
+        wire.answer_delay = 1
+        for each in gone[:9]:
+            manager.publish(each, FAILED)
+    assert [at for at, _ in wire.calls[27:]] == [20] * 8 + [21]
+
+
+def test_a_patch_says_only_what_changes():
+    assert patch_of({"status": FAILED}, FAILED) == {}
+    assert patch_of({}, ready("True")) == ready("True")
+
+
+def test_a_patch_removes_only_the_kubelet_s_fields():
+    own = """conditions containerStatuses ephemeralContainerStatuses hostIP hostIPs message phase
+        initContainerStatuses observedGeneration podIP podIPs reason startTime"""
+    others = ["qosClass", "nominatedNodeName", "resourceClaimStatuses"]
+    assert patch_of({"status": dict.fromkeys(own.split() + others, "x")}, {}) == dict.fromkeys(
+        own.split()
+    )
+
+
+def test_conditions_keep_their_places_and_those_of_a_finished_resize_go():
+    old = [
+        {"type": each}
+        for each in ("PodResizePending", "Ready", "lb", "PodResizeInProgress", "PodScheduled")
+    ]
+    new, changed, busy = (
+        {"type": each, "status": "True"} for each in ("New", "Ready", "PodResizeInProgress")
+    )
+    assert patch_of({"status": {"conditions": old}}, {"conditions": [new, busy, changed]}) == {
+        "conditions": [changed, old[2], busy, old[4], new]
+    }

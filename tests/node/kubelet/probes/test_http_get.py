@@ -73,3 +73,10 @@ async def test_a_request_has_its_path_and_each_value_of_its_headers(path, sent):
     lines, response = await exchange(b"HTTP/1.1 302\nLOCATION: /a:b\n\n", path, headers)
     assert lines == [f"GET {sent} HTTP/1.1", "Host: shop", "A: 1", "A: 2", ""]
     assert response.location == "/a:b"
+
+
+async def test_a_header_may_be_long_but_all_of_them_have_ten_mebibytes():
+    line = b"A:" + b"x" * (2**20 - 2) + b"\n"
+    assert (await exchange(OK + line * 10 + b"\nok"))[1].body == b"ok"
+    with pytest.raises(ValueError, match="oversized"):
+        await exchange(OK + line * 10 + b":\n\n")

@@ -63,3 +63,26 @@ async def test_a_server_that_asked_for_localhost_is_not_portable(tmp_path) -> No
                 True, "yes", unportable=text
             )
         assert await prober.if_own(YES, {"exec": {"command": [f"localhost:{port}"]}}, target) == YES
+
+
+async def test_a_command_is_trusted_while_one_port_that_it_may_call_is_its_pod_s() -> None:
+    wire = Wire()
+    prober = Prober(RuntimeClient(channel_to(wire), clock))
+    with socket.create_server(("", 0)) as a, socket.create_server(("", 0)) as b:
+        low, high = sorted(each.getsockname()[1] for each in (a, b))
+        both = [f"http://127.0.0.1:{high}/", "localhost", "-p", str(low)]
+        stranger = Answer(False, f"another pod or a program of the machine answers on port {low}")
+        for command, foreign, expected in (
+            (both, [low], YES),
+            (both, [low, high], stranger),
+            (None, [low], YES),
+        ):
+            wire.answers["ContainerStatus"] = cri.ContainerStatusResponse(
+                info={"foreignPorts": str(foreign)}
+            )
+            assert (
+                await prober.if_own(
+                    YES, {"exec": {"command": command}}, Target("c", {}, "127.0.0.1")
+                )
+                == expected
+            )

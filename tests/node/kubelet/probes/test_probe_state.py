@@ -89,3 +89,24 @@ def test_a_startup_probe_can_succeed_at_once() -> None:
     probe = state(ProbeKind.STARTUP)
     assert probe.next_at == 100
     assert probe.result(True, 100)
+
+
+def test_retries_slow_down_by_a_tenth_of_the_wait_and_end_with_the_period() -> None:
+    probe = ProbeState(ProbeKind.READINESS, ProbeTimes.of({}), 0)
+    assert [probe.retries_refusal(at) for at in (0, 5, 10)] == [True, True, False]
+    assert probe.next_at == 5.5
+
+
+def test_only_the_first_failure_of_an_unready_container_gets_a_second_look() -> None:
+    new, restored = state(), state()
+    restored.succeeding = True
+    assert not (new.result(False, 100) or restored.result(False, 100))
+    assert (new.next_at, restored.next_at) == (101, 110)
+
+
+def test_postponing_never_shortens_the_initial_delay_and_an_early_failure_changes_nothing() -> None:
+    probe = state(ProbeKind.STARTUP, initialDelaySeconds=5, failureThreshold=1)
+    probe.postpone(101)
+    assert probe.next_at == 105
+    assert [probe.result(False, at) for at in (105, 115, 125)] == [False, True, False]
+    assert state(ProbeKind.LIVENESS, initialDelaySeconds=5).next_at == 115

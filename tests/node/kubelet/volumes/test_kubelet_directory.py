@@ -125,6 +125,14 @@ def test_a_disk_that_holds_the_directory_stays_mounted(machine):
     assert not mount_table.holding(mount_table.read(), machine / "kubelet").is_shared
 
 
+def test_a_hung_file_system_that_the_machine_also_has_is_not_aborted(machine):
+    root = machine / "kubelet"
+    with hung(machine / "users"):
+        bind(machine / "users", root / "bound")
+        assert node_mounts.abort_hung(root) == []
+        assert points(root) == ["bound"]
+
+
 @pytest.mark.slow
 def test_only_a_hung_file_system_of_the_node_itself_is_aborted(machine):
     root = machine / "kubelet"
