@@ -263,3 +263,13 @@ async def test_a_hollow_kubelet_runs_any_pod_without_a_file_a_probe_or_a_complai
     node.runtime.say("web", "app", "unread")
     node.runtime.exit("web", "app", 1)
     assert "unread" not in str(await node.status(1))
+
+
+@on_virtual_node
+async def test_a_restarted_kubelet_gives_the_next_container_the_sandbox_s_name_servers(node):
+    await node.run(pod(), 0.1)
+    await node.stop()
+    node.runtime.exit("web", "app")
+    await node.start()
+    first, second = (each.sandbox_config for each in node.wire.requests("CreateContainer"))
+    assert first == second

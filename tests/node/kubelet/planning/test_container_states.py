@@ -396,3 +396,18 @@ def test_only_a_running_container_with_resources_shows_the_runtime_s() -> None:
         "app"
     ]
     assert not resize.needs_restart(pod(), {"resizePolicy": [{}]}, running())
+
+
+def test_an_applied_amount_is_shown_as_written_and_a_memory_request_can_need_a_restart() -> None:
+    amounts = {"requests": {"cpu": "1m", "memory": "2Mi"}, "limits": {"cpu": "1m", "memory": "1G"}}
+    policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
+    spec = container_spec(resources=amounts, resizePolicy=policy)
+    current = running(resources=replace(resources.of_container(pod(), spec), memory_request=1))
+    assert resize.container_status(pod(), spec, current)["resources"] == amounts
+    assert list(resize.outdated(pod(container=spec), runtime(current))) == [(spec, current)]
+
+
+def test_a_container_waits_for_the_reason_of_its_own_failed_start_or_of_its_sandbox_s() -> None:
+    for name, parts in (("", []), ("app", [sandbox(), created()])):
+        seen = view(pod(), *parts, holds={name: Hold(NOW + 1, Waiting("A"))})
+        assert entry(seen)["state"] == {"waiting": {"reason": "A"}}

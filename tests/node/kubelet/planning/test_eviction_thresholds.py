@@ -83,3 +83,10 @@ def test_a_threshold_may_be_zero_but_not_less_and_no_more_than_everything() -> N
     for text in ("-1", "-1%", "100.5%"):
         with pytest.raises(ValueError, match="out of range"):
             EvictionPolicy(minimum_reclaim={DISK: text})
+
+
+def test_a_soft_threshold_needs_no_hard_one() -> None:
+    pressure = Pressure(EvictionPolicy({}, {DISK: "9"}, {DISK: 0}))
+    assert pressure.observe({DISK: Observation(8, 99)}, 0) == [
+        Shortage("ephemeral-storage", "9", 8, 0)
+    ]

@@ -6,6 +6,7 @@ from dataclasses import replace
 from podling.kube import kinds
 from podling.node.kubelet.containers.references import PublishedVolume, VolumeError
 from podling.node.kubelet.hollow import HollowCsiGate
+from podling.node.kubelet.planning.pod_view import Halt
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.virtual_node import now, on_virtual_node
 
@@ -124,3 +125,27 @@ async def test_a_claim_s_volume_is_mounted_and_its_ignored_options_are_named(nod
     assert await node.events(kind="Warning") == [
         "Warning FieldsNotApplied: this node cannot apply: mountOptions of PersistentVolume p"
     ]
+
+
+@on_virtual_node
+async def test_a_halt_spares_drivers_until_the_last_other_pod_with_their_volumes_has_ended(node):
+    drivers = Drivers(node)
+    await node.run(POD, 0.1)
+    node.runtime.stubborn.add("app")
+    # Its init container runs for ever, so the shared mount is never made.
+    mounts = [{"name": "e", "mountPath": "/e", "mountPropagation": "Bidirectional"}]
+    await node.run(
+        pod(
+            name="driver",
+            initContainers=[{"name": "first", "image": "a"}],
+            container={"securityContext": {"privileged": True}},
+            volumeMounts=mounts,
+            volumes=[{"name": "e", "emptyDir": {}}],
+        ),
+        0.1,
+    )
+    drivers.mounted.add("gone")
+    async with node.kubelet.halt.held(Halt(5)):
+        assert node.kubelet.halt.remaining(Halt(5)) == {"default/web": 5}
+        await asyncio.sleep(10)
+        assert node.wire.times("StopContainer") == [0, 5]

@@ -4,12 +4,14 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
+import grpc
 import pytest
 
 from podling.kube import kinds
 from podling.kube.client.client import Client
 from podling.node.kubelet.containers.references import VolumeError
-from podling.node.kubelet.planning.pod_view import Halt
+from podling.node.kubelet.hollow import HollowEvictionManager
+from podling.node.kubelet.planning.pod_view import Eviction, Halt
 from podling.node.kubelet.volumes.claimed_volumes import ClaimedVolumes
 from podling.simulate.api_server import ADMIN
 from tests.node.kubelet.builders import container_spec, pod
@@ -277,3 +279,56 @@ async def test_a_volume_shows_a_change_that_its_watch_has_missed(node) -> None:
     node.api.down = False
     await asyncio.sleep(30)
     assert (volume(node) / "k").read_text() == "v"
+
+
+@on_virtual_node
+async def test_the_first_eviction_counts_and_a_pod_is_active_until_it_has_ended(node) -> None:
+    given = []
+    node.parts = replace(
+        node.parts,
+        eviction_manager=lambda *parts: given.extend(parts) or HollowEvictionManager(*parts),
+    )
+    node.runtime.stubborn.add("app")
+    await node.run(pod())
+    pods = given[1]
+    assert pods.active() == pods.pods() == [pods.pod("default", "web")]
+    await pods.evict("unknown", Eviction("A", "why"))
+    await asyncio.gather(*(pods.evict(node.uid, Eviction(reason, "why", 3)) for reason in "BC"))
+    assert (pods.active(), node.runtime.running("web"), len(pods.pods())) == ([], [], 1)
+    assert (await node.status(1))["reason"] == "B"
+    await node.delete()
+    async with node.kubelet.halt.held(Halt()):
+        await node.run(pod())
+        assert not (pods.pods() or pods.knows(node.uid))
+    assert pods.knows(node.uid)
+    await node.stop()
+    assert not pods.knows(node.uid)
+
+
+@on_virtual_node
+async def test_without_events_the_kubelet_sees_its_own_calls_effects_and_repeats_none(node) -> None:
+    node.wire.answers |= {
+        "GetContainerEvents": grpc.StatusCode.UNIMPLEMENTED,
+        "ListContainers": UNAVAILABLE,
+    }
+    calls = "StopContainer", "RemoveContainer", "StopPodSandbox", "RemovePodSandbox"
+    node.wire.delays = dict.fromkeys(calls, 0.01)
+    await node.run(pod(), 0.1)
+    for image in ("app:2", "app:3"):
+        found = await node.client.get(kinds.POD, "web", "default")
+        found["spec"]["containers"][0]["image"] = image
+        await node.client.update(kinds.POD, found)
+        await asyncio.sleep(0.1)
+    await node.delete(0.1)
+    assert [node.runtime.calls[each] for each in calls] == [3, 1, 1, 1]
+    assert not await node.leftovers()
+
+
+@on_virtual_node
+async def test_a_failing_removal_of_an_old_container_backs_off(node) -> None:
+    node.wire.answers["RemoveContainer"] = UNAVAILABLE
+    await node.run(pod())
+    for seconds in (5, 18):
+        node.runtime.exit("web", "app")
+        await asyncio.sleep(seconds)
+    assert node.wire.times("RemoveContainer") == [20, 21, 23, 27]

@@ -58,6 +58,7 @@ async def probing(answer: Answer, settle_time: float = 0, **fields):
     for _ in range(2):
         probes.follow(pod(**fields), [running(), running("unknown")], "")
     yield app, probes
+    assert app.asked
     await probes.close()
     assert (probes.health, asyncio.all_tasks()) == ({}, {asyncio.current_task()})
 
