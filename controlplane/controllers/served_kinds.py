@@ -25,8 +25,6 @@ log = logging.getLogger(__name__)
 PERIOD = 30.0
 """Seconds between reads of the server's discovery documents, as upstream."""
 NEEDED_VERBS = frozenset({"delete", "list", "watch"})
-SYNC_SECONDS = 30.0
-"""Seconds that a new observer waits for kinds that cannot be listed, as when conversion fails."""
 EVENTS = frozenset({kinds.EVENT, kinds.EVENTS_EVENT})
 """The Event kinds, which are not watched because they change constantly and have no owners."""
 BUILT_IN_GROUPS = frozenset(kind.group for kind in kinds.BUILT_IN)
@@ -91,6 +89,14 @@ class ServedKinds:
             return None
         return self._informers.informer(kind)
 
+    @property
+    def is_synced(self) -> bool:
+        """Whether every watched kind has been listed, apart from those of unavailable servers."""
+        informers = (
+            self.informer(kind) for kind in self.kinds if kind.api_version not in self.stale
+        )
+        return self._changed.empty() and all(each is None or each.synced for each in informers)
+
     async def start(self) -> None:
         definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)
         await self._definitions.add(definitions, self._changed.put_nowait)
@@ -102,9 +108,11 @@ class ServedKinds:
         await self._tasks.close()
 
     async def observe(self, observer: Observer) -> None:
-        """Notify `observer` of every existing object, and from now on of every change."""
+        """Notify `observer` of every cached object, and from now on of every change.
+
+        This waits for no list, because a kind's conversion webhook may need the controllers.
+        """
         self._observers[observer] = {}
-        await self._wait_synced()
         for kind in self.kinds:
             await self._subscribe(observer, kind)
 
@@ -133,21 +141,6 @@ class ServedKinds:
         for kind in new:
             for observer in tuple(self._observers):
                 await self._subscribe(observer, kind)
-
-    async def _wait_synced(self) -> None:
-        """Wait until every kind's informer is synced, or until SYNC_SECONDS have passed."""
-        informers = [
-            informer
-            for kind in self.kinds
-            if kind.api_version not in self.stale and (informer := self.informer(kind))
-        ]
-        try:
-            async with asyncio.timeout(SYNC_SECONDS):
-                for informer in informers:
-                    await informer.wait_synced()
-        except TimeoutError:
-            unread = ", ".join(str(each.source) for each in informers if not each.synced)
-            log.warning("continuing although these informers have not synced: %s", unread)
 
     async def _poll(self) -> None:
         while True:

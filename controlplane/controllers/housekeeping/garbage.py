@@ -10,6 +10,7 @@ blocking its owners. As upstream, a cycle stays if a user has deleted all of it 
 Source: the Kubernetes document "Garbage collection", pkg/controller/garbagecollector.
 """
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -29,6 +30,10 @@ from podling.kube.kinds import POD, Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
+
+SYNC_SECONDS = 30.0
+"""Seconds that a new collector waits for kinds that cannot be listed, as when conversion fails."""
+SYNC_CHECK_SECONDS = 0.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,8 +77,10 @@ class GarbageCollector(KeyController):
         self._served = served
         self._graph = OwnerGraph()
         self._owners = OwnerLookup(context, self._graph, served)
+        self._sync_deadline = 0.0
 
     async def _subscribe(self) -> None:
+        self._sync_deadline = asyncio.get_running_loop().time() + SYNC_SECONDS
         await self._owners.start()
         await self._served.observe(self.observe)
 
@@ -91,8 +98,11 @@ class GarbageCollector(KeyController):
         node = self._graph.get(uid)
         if node is None:
             return DONE
+        is_orphaning = node.deleting and ORPHAN in node.finalizers
+        if (is_orphaning or node.is_deleting_dependents) and self._may_miss_dependents():
+            return RequeueAfter(SYNC_CHECK_SECONDS, repeats=True)
         try:
-            if node.deleting and ORPHAN in node.finalizers:
+            if is_orphaning:
                 await self._orphan_dependents(node)
             elif node.is_deleting_dependents:
                 await self._finish_foreground(node)
@@ -101,6 +111,11 @@ class GarbageCollector(KeyController):
         except NotFound:
             return DONE
         return DONE
+
+    def _may_miss_dependents(self) -> bool:
+        """Whether the graph is still being filled. An orphan that it lacks would be deleted."""
+        is_new = asyncio.get_running_loop().time() < self._sync_deadline
+        return is_new and not self._served.is_synced
 
     async def _check_owners(self, node: Node) -> Result:
         obj = self._read(node)

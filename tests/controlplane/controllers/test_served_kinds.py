@@ -131,14 +131,13 @@ def test_a_definition_whose_names_are_refused_or_built_in_serves_nothing(bench):
 
 
 @on_bench("")
-def test_an_observer_does_not_wait_for_a_server_that_is_down(bench):
+def test_a_server_that_is_down_is_not_waited_for(bench):
     announce(bench, "delete list watch", "Stale")
     with following(bench) as served:
         bench.step(served.refresh())
         assert (served.stale, served.kinds) == (["example.com/v1"], [kinds.CONFIG_MAP, WIDGET])
-        before = bench.clock()
-        bench.run(served.observe(observer := lambda *_: None))
-        assert bench.clock() == before
+        bench.step(served.observe(observer := lambda *_: None))
+        assert served.is_synced
         served.end(observer)
 
 

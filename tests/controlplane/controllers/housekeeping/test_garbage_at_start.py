@@ -1,0 +1,45 @@
+"""A new leader's garbage collector does not know all dependents until its caches are filled."""
+
+import contextlib
+from dataclasses import replace
+
+import pytest
+
+from tests.controlplane.bench import on_bench
+from tests.twin import objects as a
+
+
+@contextlib.contextmanager
+def starting_without_secrets(bench, policy):
+    """An owner of a Secret and of a ConfigMap was deleted while there was no leader."""
+    bench.stop()
+    bench.create(a.config_map("owner"))
+    owned = {"ownerReferences": [a.owner("ConfigMap/owner") | {"blockOwnerDeletion": True}]}
+    bench.create(a.meta(a.thing("Secret"), **owned), a.meta(a.config_map("owned"), **owned))
+    bench.delete("ConfigMap/owner", policy=policy)
+    bench.config = replace(bench.config, controllers="garbagecollector")
+    with bench.refusing("GET secrets", 500):
+        bench.start()
+        yield
+
+
+@pytest.mark.parametrize(("policy", "kept"), [("Orphan", ["web"]), ("Foreground", [])])
+@on_bench("")
+def test_an_owner_waits_for_the_kinds_that_are_not_listed_yet(bench, policy, kept):
+    with starting_without_secrets(bench, policy):
+        assert bench.names("ConfigMap/owner")
+    bench.wait(10)
+    assert (bench.names("ConfigMap/owner"), bench.names("Secret")) == ([], kept)
+
+
+@on_bench("")
+def test_a_kind_that_cannot_be_listed_holds_an_owner_for_thirty_seconds(bench):
+    with starting_without_secrets(bench, "Orphan"):
+        bench.rests_for(30)
+        assert bench.names("ConfigMap/own*") == ["owned"]
+
+
+@on_bench("")
+def test_a_background_deletion_does_not_wait(bench):
+    with starting_without_secrets(bench, "Background"):
+        assert not bench.names("ConfigMap/own*")
