@@ -63,9 +63,10 @@ def package_of(name: str) -> str:
 
 
 def find_tests(mutants: list[Mutant]) -> list[str]:
-    """Return the files that mirror a mutant's package, simulate it, or import its module."""
+    """Return the files that mirror a mutant's package or parent, simulate it, or import it."""
     packages = {package_of(each.source.name) for each in mutants}
     folders = [f"tests/{package}/" for package in packages if "/" in package]
+    folders += [f"tests/{os.path.dirname(package)}/test_" for package in packages]
     for folder, simulated in SIMULATIONS.items():
         if any(f"controlplane/{each}" in packages for each in simulated):
             folders.append(folder)

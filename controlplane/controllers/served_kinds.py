@@ -91,11 +91,13 @@ class ServedKinds:
 
     @property
     def is_synced(self) -> bool:
-        """Whether every watched kind has been listed, apart from those of unavailable servers."""
+        """Whether observers know the objects of every kind, except those of unavailable servers."""
         informers = (
             self.informer(kind) for kind in self.kinds if kind.api_version not in self.stale
         )
-        return self._changed.empty() and all(each is None or each.synced for each in informers)
+        return self._changed.empty() and all(
+            each is None or (each.synced and not each.has_backlog) for each in informers
+        )
 
     async def start(self) -> None:
         definitions = self._informers.informer(kinds.CUSTOM_RESOURCE_DEFINITION)

@@ -56,6 +56,8 @@ class Informer:
         self._subscribers: list[Subscriber] = []
         self._synced = asyncio.Event()
         self._listed = asyncio.Event()
+        self.has_backlog = False
+        """Whether subscribers have yet to be notified of some objects of the last list."""
         self._changing = False
         self._states: dict[str, list[Object]] = {}
         """The cached result of `states` for the change that subscribers are being notified of."""
@@ -224,6 +226,7 @@ class Informer:
         self._listed.set()
         self._synced.set()
         keys = iter(changed)
+        self.has_backlog = True
         try:
             for count, key in enumerate(keys, 1):
                 self._notify_all(key)
@@ -233,6 +236,8 @@ class Informer:
             for key in keys:  # to the next list they will be no news
                 self._notify_all(key)
             raise
+        finally:
+            self.has_backlog = False
         return revision
 
     def mark_stale(self) -> None:

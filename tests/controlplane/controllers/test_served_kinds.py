@@ -142,6 +142,16 @@ def test_a_server_that_is_down_is_not_waited_for(bench):
 
 
 @on_bench("")
+def test_a_listed_kind_is_not_synced_before_the_observers_have_heard_of_its_objects(bench):
+    answers = []
+    bench.create(a.thing("Secret"))
+    with following(bench, kinds.SECRET, kinds.EVENT) as served:
+        bench.step(served.observe(observer := lambda *_: answers.append(served.is_synced)))
+        assert (answers, served.is_synced) == ([False], True)
+        served.end(observer)
+
+
+@on_bench("")
 def test_an_observer_that_ends_during_its_backlog_hears_of_no_further_kind(bench):
     def observe(kind, *_):
         seen.append(kind)
