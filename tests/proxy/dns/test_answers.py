@@ -208,3 +208,14 @@ def test_a_search_passes_over_foreign_domains_and_stops_at_a_name_of_any_type():
 
 def test_eight_aliases_are_followed():
     assert len(data("round.default.svc.cluster.local")) == 1 + 8
+
+
+@pytest.mark.parametrize("names", [("db", "all"), ("all", "db")])
+def test_a_pod_of_two_headless_services_is_found_by_its_hostname(names):
+    slices = [
+        endpoint_slice([endpoint("127.23.65.2", hostname="db-0")], name="db"),
+        endpoint_slice([endpoint("127.23.65.2")], name="all"),
+    ]
+    both = zone([service(name, "None") for name in names], slices)
+    [record] = answer("2.65.23.127.in-addr.arpa.", "PTR", both, DOMAIN).records
+    assert record.data == "db-0.db.default.svc.cluster.local."

@@ -79,3 +79,14 @@ def test_an_alias_continues_with_the_answer_for_its_target(target):
     response = wire.encode(further, target, "zone", 512) + b"padding"
     found = wire.continued(Answer(True, (alias,), alias=alias.data), response)
     assert found == Answer(target.exists, (alias, *target.records))
+
+
+def test_a_response_and_half_a_header_are_dropped():
+    response = dns.message.make_response(dns.message.make_query("web.zone", "A")).to_wire()
+    for data in (response, bytes(11)):
+        with pytest.raises(wire.NotAQuery):
+            wire.decode(data)
+
+
+def test_a_refusal_repeats_only_the_id_the_opcode_and_the_wish_for_recursion():
+    assert wire.decode(b"id\x7f\xff" + bytes(8)) == b"id\xf9\x04" + bytes(8)

@@ -217,3 +217,16 @@ def test_a_drill_learns_of_flows_from_the_balancer():
         balancer.failover.witness = witness = Witness()
         balancer.connected("client", A, 0)
         assert witness.accepted == expected
+
+
+def test_a_client_with_affinity_leaves_an_endpoint_that_has_timed_out():
+    balancer = balancer_of(route(A, B, affinity=10))
+    balancer.connected("client", B, 0)
+    balancer.timed_out(B, 1)
+    assert balancer.order("client", 2) == (A, B)
+
+
+def test_a_udp_flow_needs_no_witness():
+    balancer = replace(balancer_of(route(A, B, affinity=10)), protocol="UDP")
+    balancer.connected("client", B, 0)
+    assert balancer.order("client", 1) == (B, A)

@@ -36,7 +36,7 @@ async def test_a_port_in_use_is_reported_once_and_noted_until_it_is_free(tmp_pat
     checks = HealthChecks(HOST, lambda *problem: said.append(problem), taken=taken)
     wanted = dict.fromkeys(ports, HealthCheck("default/web", 1))
     with socket.create_server((HOST, ports[0])), socket.create_server((HOST, ports[1])):
-        assert [await checks.apply(wanted) for _ in range(2)] == [False, False]
+        assert [await checks.apply(wanted) for _ in range(3)] == [False] * 3
         assert set(taken.current()) == {f"{HOST}:{port}/TCP" for port in ports}
     assert await checks.apply(wanted)
     assert await checks.apply({})

@@ -298,3 +298,15 @@ def test_the_slice_of_a_headless_service_is_read_on_request():
     found = endpoint_slice([endpoint(ON_A.address)])
     found["metadata"]["labels"]["service.kubernetes.io/headless"] = ""
     assert [port.ready for port in routing_table.read_slice(found, headless=True)] == [{ON_A: ""}]
+
+
+def test_one_service_with_a_local_policy_or_with_hints_needs_the_locations_of_nodes():
+    services = [service(), service("local", internalTrafficPolicy="Local")]
+    read = list(map(routing_table.read_service, services))
+    shared = ProxyNode("a", "10.0.0.1", False, (), ())
+    assert routing_table.needs_nodes(read, {}, shared)
+    assert not routing_table.needs_nodes(read[:1], {}, shared)
+    assert not routing_table.needs_nodes(read, {}, NODE)
+    hinted = endpoint("127.23.65.2") | {"hints": {"forZones": [{"name": "east"}]}}
+    slices = map(routing_table.read_slice, [endpoint_slice([]), endpoint_slice([hinted])])
+    assert routing_table.needs_nodes([], routing_table.by_service(slices), NODE)
