@@ -13,7 +13,9 @@ from podling.proxy.services.unsafe_addresses import is_machine_local, without_un
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
 WEB = Frontend("127.23.0.9", 80)
-NODE = ProxyNode("a", "10.0.0.1", True, (6443,), (ip_network("127.23.0.0/16"),))
+NODE = ProxyNode(
+    "a", "10.0.0.1", True, (6443,), (ip_network("127.23.0.0/16"), ip_network("fd00::/8"))
+)
 
 
 def build(services: Iterable[Object], slices: Iterable[Object], node: ProxyNode = NODE) -> Table:
