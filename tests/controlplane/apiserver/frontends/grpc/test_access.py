@@ -44,6 +44,20 @@ async def test_a_list_of_secrets_is_audited_and_needs_an_allowed_address(tmp_pat
     assert seen == [("list", ["127.0.0.1"], 403), ("list", ["127.0.0.1"], 200)]
 
 
+async def test_an_audit_record_shows_a_selector_and_a_dry_run(tmp_path):
+    log = Log(tmp_path / "audit.log")
+    async with log.server() as api, client_of(api, tmp_path) as (client, _):
+        await client.objects.List(cluster_pb2.ListRequest(kind=SECRETS.kind, label_selector="app"))
+        trial = cluster_pb2.PatchRequest(
+            kind=SECRETS.kind, namespace="default", name="a", patch=b"{}", dry_run=True
+        )
+        await refused(client.objects.Patch(trial))
+    assert [each["requestURI"] for each in log.events()] == [
+        "/api/v1/secrets?labelSelector=app",
+        "/api/v1/namespaces/default/secrets/a?dryRun=All",
+    ]
+
+
 async def test_connections_beyond_the_limit_are_closed(api, tmp_path):
     async with client_of(api, tmp_path, connections_max=1) as (client, port):
         await client.objects.List(SECRETS)
