@@ -1,8 +1,9 @@
 from dataclasses import replace
+from itertools import product
 
-from podling.node.kubelet.cri.runtime_cache import RuntimeCache, Snapshot
-from podling.node.kubelet.planning.runtime_status import Container
-from tests.node.kubelet.builders import exited, running, sandbox
+from podling.node.kubelet.cri.runtime_cache import REMEMBERED, RuntimeCache, Snapshot
+from podling.node.kubelet.planning.runtime_status import Container, ContainerState, PodRuntime
+from tests.node.kubelet.builders import created, exited, running, runtime, sandbox
 
 
 def snapshot(taken_at: int, *containers: Container, attempt: int = 0) -> Snapshot:
@@ -69,3 +70,48 @@ def test_a_response_counts_whatever_its_timestamp_unless_news_came_during_the_ca
     began = cache.version
     assert cache.apply(snapshot(90, exited(), running(attempt=1)), began)
     assert not cache.apply(snapshot(89, exited()), began)
+
+
+def test_of_two_events_the_later_state_wins_and_otherwise_the_later_time() -> None:
+    steps = [created(), running(), exited()]
+    unknown = replace(running(), state=ContainerState.UNKNOWN)
+    for old, new, time in product([*steps, unknown], [*steps, unknown, exited("b")], (4, 5, 6)):
+        cache, marked = RuntimeCache(), replace(new, message="new")
+        cache.apply(snapshot(5, old, running("same")))
+        is_ordered = old != new and old in steps and new in steps
+        wins = steps.index(new) > steps.index(old) if is_ordered else time >= 5
+        assert cache.apply(snapshot(time, marked, running("same"))) == wins, (old, new, time)
+        assert cache.containers() == [marked if wins else old, running("same")]
+
+
+def test_a_stopped_sandbox_never_becomes_ready_again() -> None:
+    cache, stopped = RuntimeCache(), sandbox(ready=False)
+    cache.apply(snapshot(5))
+    assert cache.apply(replace(snapshot(4), sandbox=stopped))
+    assert not cache.apply(snapshot(6))
+    assert not cache.apply(replace(snapshot(3, exited()), sandbox=stopped))
+    assert cache.pod("uid") == PodRuntime("uid", "default", "web", (stopped,), ())
+
+
+def test_a_list_names_only_the_pods_that_it_changed() -> None:
+    cache = RuntimeCache()
+    a, b, c = (replace(snapshot(5, attempt=n), uid=uid) for n, uid in enumerate("abc"))
+    assert cache.replace([a, b, c], 0) == {"a", "b", "c"}
+    changed = replace(b, containers=(running(),), taken_at=1)
+    assert cache.replace([a, changed], cache.version) == {"b", "c"}
+    assert (cache.uids(), cache.pod("c")) == (["a", "b"], None)
+
+
+def test_only_the_latest_removals_are_remembered() -> None:
+    cache = RuntimeCache()
+    for number in range(REMEMBERED + 1):
+        cache.remove(f"sandbox-{number}")
+    assert [cache.apply(snapshot(1, attempt=number)) for number in (0, 1)] == [True, False]
+
+
+def test_only_the_attempt_that_waits_for_its_hook_is_withheld() -> None:
+    others = exited(), running("other", 1)
+    cache, whole = RuntimeCache(), runtime(running("app", 1), *others)
+    assert cache.shown(whole) == whole
+    cache.withheld[whole.uid] = {("app", 1)}
+    assert cache.shown(whole) == runtime(*others)

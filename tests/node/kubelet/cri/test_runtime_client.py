@@ -1,11 +1,14 @@
 """Each call reaches the runtime with all its arguments, has a deadline, and names its failure."""
 
+import asyncio
 from dataclasses import replace
+from types import SimpleNamespace
 
 import grpc
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.cripb import api_pb2_grpc
 from podling.node.images.logins import Credentials
 from podling.node.inprocess_channel import channel_to
 from podling.node.kubelet.cri.runtime_cache import Snapshot
@@ -52,6 +55,11 @@ CALLS = [
     ("stop_sandbox", ["s"], "StopPodSandbox", S, 120, {}, None),
     ("remove_sandbox", ["s"], "RemovePodSandbox", S, 120, {}, None),
     ("image", [IMAGE], "ImageStatus", {"image": IMAGE}, 10, {}, None),
+    ("image", [IMAGE], "ImageStatus", {"image": IMAGE}, 10, {"image": {}}, cri.Image()),
+    ("conditions", [], "Status", {"verbose": True}, 10,
+     {"status": {"conditions": [{"type": "RuntimeReady"},
+                                {"type": "NetworkReady", "status": True}]}},
+     RuntimeConditions(False, True, ": ", {}, [])),
     ("images", [], "ListImages", {}, 10, {"images": [{}]}, [cri.Image()]),
     ("remove_image", ["i"], "RemoveImage", {"image": IMAGE}, 120, {}, None),
     ("image_directory", [], "ImageFsInfo", {}, 120, {}, ""),
@@ -207,3 +215,70 @@ async def test_a_snapshot_has_every_field_with_or_without_inline_containers(time
         timestamp or 7 * 10**9,
     )
     assert found.containers[0].resources.memory_request == 6
+
+
+@in_virtual_time
+async def test_each_expensive_kind_of_call_takes_its_own_turns() -> None:
+    wire, client = connect()
+    methods = ["RunPodSandbox", "StopPodSandbox", "RemovePodSandbox", "StartContainer"]
+    wire.delays |= dict.fromkeys(methods, 100)
+    rows = [row for row in CALLS if row[2] in methods] * 9
+    await asyncio.gather(*(getattr(client, row[0])(*row[1]) for row in rows))
+    assert [wire.times(method) for method in methods] == [[0] * 8 + [100]] * 4
+
+
+@in_virtual_time
+async def test_optional_and_inner_calls_have_deadlines_too() -> None:
+    wire, client = connect()
+    methods = "UpdatePodSandboxResources", "ListPodSandboxStats", "ContainerStatus"
+    wire.delays |= dict.fromkeys(methods, 9999)
+    wire.answers["ListContainers"] = cri.ListContainersResponse(containers=[{}])
+    await client.update_sandbox("s", SHARES)
+    await client.pod_stats({})
+    with pytest.raises(RuntimeCallError) as caught:
+        await client.snapshot("s")
+    assert (caught.value.call, now()) == ("ContainerStatus", 30)
+
+
+@in_virtual_time
+async def test_a_failure_without_a_message_is_named_by_its_code() -> None:
+    silent = SimpleNamespace(GetContainerEvents=lambda _, context: context.abort(UNAVAILABLE, ""))
+    with pytest.raises(RuntimeCallError, match=r"^UNAVAILABLE$"):
+        await anext(RuntimeClient(channel_to(silent), now).events(lambda: None))
+
+
+async def test_a_runtime_may_start_late_and_send_much_output(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)  # The whole path may be too long for a socket's address.
+    output = bytes(5 << 20)
+
+    class Runtime(api_pb2_grpc.RuntimeServiceServicer):
+        async def Version(self, request, context):
+            return cri.VersionResponse(runtime_name="late")
+
+        async def ExecSync(self, request, context):
+            return cri.ExecSyncResponse(stdout=output)
+
+        async def GetContainerEvents(self, request, context):
+            yield cri.ContainerEventResponse(pod_sandbox_status={"id": "s"})
+
+    async def events():
+        return [each.snapshot.sandbox.id async for each in client.events(lambda: None)]
+
+    async def start_late():
+        for _ in range(2):
+            with pytest.raises(RuntimeCallError):
+                await client.images()
+        api_pb2_grpc.add_RuntimeServiceServicer_to_server(Runtime(), server)
+        server.add_insecure_port("unix:late")
+        await server.start()
+
+    client, server = RuntimeClient("late", now, call_timeout=600), grpc.aio.server()
+    try:
+        found = await asyncio.gather(client.version(), events(), start_late())
+        assert found == [("late", ""), ["s"], None]
+        assert await client.execute("c", [], 0) == (0, output)
+    finally:
+        await client.close()
+        await server.stop(None)
+    with pytest.raises(grpc.aio.UsageError):
+        await client.images()

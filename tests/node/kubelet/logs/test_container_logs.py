@@ -1,18 +1,36 @@
 """Which container's log a request gets."""
 
-from dataclasses import replace
+import asyncio
 
+import pytest
+
+from podling.aiokit.tasks import TaskSet
 from podling.node.kubelet.cri.runtime_cache import RuntimeCache, Snapshot
-from podling.node.kubelet.logs.container_logs import ContainerLogs
-from podling.node.kubelet.planning.runtime_status import ContainerState
-from tests.node.kubelet.builders import exited, running, sandbox
+from podling.node.kubelet.logs.container_logs import ContainerLogs, LogRequestError
+from podling.node.kubelet.logs.log_lines import LogOptions
+from tests.node.kubelet.builders import UID, exited, pod, running, sandbox
 
 
-def test_the_last_log_serves_while_a_container_restarts():
-    ended = exited(attempt=0)
-    created = replace(running(attempt=1), state=ContainerState.CREATED)
-    cache = RuntimeCache()
-    cache.apply(Snapshot("uid", "default", "web", sandbox(0), (ended, created), 1))
-    pod = {"metadata": {"uid": "uid"}, "spec": {"containers": [{"name": ended.name}]}}
-    logs = ContainerLogs(lambda *_: pod, cache, lambda: 0.0)
-    assert logs.find("default", "web", ended.name, previous=False).container == ended
+@pytest.mark.parametrize("statuses", [[], [{"name": "app"}]])
+def test_a_container_without_a_state_is_being_created(statuses):
+    logs = ContainerLogs(lambda *_: pod(containerStatuses=statuses), RuntimeCache(), float)
+    with pytest.raises(LogRequestError, match=r"waiting to start: ContainerCreating$"):
+        logs.find("default", "web", "app", previous=False)
+
+
+async def test_a_log_is_followed_until_its_own_container_ends(tmp_path):
+    path, cache = tmp_path / "log", RuntimeCache()
+    path.write_text("T stdout F a\n")
+    cache.apply(Snapshot(UID, "default", "web", sandbox(), (running(log_path=str(path)),), 1))
+    logs = ContainerLogs(lambda *_: pod(), cache, float)
+    logs.runtime_changed(UID)
+    pieces = logs.read(logs.find("default", "web", "app", previous=False), LogOptions(follow=True))
+    assert await anext(pieces) == b"a\n"
+    async with TaskSet("test") as tasks, asyncio.timeout(30):
+        rest = tasks.spawn(anext(pieces, None), name="follow")
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert not rest.done()
+        cache.apply(Snapshot(UID, "default", "web", sandbox(), (exited(), running("app", 1)), 2))
+        logs.runtime_changed(UID)
+        assert await rest is None

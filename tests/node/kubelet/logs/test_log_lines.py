@@ -1,9 +1,10 @@
 import io
+from itertools import product
 
 import pytest
 
-from podling.node.kubelet.logs.log_lines import LogFilter, LogOptions
-from podling.node.kubelet.logs.log_reader import tail_offset
+from podling.node.kubelet.logs.log_lines import LogFilter, LogOptions, parse
+from podling.node.kubelet.logs.log_reader import BLOCK, tail_offset
 
 HELLO = b"2026-01-31T12:00:00.123456789Z stdout F hello"
 PIECE = b"2026-01-31T12:00:01.000000001Z stderr P a very long"
@@ -48,3 +49,35 @@ def test_each_piece_of_a_long_line_counts_toward_the_tail(wanted: int, index: in
     records = [HELLO, PIECE, END, EMPTY]
     log = b"\n".join(records) + b"\n"
     assert log[tail_offset(io.BytesIO(log), wanted, len(log)) :].splitlines() == records[index:]
+
+
+def test_a_record_needs_a_stream_and_a_tag_but_no_text() -> None:
+    for stream in (b"stdout", b"stderr"):
+        assert parse(b"T %s P:more a b" % stream) == (b"T", b"P", b"a b")
+        assert parse(b"T %s F:more" % stream) == (b"T", b"F", b"")
+    for record in (b"", b"T stdout", b"T stdin F", b"T stdin F a", b"T stdout X a"):
+        assert parse(record) == (b"", b"F", record)
+
+
+def test_options_hold_exactly_at_their_bounds() -> None:
+    assert text(LogOptions(since=1769860802), END, EMPTY) == b"\n"
+    assert text(LogOptions(since=0), b"without a time") == b""
+    assert text(LogOptions(limit_bytes=6), HELLO, HELLO) == b"hello\n"
+    assert [LogFilter(LogOptions(limit_bytes=n)).full for n in (None, 0, 1)] == [False, True, False]
+
+
+@pytest.mark.parametrize("width", [BLOCK // 4 - 1, BLOCK // 4, BLOCK // 4 + 1, BLOCK + 1])
+def test_a_tail_begins_at_a_line_wherever_the_blocks_end(width: int) -> None:
+    file = io.BytesIO((b"x" * (width - 1) + b"\n") * 7)
+    for written, wanted in product(range(7), repeat=2):
+        assert tail_offset(file, wanted, written * width) == max(0, written - wanted) * width
+
+
+def test_a_short_tail_reads_only_the_end_of_a_log() -> None:
+    class End(io.BytesIO):
+        def read(self, size):
+            assert self.tell() >= 3 * BLOCK
+            return super().read(size)
+
+    file = End((b"x" * 1023 + b"\n") * (BLOCK // 256))
+    assert tail_offset(file, BLOCK // 1024 - 1, 4 * BLOCK) == 3 * BLOCK + 1024

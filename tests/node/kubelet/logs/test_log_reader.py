@@ -5,6 +5,8 @@ import pytest
 
 from podling.node.kubelet.logs import log_reader
 from podling.node.kubelet.logs.log_lines import LogOptions
+from tests.node.kubelet.volumes.mounting import descriptors
+from tests.waiting import until
 
 HEAD = "2026-01-31T12:00:00.000000000Z stdout F "
 
@@ -88,3 +90,36 @@ async def test_a_log_that_comes_later_is_followed(tmp_path: Path) -> None:
     async with asyncio.timeout(15):
         assert await first == b"one\n"
     await pieces.aclose()
+
+
+async def test_a_follower_rests_between_writes_and_ends_at_its_limit(tmp_path: Path) -> None:
+    path, looks, pieces = tmp_path / "0.log", [], []
+    before, options = descriptors("anon_inode:inotify"), LogOptions(follow=True, limit_bytes=6)
+    write(path, "one")
+
+    async def follow():
+        async for piece in log_reader.read(path, options, lambda: looks.append(1), asyncio.Event()):
+            pieces.append(piece)
+
+    async def rotate():
+        await until(lambda: pieces)
+        path.rename(tmp_path / "old")
+        await until(lambda: len(looks) > 1)
+        for _ in range(20):
+            await asyncio.sleep(0)
+        assert len(looks) < 10
+        write(path, "two")
+
+    async with asyncio.timeout(30):
+        await asyncio.gather(follow(), rotate())
+    assert (pieces, descriptors("anon_inode:inotify")) == ([b"one\n", b"tw"], before)
+
+
+async def test_a_long_log_comes_in_pieces_between_which_others_run(tmp_path: Path) -> None:
+    path, order = tmp_path / "0.log", []
+    write(path, "skipped", *["x" * 40_000] * 2)
+    asyncio.get_running_loop().call_soon(order.append, "other")
+    async for piece in log_reader.read(path, LogOptions(tail_lines=2), bool, asyncio.Event()):
+        order.append(len(piece))
+        write(path, "late")
+    assert order == [40_001, "other", 40_001]

@@ -9,7 +9,10 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import quantity
 from podling.node.kubelet.registration import machine, node_object
-from tests.node.kubelet.virtual_node import on_virtual_node
+from podling.node.kubelet.registration.node_lease import NodeLease
+from tests.node.kubelet.registration.api_tap import Tap
+from tests.node.kubelet.virtual_node import now, on_virtual_node
+from tests.virtual_time import in_virtual_time
 
 
 @on_virtual_node
@@ -37,3 +40,48 @@ def test_the_capacity_is_that_of_the_machine(tmp_path) -> None:
         "ephemeral-storage": pytest.approx(shutil.disk_usage(tmp_path).total, rel=0.1),
         "pods": 9,
     }
+
+
+@in_virtual_time
+async def test_each_beat_renews_the_lease_from_whatever_state_and_tells_the_outcome(caplog) -> None:
+    tap, results, wanted = Tap(), [], [True]
+    timings = {"duration": 0.25, "interval": 10, "offset": 0}
+    lease = NodeLease(tap.client, "n", lambda: 0, **timings, on_result=results.append)
+    names = {"name": "n", "namespace": "kube-node-lease"}
+    owner = {"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}
+    spec = {"holderIdentity": "n", "leaseDurationSeconds": 1}
+    spec["renewTime"] = "1970-01-01T00:00:00.000000Z"
+
+    async def beat(**answers):
+        tap.take()
+        tap.answers = {"POST": dict, "PUT": dict} | answers
+        await asyncio.sleep(10 if now() else 5)
+        return [request.method for _, request, _ in tap.calls], results.pop()
+
+    await lease.start("u", lambda: bool(wanted))
+    assert await beat() == (["POST"], True)
+    assert tap.bodies("POST") == [
+        {
+            "apiVersion": "coordination.k8s.io/v1",
+            "kind": "Lease",
+            "metadata": names | {"ownerReferences": [owner]},
+            "spec": spec,
+        }
+    ]
+    assert await beat() == (["PUT"], True)
+    assert await beat(PUT=404) == (["PUT", "POST"], True)
+    for found in ({}, {"spec": {"holderIdentity": "other", "leaseTransitions": 2}}):
+        assert await beat(PUT=403) == (["PUT"], False)
+        assert await beat(POST=409, GET={"metadata": names} | found) == (
+            ["POST", "GET", "PUT"],
+            True,
+        )
+        assert tap.bodies("PUT")[0]["spec"] == found.get("spec", {}) | spec
+    tap.delay = 1
+    assert await beat() == (["PUT"], False)
+    reasons = [text.rpartition(": ")[2] for text in caplog.messages]
+    assert reasons == ["refused", "refused", "no API server answered in time"]
+    wanted.clear()
+    assert await beat() == ([], False)
+    await lease.stop()
+    assert len(asyncio.all_tasks()) == 1

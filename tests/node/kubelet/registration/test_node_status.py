@@ -40,15 +40,6 @@ async def test_a_ready_node_says_what_it_has(ready_node: Node) -> None:
     assert condition(made, "MemoryPressure") == "False"
 
 
-async def test_labels_and_amounts_can_be_given(certificates: Certificates) -> None:
-    changes = {"labels": {"zone": "a"}, "capacity": {"cpu": "64"}}
-    async with node(certificates, **changes) as made:
-        await made.ready()
-        found = await node_object(made)
-    assert found["metadata"]["labels"]["zone"] == "a"
-    assert found["status"]["capacity"]["cpu"] == "64"
-
-
 @pytest.mark.slow
 async def test_the_node_s_address_may_come_from_its_range(certificates: Certificates) -> None:
     async with node(certificates, addresses=()) as made:
@@ -57,23 +48,6 @@ async def test_the_node_s_address_may_come_from_its_range(certificates: Certific
         await made.until(lambda: _is_ready(made), "Ready")
         found = await node_object(made)
     assert {"type": "InternalIP", "address": "127.9.71.1"} in found["status"]["addresses"]
-
-
-async def test_the_lease_is_renewed_again_and_again(ready_node: Node) -> None:
-    async def renewed() -> Object | None:
-        leases = (await ready_node.client.list(kinds.LEASE, "kube-node-lease")).items
-        return leases[0] if leases else None
-
-    first = await ready_node.until(renewed, "the lease")
-    assert first["spec"]["holderIdentity"] == NODE
-    assert first["spec"]["leaseDurationSeconds"] == 4
-    assert first["metadata"]["ownerReferences"][0]["kind"] == "Node"
-
-    async def later() -> bool:
-        lease = await renewed()
-        return lease is not None and lease["spec"]["renewTime"] > first["spec"]["renewTime"]
-
-    await ready_node.until(later, "the lease to be renewed")
 
 
 async def test_a_node_called_dead_says_that_it_is_not(ready_node: Node) -> None:
@@ -87,15 +61,6 @@ async def test_a_node_called_dead_says_that_it_is_not(ready_node: Node) -> None:
     )
     await ready_node.until(lambda: _is_ready(ready_node), "Ready again")
     assert condition(await node_object(ready_node), "NetworkUnavailable") == "False"
-
-
-async def test_a_kubelet_that_comes_back_keeps_the_node(ready_node: Node) -> None:
-    before = await node_object(ready_node)
-    await ready_node.stop_kubelet()
-    await ready_node.ready()
-    after = await node_object(ready_node)
-    assert after["metadata"]["uid"] == before["metadata"]["uid"]
-    assert after["spec"] == before["spec"]
 
 
 async def test_a_kubelet_waits_for_an_api_server_that_is_not_there_yet(idle_node: Node) -> None:

@@ -6,11 +6,16 @@ from collections.abc import AsyncIterator
 
 import aiohttp
 import pytest
+from prometheus_client import CollectorRegistry
 
 from podling.aiokit.anonymous_peers import AnonymousLimits
+from podling.node.kubelet.server.node_api import NodeApi, NodeApiConfig
+from podling.node.kubelet.server.stream_handlers import StreamHandlers
+from podling.node.kubelet.server.token_access import TokenAccess
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.certificates import Certificates, Pair
 from tests.node.kubelet.node_harness import DEADLINE, Node, state_of
+from tests.node.kubelet.registration.api_tap import Tap
 
 
 class Asker:
@@ -50,19 +55,6 @@ async def talking_pod(ready_node: Node) -> Node:
     return ready_node
 
 
-async def test_health_and_pods_are_told(ready_node: Node, asker: Asker) -> None:
-    assert await asker.get("/healthz") == (200, "ok")
-    await ready_node.create(pod())
-    await ready_node.until_running()
-    status, body = await asker.get("/pods")
-    assert status == 200
-    assert '"name":"web"' in body
-
-
-async def test_a_query_may_be_as_long_as_a_script(asker: Asker) -> None:
-    assert await asker.get(f"/healthz?command={'a' * 100_000}") == (200, "ok")
-
-
 async def test_only_the_api_server_is_let_in(ready_node: Node) -> None:
     certificates = ready_node.certificates
     async with session(certificates, certificates.stranger) as stranger:
@@ -81,7 +73,6 @@ async def test_nobody_comes_in_without_a_certificate_or_a_token(ready_node: Node
             assert (await asker.get(path))[0] == 401
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kubelet_changes", [{"anonymous": AnonymousLimits(connections_max=2)}])
 async def test_anonymous_connections_displace_each_other_and_no_authorized_one(
     talking_pod: Node, asker: Asker
@@ -185,6 +176,7 @@ async def test_each_path_is_served(talking_pod: Node, asker: Asker) -> None:
             "metadata": {},
             "items": [running],
         }
+    assert '"name":"web"' in (await asker.get("/pods"))[1]
     log = "/containerLogs/default/web/app"
     for path, status, text in [
         ("/metrics", 200, 'kubelet_desired_pods{static=""} 1.0'),
@@ -192,6 +184,7 @@ async def test_each_path_is_served(talking_pod: Node, asker: Asker) -> None:
         ("/metrics", 200, "kubelet_running_pods 1"),
         (f"{log}?timestamps=true", 200, "Z line 4\n"),
         (f"{log}?previous=true", 400, "previous terminated container"),
+        (f"/healthz?command={'a' * 100_000}", 200, "ok"),
         ("/traffic", 404, "without a proxy"),
         # The runtime in memory has neither streams nor statistics, as others may have none.
         ("/attach/default/web/app?output=1", 501, "Attach"),
@@ -207,3 +200,35 @@ async def test_each_path_is_served(talking_pod: Node, asker: Asker) -> None:
 @pytest.mark.parametrize("kubelet_changes", [{"revoked_groups": {"system:masters"}}])
 async def test_a_revoked_certificate_opens_nothing(asker: Asker) -> None:
     assert await asker.get("/healthz") == (401, "Unauthorized")
+
+
+async def test_a_bearer_token_opens_only_reads_and_refusals_say_why(certificates) -> None:
+    tap, registry, server = Tap(), CollectorRegistry(), certificates.server
+    reviews = {"good": {"status": {"authenticated": True, "user": {}}}, "bad": {"status": {}}}
+    tap.answers["POST tokenreviews"] = lambda body: reviews.get(body["spec"]["token"], 403)
+    tap.answers["POST subjectaccessreviews"] = {"status": {"allowed": True}}
+    files = server.certificate, server.key, certificates.authority
+    config = NodeApiConfig(*files, 0, traffic=lambda now: {"flows": 1})
+    tokens = TokenAccess(tap.client, "n")
+    api = NodeApi(config, None, StreamHandlers(None), lambda: [pod()], None, tokens, registry)
+    assert registry.get_sample_value("kubelet_desired_pods", {"static": ""}) == 1
+    await api.start("127.0.0.1")
+    url = f"https://127.0.0.1:{api.port}"
+    async with contextlib.AsyncExitStack() as stack:
+        stack.push_async_callback(api.stop)
+        stranger = await stack.enter_async_context(session(certificates, certificates.stranger))
+        for method, header, status, text in [
+            ("GET", "Bearer good", 200, "PodList"),
+            ("GET", "bearer  good", 200, "PodList"),
+            ("GET", "Bearer bad", 401, "Unauthorized"),
+            ("GET", "Bearer unchecked", 503, "the API server is unavailable"),
+            ("GET", "Bearer", 403, "Forbidden"),
+            ("GET", "Basic good", 403, "Forbidden"),
+            ("POST", "Bearer good", 403, "Forbidden"),
+        ]:
+            headers = {"Authorization": header}
+            async with stranger.request(method, f"{url}/pods", headers=headers) as response:
+                assert (response.status, text in await response.text()) == (status, True), header
+        master = await stack.enter_async_context(session(certificates, certificates.api_server))
+        async with master.get(f"{url}/traffic") as response:
+            assert await response.json() == {"flows": 1}

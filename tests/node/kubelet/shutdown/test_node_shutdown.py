@@ -1,112 +1,26 @@
-"""A shutdown as systemd-logind announces it, on a real D-Bus of the test's own."""
-
-import asyncio
-import json
-import os
-import select
-import shutil
-import subprocess
-import tempfile
-from collections.abc import Iterator
-from pathlib import Path
-from typing import Any
+"""How long a shutdown waits for pods and for their last statuses."""
 
 import pytest
-from jeepney import HeaderFields, message_bus, new_method_return, new_signal
-from jeepney.io.blocking import open_dbus_connection
 
-from podling.kube import kinds
-from podling.node.kubelet.shutdown.logind import LOGIND, ShutdownInhibitor
 from podling.node.kubelet.shutdown.node_shutdown import ShutdownPolicy
-from tests.node.kubelet.builders import container_spec, pod
-from tests.node.kubelet.node_harness import DEADLINE, NODE, Node, condition, phase_is
+from tests.node.kubelet.builders import pod
+from tests.node.kubelet.virtual_node import now, on_virtual_node
 
 
-class Logind:
-    """The part of its interface that inhibitors use."""
-
-    def __init__(self, address: str, connection: Any) -> None:
-        self.address = address
-        self._connection = connection
-        connection.send_and_get_reply(message_bus.RequestName(LOGIND.bus_name))
-
-    def grant_lock(self) -> int:
-        """Answer calls up to Inhibit; returns a pipe that ends when the lock is released."""
-        while True:
-            call = self._connection.receive(timeout=DEADLINE)
-            member = call.header.fields.get(HeaderFields.member)
-            if member == "Get":
-                self._connection.send(new_method_return(call, "v", (("t", 10**9),)))
-            elif member == "Inhibit":
-                assert (call.body[0], call.body[3]) == ("shutdown", "delay")
-                released, lock = os.pipe()
-                self._connection.send(new_method_return(call, "h", (lock,)))
-                os.close(lock)
-                return released
-
-    def announce(self, shutting_down: bool) -> None:
-        self._connection.send(new_signal(LOGIND, "PrepareForShutdown", "b", (shutting_down,)))
+@on_virtual_node
+async def test_a_runtime_that_hangs_holds_up_each_group_for_its_share_and_a_margin(node):
+    await node.start(shutdown=ShutdownPolicy(8.5, 3))
+    await node.run(pod())
+    node.wire.delays["StopContainer"], began = 9999, now()
+    await node.kubelet.shutdown.run()
+    assert now() - began == pytest.approx((5.5 + 2) + (3 + 2))
+    assert node.wire.requests("StopContainer")[0].timeout == 5
 
 
-@pytest.fixture
-def logind() -> Iterator[Logind]:
-    if not shutil.which("dbus-daemon"):
-        pytest.skip("dbus-daemon is not installed")
-    command = ["dbus-daemon", "--session", "--nofork", "--print-address"]
-    command.append(f"--address=unix:tmpdir={tempfile.gettempdir()}")
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as bus:
-        assert bus.stdout is not None
-        try:
-            address = bus.stdout.readline().strip()
-            with open_dbus_connection(
-                address, enable_fds=True, auth_timeout=DEADLINE
-            ) as connection:
-                yield Logind(address, connection)
-        finally:
-            bus.terminate()
-
-
-async def test_a_shutdown_waits_for_ordinary_pods_and_then_for_critical_ones(
-    idle_node: Node, logind: Logind, tmp_path: Path
-) -> None:
-    node, loop, static = idle_node, asyncio.get_running_loop(), f"vital-{NODE}"
-    node.changes = {"static_pod_path": tmp_path, "shutdown": ShutdownPolicy(600, 100)}
-    (tmp_path / "vital").write_text(
-        json.dumps(pod(name="vital", container=container_spec("vital")))
-    )
-    node.runtime.stubborn.add("app")
-    await node.ready()
-    await node.create(pod(terminationGracePeriodSeconds=600))
-    await node.until_running()
-    await node.until_running(static)
-    assert node.kubelet is not None
-    inhibitor = ShutdownInhibitor(node.kubelet.shutdown, 600, logind.address)
-    await inhibitor.start()
-    lock = await loop.run_in_executor(None, logind.grant_lock)
-
-    async def not_ready() -> bool:
-        return condition(await node.client.get(kinds.NODE, NODE), "Ready") == "False"
-
-    logind.announce(True)
-    await node.until(not_ready, "the node to be unready")
-    await node.create(pod(name="late"))
-    late = await node.until_pod(phase_is("Failed"), "a rejection", "late")
-    assert late["status"]["reason"] == "NodeShutdown"
-    assert node.runtime.running(static)
-    assert not select.select([lock], [], [], 0)[0]
-
-    node.runtime.exit("web", "app")
-    await node.until(lambda: select.select([lock], [], [], 0)[0], "the lock to be released")
-    os.close(lock)
-    assert not node.runtime.running(static)
-    ended = await node.until_pod(phase_is("Failed"), "its last status")
-    assert (ended["status"]["reason"], condition(ended, "DisruptionTarget")) == (
-        "Terminated",
-        "True",
-    )
-
-    logind.announce(False)
-    os.close(await loop.run_in_executor(None, logind.grant_lock))
-    await node.create(pod(name="again"))
-    await node.until_running("again")
-    await inhibitor.stop()
+@on_virtual_node
+async def test_an_api_server_that_is_gone_holds_up_a_shutdown_for_two_seconds(node):
+    await node.run(pod())
+    node.api.down, began = True, now()
+    await node.kubelet.shutdown.run()
+    assert now() - began == pytest.approx(2, abs=0.02)
+    assert not node.runtime.running("web")

@@ -23,6 +23,7 @@ async def get(node: Node, path: str) -> str:
     tls = node.certificates.client_context(node.certificates.api_server)
     url = f"https://127.0.0.1:{node.kubelet.port}{path}"
     async with aiohttp.ClientSession() as session, session.get(url, ssl=tls) as answer:
+        assert answer.content_type == ("text/plain" if "metrics" in path else "application/json")
         return await answer.text()
 
 
@@ -47,6 +48,8 @@ async def test_usage_has_the_names_of_the_kubelet_and_of_cadvisor(real: Node) ->
     for found in (brief, detailed):
         assert 30 * MIB < found[WORKING_SET] < 40 * MIB
         assert found["container_cpu_usage_seconds_total"] > 0
+    assert "container_fs_usage_bytes" not in brief
+    assert json.loads(await get(real, "/stats/summary"))["node"]["nodeName"] == "node-1"
     assert brief["container_start_time_seconds"] == detailed["container_start_time_seconds"]
     assert detailed["container_spec_memory_limit_bytes"] == 64 * MIB
     assert 2 * MIB <= detailed["container_fs_usage_bytes"] < 3 * MIB

@@ -7,8 +7,11 @@ from unittest.mock import ANY
 import pytest
 
 from podling.node.cripb import api_pb2 as cri
+from podling.node.kubelet.cri.runtime_client import RuntimeCallError
+from podling.node.kubelet.volumes import node_mounts
 from tests.node.kubelet.builders import pod
-from tests.node.kubelet.virtual_node import EPOCH, now, on_virtual_node
+from tests.node.kubelet.csi.storage_node import StorageNode
+from tests.node.kubelet.virtual_node import EPOCH, UNAVAILABLE, now, on_virtual_node
 
 START = "2026-01-01T00:00:00Z"
 MEMORY = {"usageBytes": 1, "workingSetBytes": 2, "rssBytes": 3}
@@ -137,10 +140,11 @@ async def test_the_summary(node) -> None:
 @on_virtual_node
 async def test_a_summary_is_reused_briefly_and_measured_twice_after_a_pause(node) -> None:
     stats = await measured(node)
-    for pause in (0, 0, 4, 2, 91):
+    await asyncio.sleep(6 - now())
+    for pause in (0, 0, 4, 1, 89, 90):
         await asyncio.sleep(pause)
         assert (await stats.summary())["pods"][0]["cpu"]["usageNanoCores"] == 3 * 10**9
-    assert node.wire.times("ListPodSandboxStats") == [5, 6, 12, 103, 104]
+    assert node.wire.times("ListPodSandboxStats") == [6, 7, 12, 101, 191, 192]
 
 
 @pytest.mark.parametrize("cgroup_parent", ["", "/shared"])
@@ -207,3 +211,55 @@ async def test_the_metrics(node) -> None:
         r'a_total{k="\"\n"}': "1.5",
         "b{}": "0.0",
     }
+    node.wire.answers["ListPodSandboxMetrics"] = UNAVAILABLE
+    with pytest.raises(RuntimeCallError):
+        await stats.cadvisor_metrics()
+
+
+@on_virtual_node
+async def test_claims_and_volumes_in_memory_are_listed_but_are_no_ephemeral_storage(node) -> None:
+    await StorageNode(node).claim(csi={"driver": "shared.podling.io"})
+    (disk := node.directory / "volumes/shared.podling.io/data").mkdir(parents=True)
+    volumes = [
+        {"name": "memory", "emptyDir": {"medium": "Memory"}},
+        {"name": "claim", "persistentVolumeClaim": {"claimName": "data"}},
+    ]
+    mounts = [{"name": each["name"], "mountPath": f"/{each['name']}"} for each in volumes]
+    try:
+        stats = await measured(node, volumes=volumes, volumeMounts=mounts)
+        (own := node.directory / f"kubelet/pods/{node.uid}/volumes/memory/file").write_text("x")
+        (found,) = (await stats.summary())["pods"]
+    finally:
+        node_mounts.release_node(node.directory / "kubelet")
+    memory, claim = found["volume"]
+    assert (memory["name"], memory["usedBytes"] > 0) == ("memory", True)
+    assert (
+        found["ephemeral-storage"]["usedBytes"] == 7 + found["containers"][0]["logs"]["usedBytes"]
+    )
+    figures = "availableBytes", "capacityBytes", "usedBytes", "inodes", "inodesFree", "inodesUsed"
+    assert claim == dict.fromkeys(figures, ANY) | {
+        "name": "claim",
+        "time": "2026-01-01T00:00:06Z",
+        "pvcRef": {"name": "data", "namespace": "default"},
+    }
+    assert (await stats.kubelet_metrics()).count('persistentvolumeclaim="data"') == 6
+    of_driver = disk.rename(disk.with_name("kubernetes.io~csi"))
+    assert "persistentvolumeclaim" not in await stats.kubelet_metrics()
+    (link := own.parent.with_name("claim")).unlink()
+    link.symlink_to(of_driver)
+    assert "persistentvolumeclaim" not in await stats.kubelet_metrics()
+
+
+@on_virtual_node
+async def test_many_pods_are_measured_with_one_call_and_finished_ones_do_not_run(node) -> None:
+    stats = await measured(node, restartPolicy="Never")
+    node.wire.answers["ListPodSandboxStats"] = cri.ListPodSandboxStatsResponse(
+        stats=[{"attributes": {"metadata": {"uid": uid}}} for uid in ("1", "other")]
+    )
+    for count, labels in ((10, [1] * 10), (11, [0])):
+        node.wire.calls.clear()
+        assert list(await stats.of_pods([pod(uid=str(n)) for n in range(count)])) == ["1"]
+        assert [len(call[2].filter.label_selector) for call in node.wire.calls] == labels
+    node.runtime.exit("web", "app")
+    await asyncio.sleep(5)
+    assert stats.running_pods() == []

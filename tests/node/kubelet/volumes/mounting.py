@@ -67,3 +67,29 @@ def hung(target: Path, *, takes_requests: bool = False) -> Iterator[None]:
             )
             stack.callback(reader.kill)
         yield
+
+
+@contextlib.contextmanager
+def unable_to_mount() -> Iterator[None]:
+    """Take CAP_SYS_ADMIN from this thread for a while, if it has that; see capset(2)."""
+    libc, header = ctypes.CDLL(None), (ctypes.c_uint32 * 2)(0x20080522, 0)
+    sets = (ctypes.c_uint32 * 6)()
+    assert libc.capget(header, sets) == 0
+    assert libc.capset(header, type(sets)(sets[0] & ~(1 << 21), *sets[1:])) == 0
+    try:
+        yield
+    finally:
+        assert libc.capset(header, sets) == 0
+
+
+def descriptors(prefix: str) -> int:
+    """Count the open files of this process whose paths begin with `prefix`."""
+    count = 0
+    for name in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(OSError):
+            count += os.readlink(f"/proc/self/fd/{name}").startswith(prefix)
+    return count
+
+
+def mode(path: Path) -> int:
+    return path.stat().st_mode & 0o7777
