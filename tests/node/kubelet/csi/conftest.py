@@ -2,7 +2,12 @@ import asyncio
 
 import pytest
 
+from tests.node.kubelet.csi.bench import Bench
 from tests.node.kubelet.csi.storage_node import QUICK, StorageNode
+from tests.node.kubelet.volumes.conftest import no_umask
+from tests.node.kubelet.volumes.mounting import descriptors
+
+__all__ = ["no_umask"]
 
 
 @pytest.fixture
@@ -21,3 +26,14 @@ async def node(ready_node):
         await driver.stop()
         assert driver.violations == []
     assert not [name for name in names if name.startswith(("csi", "volumes-in-use"))]
+
+
+@pytest.fixture
+async def bench(tmp_path, caplog):
+    """Whatever a test does, no task may fail or stay, and no descriptor may stay open."""
+    async with Bench(tmp_path) as made:
+        yield made
+    names = [task.get_name() for task in asyncio.all_tasks()]
+    assert not [name for name in names if name.startswith(("csi", "volumes-in-use"))]
+    assert not [r for r in caplog.get_records("call") if r.exc_info and "podling" in r.name]
+    assert not descriptors(f"{tmp_path}/plugins")

@@ -8,14 +8,17 @@ import pytest
 
 from podling.kube import kinds
 from podling.kube.objects import csi_volumes
-from podling.node.kubelet.csi import expansion, secrets, specs
+from podling.node.kubelet.csi import expansion, node_fields, secrets, specs
 from podling.node.kubelet.csi.calls import CsiError
 from podling.node.kubelet.csi.driver_info import Capability, DriverInfo
 from podling.node.kubelet.csi.node_report import DriverReport, UseReport
 from podling.node.kubelet.csi.requests import Requests
 from tests.node.kubelet.builders import UID, pod
+from tests.node.kubelet.csi.bench import Bench, claiming, persistent
 from tests.node.kubelet.fields.effects import flat
+from tests.node.kubelet.registration.api_tap import Tap
 from tests.node.kubelet.virtual_node import now, on_virtual_node
+from tests.virtual_time import in_virtual_time
 
 A = DriverInfo("a", Path(), "/k", "1", 0, {}, frozenset({Capability.STAGE_UNSTAGE_VOLUME}))
 
@@ -201,3 +204,70 @@ def test_every_node_expands_a_shared_volume(mode, known, note, due) -> None:
         "status": {"capacity": {"storage": "2"}},
     }
     assert expansion.grew_elsewhere(claim, known) == due
+
+
+@in_virtual_time
+async def test_only_what_has_changed_about_a_driver_is_written(tmp_path) -> None:
+    async with Bench(tmp_path) as bench:
+        await bench.connect()
+        report, driver = DriverReport(bench.context()), A
+        for change, writes in [
+            ({}, ["PATCH", "POST"]),
+            ({}, []),
+            ({"volume_limit": 2}, ["PUT"]),
+            ({"topology": {"z": "x"}}, ["PATCH", "PUT", "PUT"]),
+            ({}, []),
+        ]:
+            await report.add(driver := replace(driver, **change))
+            await report.keep({"a"})
+            assert [each for each in bench.tap.take() if each != "GET"] == writes
+
+
+@in_virtual_time
+async def test_volumes_in_use_are_written_once_unless_the_outcome_is_unknown(tmp_path) -> None:
+    async with Bench(tmp_path) as bench:
+        await bench.connect()
+        report = await bench.started(UseReport(bench.context(), (used := []).copy))
+
+        async def writes(names, seconds=1):
+            used[:] = names
+            report.changed()
+            await asyncio.sleep(seconds)
+            return len(bench.tap.take())
+
+        bench.api.watch_delay = lambda: 20
+        assert [await writes(names) for names in ("", "", "a", "a", "")] == [1, 0, 1, 0, 1]
+        bench.tap.answers["PATCH"] = 500
+        assert await writes("a") > 2
+        bench.tap.answers.clear()
+        assert await writes("", 30) == 1
+        await bench.client.delete(kinds.NODE, "n")
+        await asyncio.sleep(30)
+        assert await writes("a") == 0
+        with pytest.raises(CsiError, match="timed out"):
+            await UseReport(bench.context(call=1), list).attachment("a", "h")
+
+
+def test_a_csi_node_keeps_its_metadata_and_belongs_to_its_node() -> None:
+    own = {"metadata": {"name": "n", "uid": "1"}}
+    old = {"metadata": {"resourceVersion": "7"}}
+    owner = {"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1"}
+    assert node_fields.csi_node(own, old, [node_fields.entry(A)]) == {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "CSINode",
+        "metadata": {"name": "n", "resourceVersion": "7", "ownerReferences": [owner]},
+        "spec": {"drivers": [{"name": "a", "nodeID": "1", "topologyKeys": None}]},
+    }
+    assert not node_fields.is_owner(own, old)
+    assert node_fields.is_same({"topologyKeys": []}, {"allocatable": {}})
+    assert not node_fields.is_same({"name": "a"}, {"name": "b"})
+
+
+@in_virtual_time
+async def test_a_secret_may_be_empty_and_in_any_namespace_of_a_persistent_volume() -> None:
+    tap, volume = Tap(), persistent()
+    volume["spec"]["csi"]["ref"] = {"namespace": "other", "name": "s"}
+    requests = Requests(pod(), *specs.of_pod(claiming(), {"v": volume}), A, {}, "")
+    for secret, entries in (({}, {}), ({"data": {"k": None}}, {"k": ""})):
+        tap.answers["GET other/secrets/s"] = secret
+        assert await secrets.read(tap.client, requests, "ref") == entries

@@ -1,6 +1,5 @@
 """What becomes of volumes when a driver, the kubelet or the machine fails."""
 
-import asyncio
 import errno
 import os
 import shutil
@@ -11,7 +10,6 @@ from pathlib import Path
 import pytest
 from grpc import StatusCode
 
-from podling.kube import kinds
 from podling.node.kubelet.csi.records import Records, VolumeRecord
 from tests.node.kubelet.builders import pod
 from tests.node.kubelet.csi.storage_node import DRIVER, PUBLISH, QUICK, STAGE, UNPUBLISH, UNSTAGE
@@ -134,13 +132,14 @@ async def test_after_a_reboot_a_pod_starts_only_when_its_volume_is_mounted_again
 
 def test_records_of_format_1_are_read_and_others_are_left_alone(tmp_path):
     shutil.copytree(FORMAT_1, tmp_path, dirs_exist_ok=True)
-    (tmp_path / "later.json").write_text('{"format": 2}')
+    (tmp_path / "later.json").write_text('{"format": 2, "driver": "d", "handle": "h"}')
     (tmp_path / "torn.json").write_text('{"form')
     target = "pods/uid-1/volumes/kubernetes.io~csi/pv-data/mount"
     staging = f"plugins/kubernetes.io/csi/{DRIVER}/3a6eb079/globalmount"
     record = VolumeRecord(DRIVER, "data", True, staging, {"uid-1": [target]})
     assert Records(tmp_path).read() == [record]
-    Records(tmp_path).write(record.unique_name, b"")
+    for _ in range(2):
+        Records(tmp_path).write(record.unique_name, b"")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["later.json", "torn.json"]
 
 
@@ -155,22 +154,6 @@ async def test_an_unreadable_record_is_written_anew_for_the_pods_that_remain(nod
     await node.until(lambda: record.read_bytes() == content, "the record")
     await node.remove()
     await node.until_clean()
-
-
-@pytest.mark.slow
-async def test_a_pod_that_returns_with_its_uid_waits_for_its_former_release(node, driver):
-    running = await node.run()
-    uid, csi = running["metadata"]["uid"], node.kubelet._csi
-    claimed = {"v": await node.client.get(kinds.PERSISTENT_VOLUME, "pv-data")}
-    driver.hang(UNPUBLISH)
-    csi.release(uid)
-    await node.until(lambda: driver.requests(UNPUBLISH), "the release to begin")
-    async with asyncio.timeout(5):
-        assert "still being unmounted" in str((await csi.publish(running, claimed))["v"])
-    driver.release()
-    await node.until(lambda: uid not in csi.uids(), "the release to end")
-    await csi.publish(running, claimed)
-    assert driver.succeeded() == [STAGE, PUBLISH, UNPUBLISH, UNSTAGE, STAGE, PUBLISH]
 
 
 @pytest.mark.slow

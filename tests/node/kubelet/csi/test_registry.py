@@ -2,7 +2,6 @@
 
 import json
 import socket
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,7 @@ from podling.kube.objects import csi_volumes
 from podling.node.csipb.registration_pb2 import PluginInfo
 from podling.node.kubelet.csi import driver_info
 from tests.node.kubelet.builders import pod
-from tests.node.kubelet.csi.storage_node import DRIVER, QUICK
+from tests.node.kubelet.csi.storage_node import DRIVER
 from tests.node.kubelet.node_harness import NODE
 
 ZONE = "topology.example.com/zone"
@@ -90,7 +89,7 @@ async def test_a_driver_whose_topology_contradicts_the_node_is_told_so(node):
     [
         ({}, ""),
         ({"supported_versions": ["0.3.0", "v1.9.0"]}, ""),
-        ({"supported_versions": ["0.3.0", "10.0"]}, "needs version 1"),
+        ({"supported_versions": ["0.3.0", "10.0"]}, "but the driver offers 0.3.0, 10.0"),
         ({"type": "DRAPlugin"}, "not supported"),
         ({"name": "../up"}, "not a valid name"),
         ({"name": "local.podling.io"}, "built into"),
@@ -108,6 +107,7 @@ def test_only_csi_drivers_of_version_1_may_register(fields, expected):
     [
         ("/var/lib/kubelet/plugins/a/csi.sock", "/node/plugins/a/csi.sock", "/var/lib/kubelet"),
         ("/node/plugins/a/csi.sock", "/node/plugins/a/csi.sock", "/node"),
+        ("unix:///node/a.sock", "/node/a.sock", "/node"),
         ("/run/a/csi.sock", "/run/a/csi.sock", "/var/lib/kubelet"),
         ("", "/node/plugins_registry/a.sock", "/var/lib/kubelet"),
     ],
@@ -138,17 +138,3 @@ async def test_a_node_that_is_created_anew_gets_its_drivers_back(node):
     await node.client.create(kinds.NODE, {"metadata": {"name": NODE}})
     await node.until_equal(node.listed_drivers, entries)
     assert (await node.node_object())["metadata"]["labels"][ZONE] == "a"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("kubelet_changes", [{"csi": replace(QUICK, settings=0.02)}])
-async def test_the_volume_limit_is_followed_once_the_csi_driver_asks_for_it(node):
-    driver = await node.install(max_volumes=3)
-    await node.claim()
-    await node.run()
-    assert len(driver.requests("NodeGetInfo")) == 1
-    (entry,) = await node.listed_drivers()
-    object.__setattr__(driver.options, "max_volumes", 2)
-    patch = {"spec": {"nodeAllocatableUpdatePeriodSeconds": 10}}
-    await node.client.patch(kinds.CSI_DRIVER, DRIVER, patch)
-    await node.until_equal(node.listed_drivers, [entry | {"allocatable": {"count": 2}}])

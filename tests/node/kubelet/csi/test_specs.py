@@ -1,5 +1,7 @@
 """What a pod's volumes and their driver's settings mean for the requests."""
 
+from hashlib import sha256
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -71,6 +73,7 @@ def test_a_driver_gets_only_access_modes_that_it_knows(access_mode, plain, count
     ("policy", "persistent", "expected"),
     [
         (None, volume({"fsType": "ext4"}), True),
+        (None, volume({"fsType": "ext4"}, accessModes=["ReadWriteOncePod"]), True),
         (None, volume(), False),
         (
             "ReadWriteOnceWithFSType",
@@ -124,3 +127,37 @@ def test_an_inline_volume_and_a_persistent_volume_of_the_same_name_have_differen
     inline = {"name": "pv", "csi": {"driver": "disk.example.com"}}
     found = specs.of_pod(pod(volumes=[inline, CLAIM]), {"v": volume()})
     assert len({spec.target_path for spec in found}) == 2
+
+
+def test_hashes_in_handles_and_paths_are_upstream_s():
+    (inline,) = specs.of_pod(pod(volumes=[{"name": "v", "csi": {"driver": "d"}}]), {})
+    assert (inline.name, inline.handle) == ("v", f"csi-{sha256(f'{UID}v'.encode()).hexdigest()}")
+    assert spec_of(volume()).staging_path == (
+        f"plugins/kubernetes.io/csi/disk.example.com/{sha256(b'vol-1').hexdigest()}/globalmount"
+    )
+    assert specs.refusal(inline, pod(), None).endswith("(it has no CSIDriver object)")
+    request = requests(inline, csi_driver={"podInfoOnMount": True}).publish({}, {}, {})
+    keys = "csi.storage.k8s.io/ephemeral", "csi.storage.k8s.io/serviceAccount.name"
+    assert [request.volume_context.get(key) for key in keys] == ["true", ""]
+
+
+@pytest.mark.parametrize("field", ["initContainers", "containers", "ephemeralContainers"])
+def test_any_container_that_mistakes_the_volume_mode_is_refused(field):
+    for actual, use in (("Block", "volumeMounts"), ("Filesystem", "volumeDevices")):
+        spec, why = spec_of(volume(volumeMode=actual)), f"{actual}, but is specified in {use}"
+        for names, expected in (("o", ""), ("ov", f"the volume has volumeMode {why}")):
+            owner = pod(**{field: [{}, {use: [{"name": name} for name in names]}]})
+            assert specs.refusal(spec, owner, None) == expected
+
+
+def test_what_a_pod_does_not_ask_for_is_not_set():
+    assert specs.of_pod(pod(), {}) == []
+    request = requests(spec_of(volume()), Capability.VOLUME_MOUNT_GROUP).publish({}, {}, {})
+    assert (request.staging_target_path, request.volume_capability.mount.ByteSize()) == ("", 0)
+
+
+def test_a_claim_is_read_only_if_each_of_its_uses_is():
+    for flags in product((True, False), repeat=2):
+        uses = [{"name": n, "persistentVolumeClaim": {"readOnly": f}} for n, f in enumerate(flags)]
+        (spec,) = specs.of_pod(pod(volumes=uses), {0: volume(), 1: volume()})
+        assert spec.read_only == all(flags)

@@ -1,5 +1,6 @@
 """NFS volumes, with a stand-in for the mount program. No test contacts a server."""
 
+import io
 import os
 import shutil
 from pathlib import Path
@@ -12,7 +13,7 @@ from podling.node.kubelet.volumes import nfs, node_mounts
 from tests import abilities
 from tests.node.kubelet.builders import UID
 from tests.node.kubelet.volumes.builders import FACTS, volumes, with_volume
-from tests.node.kubelet.volumes.mounting import points
+from tests.node.kubelet.volumes.mounting import mode, points, unable_to_mount
 
 EXPORT = {"server": "files.invalid", "path": "/my files"}
 REAL_MOUNT = shutil.which("mount")
@@ -50,6 +51,8 @@ def test_server_and_path_are_one_argument(server, export):
     ("source", "options"),
     [
         *(({"server": server}, []) for server in ("-oremount", "a b", "a,b", "/dev/a", "a:b", "")),
+        *(({"server": server}, []) for server in ("[::11", "1::1]", "fe80::1%a,b")),
+        *(({}, [option]) for option in ("RBIND", "rshared", "unbindable", "loop", "helper=a")),
         ({"path": "relative"}, []),
         ({"path": "/a\0"}, []),
         *(({}, [option]) for option in ("hard,bind", "remount", "X-mount.subdir=a", "bg", "a\0")),
@@ -87,6 +90,7 @@ def test_an_export_is_mounted_once_per_boot_and_keeps_its_files(machine, stand_i
     ("script", "seconds", "said"),
     [
         ("echo access denied >&2; exit 32", 60, "exit status 32: access denied"),
+        (r"printf '\377\n%0600d' 0; exit 1", 60, "status 1: \ufffd 0{498}(;|$)"),
         ("exit 0", 60, "has mounted nothing"),
         ("sleep 600; :", 0.05, "no answer in 0.05 seconds"),
     ],
@@ -109,3 +113,31 @@ def test_a_node_without_nfs_names_all_that_it_lacks(tmp_path):
     if not os.path.exists("/lib/modules"):
         has_client = "nfs" in Path("/proc/filesystems").read_text().split()
         assert ("the kernel has no NFS client" in str(refusal.value)) != has_client
+
+
+def test_options_are_split_and_tidied():
+    found = nfs.arguments(EXPORT, ["hard, vers=4,", " ", "bind-like"], Path("/t"))
+    assert found[2:4] == ["-o", "hard,vers=4,bind-like"]
+
+
+def test_a_kubelet_that_may_not_mount_does_not_try(machine, stand_in):
+    with unable_to_mount(), pytest.raises(MissingReferenceError, match="NFS: the kubelet may not"):
+        nfs.mount(EXPORT, [], machine / "target")
+
+
+@pytest.mark.parametrize(
+    ("built_in", "module", "blamed"),
+    [("nfs", "a", False), ("nfs4", "a", False), ("a", "nfs", False), ("nfsd", "nfsd", True)],
+)
+def test_the_kernel_is_blamed_only_if_it_has_no_client(
+    machine, stand_in, monkeypatch, built_in, module, blamed
+):
+    (machine / "types").write_text(f"nodev\t{built_in}\n")
+    (machine / "modules").write_text(f"kernel/fs/{module}.ko.xz:\n")
+    real, modules = io.open, f"/lib/modules/{os.uname().release}/modules.dep"
+    files = {"/proc/filesystems": machine / "types", modules: machine / "modules"}
+    monkeypatch.setattr(io, "open", lambda path, *a, **k: real(files.get(str(path), path), *a, **k))
+    with pytest.raises(MissingReferenceError, match="exit status 1") as refusal:
+        nfs.mount(EXPORT, [], machine / "target")
+    assert ("the kernel has no NFS client" in str(refusal.value)) == blamed
+    assert mode(machine / "target") == 0o750

@@ -1,5 +1,6 @@
 """Following the ConfigMaps and Secrets of many volumes over few connections."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from random import Random
 
@@ -21,6 +22,9 @@ from podling.node.kubelet.containers.references import (
 )
 from podling.node.kubelet.volumes.object_source import ABSENT, Key, ObjectSource, PodObjects
 from podling.simulate.api_server import MemoryApiServer
+from tests.node.kubelet.registration.api_tap import Tap
+from tests.node.kubelet.virtual_node import on_virtual_node
+from tests.virtual_time import in_virtual_time
 from tests.waiting import until
 
 SETTINGS = Reference(CONFIG_MAP, "settings", optional=True)
@@ -181,3 +185,35 @@ async def test_an_environment_is_read_without_being_followed(
     found = await source.read("default", [SETTINGS, LOGIN])
     assert [meta.name(obj) for obj in found.objects.values()] == ["settings"]
     assert api.watches == 0
+
+
+@on_virtual_node
+async def test_a_pod_hears_only_of_its_own_objects_also_if_they_changed_before_the_list(node):
+    tap = Tap(node.api)
+    source = ObjectSource(tap.client, Random(1), SharedConnections(4))
+    await node.create(kinds.CONFIG_MAP, "settings")
+    tap.answers["GET configmaps"] = tap.answers["GET secrets"] = 403
+    same, late, idle, trusting = (Pod(source, r) for r in (SETTINGS, LOGIN, LOGIN, TRUST_BUNDLES))
+    Pod(source, LOGIN).objects.close()
+    for pod in (same, late, trusting):
+        await pod.objects.read()
+    await node.create(kinds.SECRET, "login")
+    tap.answers.clear()
+    await asyncio.sleep(9)
+    await node.create(kinds.CONFIG_MAP, "other")
+    for name in "ab":
+        await node.api.store(kinds.CLUSTER_TRUST_BUNDLE, {"metadata": {"name": name}})
+    await asyncio.sleep(1)
+    found = (await trusting.objects.read()).objects
+    trusting.objects.heard((TRUST_BUNDLE, "", ""), meta.resource_version(found[TRUST_BUNDLE, "b"]))
+    assert [pod.changes for pod in (same, late, idle, trusting)] == [0, 1, 0, 2]
+    await source.stop()
+    same.objects.close()
+
+
+@in_virtual_time
+async def test_only_a_few_objects_are_read_at_once():
+    tap = Tap()
+    source, tap.delay = ObjectSource(tap.client, Random(1), SharedConnections(1)), 1
+    await asyncio.gather(*(source.read("n", [Reference(SECRET, name)]) for name in "abcde"))
+    assert tap.times("GET") == [0, 0, 0, 0, 1]

@@ -21,9 +21,11 @@ from podling.node.kubelet.containers.references import (
     Credentials,
     MissingReferenceError,
 )
+from podling.node.kubelet.volumes.key_pairs import clean_chain
 from podling.node.kubelet.volumes.pod_certificates import PodCertificates
 from podling.simulate.api_server import MemoryApiServer
 from tests.node.kubelet.builders import UID, pod
+from tests.node.kubelet.registration.api_tap import Tap
 
 SIGNER = "example.com/signer"
 DAY = 24 * 3600.0
@@ -103,6 +105,8 @@ async def test_a_certificate_belongs_to_the_key_beside_it(world: World, key_type
     found = await world.read(keyType=key_type)
     assert found.chain.startswith(b"-----BEGIN CERTIFICATE-----")
     key = serialization.load_pem_private_key(found.key, None)
+    assert key_type.endswith(str(getattr(key, "key_size", 25519)))
+    assert clean_chain(f"{found.chain.decode()}text\n" * 2) == found.chain * 2
     assert x509.load_pem_x509_certificate(found.chain).public_key() == key.public_key()
     assert len(await world.requests()) == 1
 
@@ -162,3 +166,32 @@ async def test_a_request_that_was_deleted_is_made_again(world: World) -> None:
         with pytest.raises(MissingReferenceError):
             await world.read()
     assert len(await world.requests()) == 1
+
+
+async def test_a_certificate_is_due_if_the_clock_goes_back_and_serves_until_its_end(world) -> None:
+    assert world.certificates.renewal == float("inf")
+    with pytest.raises(MissingReferenceError):
+        await world.read()
+    await world.issue()
+    first, begin = await world.read(), world.now
+    for offset, due in ((-1, DAY / 2 + 300 * Random(1).random()), (-2, 8), (DAY - 10, DAY)):
+        world.now = begin + offset
+        assert await world.read() == first
+        assert world.certificates.renewal - begin == pytest.approx(due, abs=0.001)
+    world.now = begin + DAY
+    with pytest.raises(MissingReferenceError, match="waits for the signer"):
+        await world.read()
+
+
+async def test_a_request_names_the_pod_s_account_and_may_fail() -> None:
+    tap, source = Tap(), {"podCertificate": {"signerName": SIGNER, "keyType": "ED25519"}}
+    failed = {"status": {"conditions": [{"type": "Failed", "reason": "r", "message": "m"}]}}
+    tap.answers = {"POST": {"metadata": {"name": "made"}}, "GET made": failed, "GET": {}}
+    owner = pod(serviceAccountName="robot", volumes=[{"projected": {"sources": [source]}}])
+    with pytest.raises(MissingReferenceError, match='"made" was failed: r: m'):
+        await PodCertificates(tap.client, float, Random(1), "n").read(owner)
+    (body,) = tap.bodies("POST")
+    assert body["spec"]["serviceAccountName"] == "robot"
+    assert body["metadata"]["ownerReferences"] == [
+        {"apiVersion": "v1", "kind": "Pod", "name": "web", "uid": UID}
+    ]

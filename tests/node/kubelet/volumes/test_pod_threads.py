@@ -7,10 +7,12 @@ import pytest
 
 from podling.node.disk_usage import DiskMeter, DiskUsage
 from podling.node.kubelet.containers.references import VolumeError
-from podling.node.kubelet.volumes.pod_threads import PodThreads
+from podling.node.kubelet.volumes.pod_threads import PodThreads, may_hang
+from tests.node.kubelet import builders
 from tests.node.kubelet.builders import UID
 from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
 from tests.node.kubelet.volumes.mounting import hung, points
+from tests.virtual_time import in_virtual_time
 
 
 async def test_a_call_that_timed_out_is_not_repeated_while_it_runs():
@@ -49,3 +51,31 @@ async def test_hung_volumes_leave_the_loop_and_its_thread_pool_to_other_pods(mac
     await stuck
     assert UID not in node.uids()
     assert points(machine / "kubelet") == []
+
+
+def test_only_volumes_outside_of_the_kubelet_s_own_disk_may_hang():
+    for kind in ("csi", "ephemeral", "hostPath", "nfs", "persistentVolumeClaim"):
+        assert may_hang(builders.pod(volumes=[{"emptyDir": {}}, {kind: {}}]))
+    assert may_hang(with_volume({"mountPropagation": "Bidirectional"}, emptyDir={}))
+    assert not (may_hang(with_volume(emptyDir={})) or may_hang(builders.pod()))
+
+
+async def test_a_call_s_own_timeout_is_passed_on_and_the_next_call_runs():
+    def fail():
+        raise TimeoutError
+
+    threads = PodThreads()
+    calls = (threads.run("a", call) for call in (fail, lambda: 7))
+    first, second = await asyncio.gather(*calls, return_exceptions=True)
+    assert (type(first), second, threads.defer("a", list)) == (TimeoutError, 7, False)
+
+
+@in_virtual_time
+async def test_a_set_up_that_ends_after_the_tear_down_leaves_no_volume(tmp_path):
+    node, owner = volumes(tmp_path), with_volume(hostPath={"path": str(tmp_path)})
+
+    async def tear_down():
+        node.tear_down(UID, only_volumes=True)
+
+    await asyncio.gather(node.prepare(owner, SOURCES, FACTS), tear_down())
+    assert (node.uids(), node.exist(UID)) == ([UID], False)

@@ -33,7 +33,9 @@ class Issuer:
     async def request(self, request: HttpRequest, *, timeout: float) -> HttpResponse:
         if self.down:
             raise TransportError("down")
-        spec = orjson.loads(request.body)["spec"]
+        body = orjson.loads(request.body)
+        spec = body.pop("spec")
+        assert body == {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest"}
         self.requests.append((request.path, spec))
         end = timestamps.format_time(self.now + spec["expirationSeconds"])
         status = {"token": f"token-{len(self.requests)}", "expirationTimestamp": end}
@@ -103,7 +105,7 @@ async def test_an_old_token_is_kept_as_long_as_it_is_good(
     await tokens.read(of)
     issuer.now, issuer.down = tokens.renewal, True
     assert await tokens.read(of) == {MINE: "token-1"}
-    assert issuer.now < tokens.renewal < end
+    assert tokens.renewal == issuer.now + 10
     issuer.now = end
     with pytest.raises(TransportError):
         await tokens.read(of)
@@ -120,3 +122,20 @@ async def test_a_clock_that_is_ahead_does_not_ask_without_end(issuer: Issuer) ->
 async def test_a_pod_without_tokens_asks_for_none(issuer: Issuer, tokens: PodTokens) -> None:
     assert await tokens.read(pod()) == {}
     assert (issuer.requests, tokens.renewal) == ([], float("inf"))
+
+
+async def test_the_earliest_token_is_due_first_and_any_within_a_day(issuer, tokens) -> None:
+    rng = Random(1)
+    for reference, age in ((TokenReference("", 999 * HOUR), 24 * HOUR), (VAULT, 480)):
+        await tokens.read(showing(reference))
+        assert tokens.renewal - issuer.now == pytest.approx(age - 10 * rng.random(), abs=0.001)
+    assert issuer.requests[0][0].endswith("/serviceaccounts/default/token")
+
+
+async def test_a_clock_that_is_set_back_makes_a_token_due(issuer, tokens) -> None:
+    for expected in ("token-1", "token-1", "token-2"):
+        assert await tokens.read(showing(MINE)) == {MINE: expected}
+        issuer.now -= 1
+    issuer.down = True
+    with pytest.raises(TransportError):
+        await tokens.read(showing(VAULT))
