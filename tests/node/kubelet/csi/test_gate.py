@@ -92,7 +92,11 @@ async def test_a_volume_is_published_once_and_not_during_its_release(bench, by_d
     assert not bench.tap.times("GET data")
     plugin.hold(UNPUBLISH)
     gate.release("u")
-    await plugin.called(UNPUBLISH, 2)
+    request = await plugin.called(UNPUBLISH, 2)
+    assert (request.volume_id, request.target_path) == (
+        "h",
+        plugin.requests[PUBLISH][0].target_path,
+    )
 
 
 async def test_each_failure_names_its_step_and_a_pod_that_got_nothing_needs_no_driver(bench):
@@ -217,7 +221,7 @@ async def test_tokens_are_published_again_and_again_and_each_failure_is_an_event
     gate, plugin = await start(bench, spec=spec, republish=0.005)
     token = {"token": "t", "expirationTimestamp": "1970-01-01T01:00:00Z"}
     bench.tap.answers["POST default/token"] = {"status": token}
-    await gate.publish(claiming(), ONE)
+    assert not (await gate.publish(claiming(), ONE))["v"].apply_fs_group
     (text,) = (await plugin.called(PUBLISH, 2)).volume_context.values()
     assert json.loads(text) == {"": token, "a": token}
     assert [body["spec"]["expirationSeconds"] for body in bench.tap.bodies("POST token")] == [

@@ -113,7 +113,10 @@ async def test_a_volume_is_staged_once_per_use_and_unstaged_if_the_driver_still_
     for capabilities in (scene.driver.capabilities, ()):
         scene.volume.record.targets[UID] = []
         await scene.mount()
+        (record,) = scene.driver.socket.parent.glob("*.json")
+        written = record.stat().st_ino, record.stat().st_mtime_ns
         await scene.mount()
+        assert (record.stat().st_ino, record.stat().st_mtime_ns) == written
         scene.driver = replace(scene.driver, capabilities=capabilities)
         assert await scene.release() == ""
     use = ["Stage", "Publish", "Publish", "Unpublish"]
@@ -126,3 +129,7 @@ async def test_a_missing_or_dead_socket_is_named_and_worth_another_try(scene, tm
         scene.driver = replace(scene.driver, socket=tmp_path / name)
         with pytest.raises(DriverError, match=f"code = Unavailable .*/{name}"):
             await scene.mount()
+
+
+def test_a_long_message_of_a_driver_is_cut_to_fit_an_event() -> None:
+    assert 500 < len(str(DriverError(Code.INTERNAL, "x" * 5000))) < 1024

@@ -94,7 +94,9 @@ async def test_a_volume_is_attached_only_if_the_node_and_the_attachment_say_so(n
     assert status["volumesInUse"] == used
     with pytest.raises(CsiError, match="is not attached"):
         await report.attachment("a", "h")
-    await set_status(kinds.VOLUME_ATTACHMENT, name, attached=True, attachmentMetadata={"k": "v"})
+    await set_status(kinds.VOLUME_ATTACHMENT, name, attached=True)
+    assert await report.attachment("a", "h") == {}
+    await set_status(kinds.VOLUME_ATTACHMENT, name, attachmentMetadata={"k": "v"})
     assert await report.attachment("a", "h") == {"k": "v"}
     await node.client.delete(kinds.VOLUME_ATTACHMENT, name)
     with pytest.raises(CsiError, match="is being detached"):

@@ -4,6 +4,7 @@ import os
 import re
 from pathlib import Path
 
+from podling.node import rootless
 from podling.node.kubelet.volumes.atomic_writer import write_files
 from podling.node.kubelet.volumes.volume_files import VolumeFile
 from tests import abilities
@@ -40,3 +41,10 @@ def test_a_file_gets_its_owner_and_stays_private(tmp_path: Path) -> None:
     write_files(tmp_path, [VolumeFile("a", b"", 0o600, owner=7)])
     found = (tmp_path / "a").stat()
     assert (found.st_uid, found.st_gid, mode(tmp_path / "a")) == (7, os.getgid(), 0o600)
+
+
+@abilities.needs(abilities.CHOWN)
+def test_in_a_user_namespace_only_a_file_with_an_owner_becomes_readable(tmp_path, monkeypatch):
+    monkeypatch.setenv(rootless.VARIABLE, "1")
+    write_files(tmp_path, [VolumeFile("a", b"", 0o600, owner=0), VolumeFile("b", b"", 0o600)])
+    assert [mode(tmp_path / name) for name in "ab"] == [0o644, 0o600]

@@ -205,7 +205,7 @@ async def test_a_pod_hears_only_of_its_own_objects_also_if_they_changed_before_t
         await node.api.store(kinds.CLUSTER_TRUST_BUNDLE, {"metadata": {"name": name}})
     await asyncio.sleep(1)
     found = (await trusting.objects.read()).objects
-    trusting.objects.heard((TRUST_BUNDLE, "", ""), meta.resource_version(found[TRUST_BUNDLE, "b"]))
+    trusting.objects.heard(*trusting.objects.keys, meta.resource_version(found[TRUST_BUNDLE, "b"]))
     assert [pod.changes for pod in (same, late, idle, trusting)] == [0, 1, 0, 2]
     await source.stop()
     same.objects.close()

@@ -5,6 +5,7 @@ import threading
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.node.disk_usage import DiskMeter, DiskUsage
 from podling.node.kubelet.containers.references import VolumeError
 from podling.node.kubelet.volumes.pod_threads import PodThreads, may_hang
@@ -79,3 +80,22 @@ async def test_a_set_up_that_ends_after_the_tear_down_leaves_no_volume(tmp_path)
 
     await asyncio.gather(node.prepare(owner, SOURCES, FACTS), tear_down())
     assert (node.uids(), node.exist(UID)) == ([UID], False)
+
+
+@pytest.mark.parametrize("turns", range(1, 5))
+@in_virtual_time
+async def test_a_start_that_is_canceled_at_any_moment_leaves_no_pinned_path(machine, turns):
+    node = volumes(machine / "kubelet")
+    owner = with_volume({"subPath": "a"}, hostPath={"path": str(machine / "disk")})
+    await node.prepare(owner, SOURCES, FACTS)
+
+    async def start():
+        async with node.mounted(owner, owner["spec"]["containers"][0], {}):
+            await asyncio.sleep(9)
+
+    async with TaskSet("test") as tasks:
+        task = tasks.spawn(start(), name="start")
+        for _ in range(turns):
+            await asyncio.sleep(0)
+    await asyncio.sleep(1)
+    assert (task.cancelled(), points(machine)) == (True, ["."])

@@ -53,7 +53,8 @@ def test_a_volume_gets_upstream_s_mode_once(tmp_path, grouped):
     node.set_up(owner, SOURCES, FACTS)
     assert (mode(tmp_path / "new/pods"), mode(node.directory(UID, "."))) == (0o750, 0o755)
     for name, (_, expected) in rows.items():
-        assert mode(path := node.directory(UID, name)) == expected, name
+        path = node.directory(UID, name)
+        assert mode(path) == expected, name
         path.chmod(0o700)
         for follow in (True, False):
             os.utime(path, (1, 1), follow_symlinks=follow)
@@ -141,6 +142,9 @@ def test_only_lasting_volumes_are_named_and_only_projected_ones_get_mount_points
         {"/e/p/a/b/c": f"{tmp_path}/h"},
         {},
     )
+    node.set_up(pod(), SOURCES, FACTS)
+    with node.mounts(pod(), container_spec(), {}) as mounts:
+        assert mounts == []
     with pytest.raises(MissingReferenceError, match='cannot find volume "e"'):
         node.lasting(pod(), spec)
 

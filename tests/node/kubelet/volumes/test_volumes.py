@@ -316,6 +316,7 @@ def test_a_certificate_comes_with_its_key(tmp_path: Path, field: str, content: s
         ("/var/log", "log"),
         ("/var/log/pods/", "log/pods"),
         ("/var/log/containers", "log/containers"),
+        ("/var/log/pods/a/b", "log/pods/a/b"),
         ("/var/log/journal", None),
         ("/var/logs", None),
     ],
