@@ -57,7 +57,8 @@ def make_in_memory(path: Path, size: int, pod_directory: Path) -> None:
 
 def is_in_memory(path: Path, pod_directory: Path) -> bool:
     """Whether the in-memory directory that `make_in_memory` created still exists."""
-    return path.is_mount() or (
+    # Before Python 3.12, `Path.is_mount` is also true of a symlink to another file system.
+    return os.path.ismount(path) or (
         path.is_symlink() and path.exists() and _is_own(pod_directory / MEMORY)
     )
 

@@ -11,6 +11,7 @@ from podling.node import mount_table
 from podling.node.kubelet.volumes import node_mounts
 from podling.node.kubelet.volumes.volume_types import NodeDirectories
 from podling.node.kubelet.volumes.volumes import Volumes
+from tests import abilities
 from tests.node.kubelet.builders import UID, container_spec, pod
 from tests.node.kubelet.volumes.builders import FACTS, SOURCES, volumes, with_volume
 from tests.node.kubelet.volumes.mounting import bind, hung, mode, points, unable_to_mount
@@ -141,3 +142,19 @@ def test_a_file_system_that_fails_at_once_does_not_count_as_hung(machine):
         pass
     assert node_mounts.abort_hung(machine) == []
     assert points(machine) == [".", "dead"]
+
+
+@abilities.needs(abilities.CHOWN)
+def test_a_name_in_shared_memory_that_another_user_has_taken_is_given_up(tmp_path):
+    node, owner = volumes(tmp_path), with_volume(emptyDir=MEMORY)
+    with unable_to_mount():
+        node.set_up(owner, SOURCES, FACTS)
+        taken = node.directory(UID, "v").resolve()
+        assert taken.match("/dev/shm/podling-*/v")
+        os.chown(taken.parent, 4320, -1)
+        node.set_up(owner, SOURCES, FACTS)
+        used = node.directory(UID, "v").resolve()
+        node.tear_down(UID)
+    taken.rmdir()
+    taken.parent.rmdir()
+    assert used != taken
