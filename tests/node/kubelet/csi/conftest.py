@@ -4,10 +4,10 @@ import pytest
 
 from tests.node.kubelet.csi.bench import Bench
 from tests.node.kubelet.csi.storage_node import QUICK, StorageNode
-from tests.node.kubelet.volumes.conftest import no_umask
+from tests.node.kubelet.volumes.conftest import known_umask
 from tests.node.kubelet.volumes.mounting import descriptors
 
-__all__ = ["no_umask"]
+__all__ = ["known_umask"]
 
 
 @pytest.fixture

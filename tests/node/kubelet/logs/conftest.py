@@ -1,3 +1,3 @@
-from tests.node.kubelet.volumes.conftest import no_umask
+from tests.node.kubelet.volumes.conftest import known_umask
 
-__all__ = ["no_umask"]
+__all__ = ["known_umask"]

@@ -16,9 +16,9 @@ def machine(tmp_path: Path) -> Iterator[Path]:
 
 
 @pytest.fixture(autouse=True)
-def no_umask() -> Iterator[None]:
-    """Files get the very modes that they are created with, whoever runs the tests."""
-    before = os.umask(0)
+def known_umask() -> Iterator[None]:
+    """Files get the same modes whoever runs the tests, and a forgotten mode shows."""
+    before = os.umask(0o002)
     yield
     os.umask(before)
 
