@@ -8,6 +8,7 @@ import shutil
 import pytest
 from grpc import StatusCode
 
+from podling.aiokit.tasks import TaskSet
 from podling.kube import kinds
 from podling.kube.objects import csi_volumes
 from podling.node.kubelet.containers.references import PublishedVolume
@@ -253,3 +254,14 @@ async def test_an_expansion_outlasts_the_api_s_errors_and_uses_the_latest_driver
         "rpc error: code = Aborted desc = no"
     )
     await until(lambda: failure in bench.events)
+
+
+async def test_a_release_does_not_wait_for_the_volume_of_another_pod(bench):
+    gate, plugin = await start(bench)
+    await gate.publish(claiming(), ONE)
+    plugin.hold(PUBLISH)
+    async with TaskSet("test") as tasks:
+        tasks.spawn(gate.publish(claiming("other"), {"v": persistent("hung")}), name="publish")
+        await plugin.called(PUBLISH, 2)
+        await release(gate)
+    assert gate.uids() == {"other"}

@@ -123,3 +123,9 @@ async def test_a_long_log_comes_in_pieces_between_which_others_run(tmp_path: Pat
         order.append(len(piece))
         write(path, "late")
     assert order == [40_001, "other", 40_001]
+
+
+async def test_the_last_byte_of_a_log_may_begin_a_block(tmp_path: Path) -> None:
+    line = "x" * (log_reader.BLOCK - len(HEAD))
+    write(tmp_path / "0.log", line)
+    assert await whole(tmp_path / "0.log", LogOptions()) == f"{line}\n".encode()
