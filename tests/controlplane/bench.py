@@ -14,6 +14,7 @@ error, or still listens to an informer after it was stopped.
 import asyncio
 import contextlib
 import functools
+import gc
 import inspect
 import itertools
 import json
@@ -35,7 +36,7 @@ from podling.kube.client.transport import HttpResponse
 from podling.kube.control.event_recorder import EventRecorder
 from podling.kube.control.informer import InformerFactory
 from podling.kube.objects import meta
-from podling.kube.objects.timestamps import parse_time
+from podling.kube.objects.timestamps import format_time, parse_time
 from podling.simulate.api_link import ApiLink
 from podling.simulate.api_server import ADMIN, STANDALONE, MemoryApiServer
 from podling.simulate.event_loop import VirtualTime
@@ -174,6 +175,8 @@ class Bench:
             await part.start()
             stack.push_async_callback(part.stop)
         term = self._loop.create_task(parts[-1].lead())
+        if link is self.link:
+            self._term = term
         stack.push_async_callback(asyncio.wait, [term])
         stack.callback(lambda: term.cancel() or term.result())
         return stack, scheduler
@@ -186,6 +189,27 @@ class Bench:
         informers = self.informers._informers.values()
         assert not [each._subscribers for each in informers if each._subscribers]
         assert not any(self.clock.activity.roles.values())
+
+    def restart(self):
+        self.stop()
+        self.start()
+
+    def remembers(self, text):
+        """Whether the controllers hold a string with this text, outside of caches and queues."""
+        waiting = list(inspect.getcoroutinelocals(self._term.get_coro()).values())
+        seen = {}
+        while waiting:
+            each = waiting.pop()
+            if id(each) in seen:
+                continue
+            seen[id(each)] = each
+            if isinstance(each, dict):
+                waiting += each.items()
+            elif isinstance(each, list | tuple | set | frozenset):
+                waiting += each
+            elif re.match(r"podling\..*(controllers|on_demand)", type(each).__module__):
+                waiting += gc.get_referents(each)
+        return any(isinstance(each, str) and text in each for each in seen.values())
 
     def from_scratch(self):
         """Return the writes that newly started components attempt, and their scheduler."""
@@ -216,6 +240,16 @@ class Bench:
             self.clock.move_to(self.clock.offset + round(seconds))
 
         self.step(advance())
+
+    def jump(self, seconds):
+        """Set the machine's wall clock, which no timer notices by itself."""
+        self.epoch += seconds
+        self.wait(2)
+
+    @property
+    def stamp(self):
+        """The timestamp of the last step's last second."""
+        return format_time(math.floor(self.clock()))
 
     def rests_for(self, seconds):
         """Check that the next write comes exactly so long after the last step."""

@@ -10,7 +10,7 @@ from podling.controlplane.controllers import selection
 from podling.controlplane.controllers.built_in import Builders
 from podling.controlplane.controllers.context import ControllerContext
 from podling.kube.control.event_recorder import EventRecorder
-from tests.controlplane.bench import CONFIG, on_bench
+from tests.controlplane.bench import CONFIG, Bench, on_bench
 from tests.twin import objects as a
 
 
@@ -69,3 +69,41 @@ def test_as_many_objects_are_synced_at_once_as_configured(bench, workload):
 def test_the_events_about_services_have_the_sources_of_kubernetes(bench):
     bench.create(*(a.service(name, type="LoadBalancer") for name in ("one", "two")))
     assert bench.sources == {"service-controller"}
+
+
+SCRATCH = [{"name": "tmp", "ephemeral": {"volumeClaimTemplate": {"spec": a.claim()["spec"]}}}]
+
+
+@pytest.mark.parametrize(
+    ("controller", "obj"),
+    [
+        ("ephemeral-volume", a.pod(volumes=SCRATCH)),
+        (
+            "persistentvolume-binder",
+            a.volume("", claimRef={"namespace": "default", "name": "gone", "uid": "0"}),
+        ),
+        (
+            "resource-claim-controller",
+            a.meta(
+                a.thing("ResourceClaim", spec={}),
+                annotations={"resource.kubernetes.io/pod-claim-name": "gpu"},
+                ownerReferences=[a.owner("Pod/gone", uid="0", controller=True)],
+            ),
+        ),
+        ("persistentvolume-binder", a.claim()),
+        (
+            "resource-claim-controller",
+            a.pod(resourceClaims=[{"name": "gpu", "resourceClaimTemplateName": "web"}]),
+        ),
+        ("endpoint", a.service()),
+        ("nodelifecycle", a.node("a")),
+    ],
+)
+def test_the_other_controllers_have_as_many_workers(controller, obj):
+    with Bench(controller, concurrent_syncs=2).running() as bench:
+        bench.create(
+            a.storage_class("example.com/disk"), a.thing("ResourceClaimTemplate", spec={"spec": {}})
+        )
+        bench.link.answer_delay = 5
+        bench.create(*(a.meta(obj, name=name) for name in "xyz"))
+        assert len(bench.asked) == 2

@@ -3,23 +3,24 @@
 import pytest
 
 from podling.controlplane.controllers.housekeeping import removed_kinds
+from podling.controlplane.controllers.housekeeping.owner_graph import OwnerGraph
+from podling.controlplane.controllers.housekeeping.owner_lookup import Owner, OwnerLookup
+from podling.controlplane.controllers.served_kinds import ServedKinds
 from podling.kube import kinds
 from podling.kube.kinds import Kind
 from podling.kube.objects import meta
 from podling.kube.objects.errors import NotFound
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.custom_resources.definitions import definition
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import deployment
 from tests.controlplane.controllers.world import World, running
 from tests.manifests import owner_reference
+from tests.twin import objects as a
 
 
 def config_map(name: str, **metadata: object) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, **metadata}}
-
-
-def namespace(name: str, **metadata: object) -> Object:
-    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, **metadata}}
 
 
 async def owned_pair(world: World) -> None:
@@ -27,34 +28,6 @@ async def owned_pair(world: World) -> None:
     reference = {**owner_reference(owner), "controller": False}
     dependent = config_map("dependent", ownerReferences=[reference])
     await world.client.create(kinds.CONFIG_MAP, dependent, "default")
-
-
-@pytest.mark.parametrize("policy", ["Background", "Foreground"])
-async def test_what_lost_its_owner_is_deleted(policy: str) -> None:
-    async with running() as world:
-        await owned_pair(world)
-        await world.client.delete(kinds.CONFIG_MAP, "owner", "default", propagation_policy=policy)
-        await world.until("the dependent", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
-        await world.until("the owner", lambda: world.gone(kinds.CONFIG_MAP, "owner"))
-
-
-async def test_orphans_stay_without_owner() -> None:
-    async with running() as world:
-        await owned_pair(world)
-        await world.client.delete(kinds.CONFIG_MAP, "owner", "default", propagation_policy="Orphan")
-        await world.until("the owner", lambda: world.gone(kinds.CONFIG_MAP, "owner"))
-        dependent = await world.get(kinds.CONFIG_MAP, "dependent")
-        assert meta.owner_references(dependent) == []
-
-
-async def test_an_owner_that_never_was_is_found_out() -> None:
-    async with running() as world:
-        reference = {
-            "apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "never",
-        }  # fmt: skip
-        dependent = config_map("dependent", ownerReferences=[reference])
-        await world.client.create(kinds.CONFIG_MAP, dependent, "default")
-        await world.until("it is gone", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
 
 
 @pytest.mark.slow
@@ -71,91 +44,6 @@ async def test_a_deleted_deployment_takes_replica_sets_and_pods_with_it() -> Non
             return not await world.list(kinds.POD) and not await world.list(kinds.REPLICA_SET)
 
         await world.until("nothing is left", nothing)
-
-
-async def complaints(world: World, namespace: str = "default") -> list[str]:
-    """The messages of the Events about owners in other namespaces."""
-    return [
-        event["message"]
-        for event in await world.list(kinds.EVENT, namespace)
-        if (event["type"], event["reason"]) == ("Warning", "OwnerRefInvalidNamespace")
-    ]
-
-
-async def owned_from_afar(world: World, kind: Kind, dependent: Object) -> Object:
-    """Make `dependent`, whose owner is a ConfigMap in the namespace `afar`; returns the owner."""
-    await world.client.create(kinds.NAMESPACE, namespace("afar"))
-    owner = await world.client.create(kinds.CONFIG_MAP, config_map("owner"), "afar")
-    references = [*meta.owner_references(dependent), owner_reference(owner)]
-    dependent["metadata"]["ownerReferences"] = references
-    await world.client.create(kind, dependent, "default" if kind.namespaced else "")
-    return owner
-
-
-@pytest.mark.parametrize("policy", ["Background", "Foreground"])
-async def test_a_namespace_never_goes_with_an_object_in_another(policy: str) -> None:
-    async with running() as world:
-        owner = await owned_from_afar(world, kinds.NAMESPACE, namespace("shared-db"))
-
-        async def reported() -> bool:
-            return bool(await complaints(world))
-
-        await world.until("an Event says that the reference is wrong", reported)
-        assert await complaints(world) == [
-            f"ownerRef [v1/ConfigMap, namespace: , name: owner, uid: {meta.uid(owner)}] "
-            'does not exist in namespace ""'
-        ]
-        await world.client.delete(kinds.CONFIG_MAP, "owner", "afar", propagation_policy=policy)
-        # What is made later is dealt with later: the namespace has been looked at by then.
-        await owned_pair(world)
-        await world.client.delete(kinds.CONFIG_MAP, "owner", "default")
-        await world.until("another one", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
-        found = await world.get(kinds.NAMESPACE, "shared-db")
-        assert found["status"]["phase"] == "Active"
-
-
-async def test_an_owner_in_another_namespace_counts_as_absent() -> None:
-    async with running() as world:
-        owner = await owned_from_afar(world, kinds.CONFIG_MAP, config_map("dependent"))
-        await world.until("the dependent", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
-        [message] = await complaints(world)
-        assert f"uid: {meta.uid(owner)}] does not exist" in message
-        assert not await world.gone(kinds.CONFIG_MAP, "owner", "afar")
-
-
-async def test_who_has_another_owner_only_loses_the_wrong_reference() -> None:
-    async with running() as world:
-        right = await world.client.create(kinds.CONFIG_MAP, config_map("right"), "default")
-        reference = {**owner_reference(right), "controller": False}
-        dependent = config_map("dependent", ownerReferences=[reference])
-        await owned_from_afar(world, kinds.CONFIG_MAP, dependent)
-
-        async def right_alone() -> bool:
-            found = await world.get(kinds.CONFIG_MAP, "dependent")
-            return [one["name"] for one in meta.owner_references(found)] == ["right"]
-
-        await world.until("the wrong reference is gone", right_alone)
-
-
-@pytest.mark.parametrize("count", [2, 3])
-async def test_a_circle_of_owners_goes_in_foreground_deletion(count: int) -> None:
-    async with running() as world:
-        made = [
-            await world.client.create(kinds.CONFIG_MAP, config_map(f"c{number}"), "default")
-            for number in range(count)
-        ]
-        for number, owner in enumerate(made):
-            references = {"metadata": {"ownerReferences": [owner_reference(owner)]}}
-            await world.patch(kinds.CONFIG_MAP, f"c{(number + 1) % count}", references)
-        await world.client.delete(
-            kinds.CONFIG_MAP, "c0", "default", propagation_policy="Foreground"
-        )
-
-        async def nothing() -> bool:
-            left = await world.list(kinds.CONFIG_MAP)
-            return [meta.name(one) for one in left] == ["kube-root-ca.crt"]
-
-        await world.until("nothing is left of the circle", nothing)
 
 
 CRDS = kinds.CUSTOM_RESOURCE_DEFINITION
@@ -233,3 +121,171 @@ async def test_owners_of_an_unknown_kind_or_an_unserved_version_are_not_taken_fo
         await world.until("another one", lambda: world.gone(kinds.CONFIG_MAP, "dependent"))
         assert not await world.gone(kinds.CONFIG_MAP, "foreign")
         assert not await world.gone(kinds.CONFIG_MAP, "dependent-0")
+
+
+def blocks(name):
+    return a.owner(f"ConfigMap/{name}", blockOwnerDeletion=True)
+
+
+def owners(bench, target):
+    return [each["name"] for each in meta.owner_references(bench.get(target))]
+
+
+@on_bench("garbagecollector")
+def test_an_owner_in_another_namespace_is_absent_or_cannot_be_looked_up(bench):
+    def complaint(namespace):
+        return (
+            f"Warning OwnerRefInvalidNamespace: ownerRef [v1/ConfigMap, namespace: {namespace}, "
+            f'name: far, uid: {uid}] does not exist in namespace "{namespace}"'
+        )
+
+    bench.create(a.config_map("far", namespace="kube-system"), a.config_map("near"), a.node("a"))
+    uid = meta.uid(bench.get("ConfigMap/far"))
+    bench.create(
+        a.config_map("right", blocks("near"), a.owner("Node/node-a")),
+        a.meta(a.node("b"), ownerReferences=[a.owner("Node/node-a")]),
+    )
+    assert bench.asked == bench.told == bench.timers == []
+    bench.create(a.config_map("alone", blocks("far")))
+    assert bench.asked == ["GET configmaps/far", "DELETE configmaps/alone"]
+    assert bench.told == [complaint("default")]
+    bench.create(a.config_map("shared", blocks("near"), blocks("far")))
+    assert owners(bench, "ConfigMap/shared") == ["near"]
+    bench.create(a.config_map("mistaken", a.owner("Node/node-a", kind="Secret")))
+    assert (bench.writes, bench.told) == (["DELETE configmaps/mistaken"], [])
+
+    bench.create(
+        a.meta(a.thing("Namespace"), ownerReferences=[blocks("far"), a.owner("Node/node-a")])
+    )
+    assert bench.told == [complaint("")]
+    assert bench.timers == [(30, "REPEATING")]
+    for policy in ("Foreground", "Background"):
+        bench.delete("ConfigMap/far", policy=policy)
+        assert bench.asked == bench.told == []
+    bench.delete("Node/node-a")
+    assert sorted(bench.writes) == ["DELETE nodes/node-b", "PATCH configmaps/right"]
+
+
+@on_bench("garbagecollector", concurrent_syncs=1)
+def test_an_absent_owner_is_looked_up_once_and_again_for_a_newer_dependent(bench):
+    bench.create(a.config_map("top"))
+    owner = blocks("top") | {"uid": meta.uid(bench.get("ConfigMap/top"))}
+    bench.create(a.config_map("first", owner), a.config_map("second", owner))
+    bench.delete("ConfigMap/top")
+    assert bench.asked == [
+        "GET configmaps/top",
+        "DELETE configmaps/first",
+        "DELETE configmaps/second",
+    ]
+    assert not bench.remembers("default/first")
+    with bench.refusing("DELETE *", 404):
+        bench.create(a.config_map("restored", owner))
+        assert bench.asked == ["GET configmaps/top", "DELETE configmaps/restored"]
+
+    with bench.lagging("Secret"):
+        bench.create(
+            a.meta(a.thing("Secret", "held"), finalizers=a.HOLD),
+            a.meta(a.thing("Secret", "lives"), finalizers=["foregroundDeletion"]),
+        )
+        bench.delete("Secret/held")
+        bench.create(*(a.config_map(name, a.owner(f"Secret/{name}")) for name in ("held", "lives")))
+        assert bench.asked == ["GET secrets/held", "GET secrets/lives"]
+
+
+@on_bench("garbagecollector")
+def test_a_circle_of_owners_goes_in_foreground_deletion(bench):
+    for names in (["c0", "c1"], ["c0", "c1", "c2"]):
+        bench.create(*map(a.config_map, names))
+        for number, name in enumerate(names):
+            references = [blocks(names[number - 1])]
+            bench.patch(f"ConfigMap/{name}", metadata={"ownerReferences": references})
+        bench.delete("ConfigMap/c0", policy="Foreground")
+        assert not bench.all("ConfigMap/c?")
+
+
+@on_bench("garbagecollector")
+def test_an_object_stops_blocking_only_between_two_foreground_deletions(bench):
+    for policy in ("Background", "Foreground"):
+        bench.create(a.config_map("top"))
+        bench.create(a.config_map("middle", blocks("top")))
+        bench.create(a.config_map("low", blocks("middle")), a.config_map("idle", blocks("middle")))
+        bench.create(a.config_map("leaf", blocks("low"), finalizers=a.HOLD))
+        bench.delete("ConfigMap/low", policy="Foreground")
+        assert bench.writes == ["DELETE configmaps/leaf"]
+        bench.stop()
+        references = [blocks("top"), a.owner("ConfigMap/never", uid="0")]
+        bench.patch("ConfigMap/middle", metadata={"ownerReferences": references})
+        bench.delete("ConfigMap/top", policy=policy)
+        bench.start()
+        patches = [meta.owner_references(each) for each in bench.sent("PATCH */middle")]
+        blocking = [one.get("blockOwnerDeletion") for each in patches[:1] for one in each]
+        assert blocking == ([False, None] if policy == "Foreground" else [])
+        assert not bench.all("ConfigMap/top")
+        bench.patch("ConfigMap/leaf", metadata={"finalizers": None})
+
+
+@on_bench("garbagecollector")
+def test_a_waiting_owner_collects_late_dependents_at_its_next_check(bench):
+    bench.create(a.config_map("top"))
+    bench.create(a.config_map("middle", blocks("top")))
+    bench.create(a.config_map("leaf", blocks("middle"), finalizers=a.HOLD))
+    bench.delete("ConfigMap/top", policy="Foreground")
+    assert set(bench.writes) == {"DELETE configmaps/middle", "DELETE configmaps/leaf"}
+    bench.create(a.config_map("late", blocks("top")))
+    assert not bench.asked
+    bench.patch("ConfigMap/leaf", metadata={"finalizers": None})
+    assert bench.sent("DELETE */late")[0]["propagationPolicy"] == "Background"
+    assert not bench.all("ConfigMap/top")
+
+
+@on_bench("garbagecollector")
+def test_pods_are_orphaned_last_and_a_dependent_that_is_gone_is_no_obstacle(bench):
+    bench.create(a.config_map("top"))
+    bench.create(
+        a.pod(ownerReferences=[blocks("top")]),
+        a.meta(a.thing("Secret"), ownerReferences=[blocks("top")]),
+    )
+    with bench.lagging("Secret"):
+        bench.delete("Secret")
+        bench.delete("ConfigMap/top", policy="Orphan")
+        assert bench.writes[:3] == ["PATCH secrets/web", "PATCH pods/p", "PATCH configmaps/top"]
+    assert owners(bench, "Pod") == bench.all("ConfigMap/top") == []
+
+
+@on_bench("garbagecollector")
+def test_the_finalizer_for_orphaning_takes_effect_only_at_the_deletion(bench):
+    bench.create(a.config_map("top"))
+    bench.create(a.config_map("middle", blocks("top"), finalizers=["orphan"]))
+    assert not bench.asked
+    bench.create(a.config_map("leaf", blocks("middle")))
+    bench.delete("ConfigMap/top")
+    assert bench.all("ConfigMap/middle") == owners(bench, "ConfigMap/leaf") == []
+
+
+@on_bench("garbagecollector")
+def test_dependents_that_go_or_are_replaced_during_an_orphaning_are_skipped(bench):
+    bench.create(a.config_map("top"))
+    bench.create(
+        *(a.config_map(name, blocks("top")) for name in ("first", "gone", "replaced", "last"))
+    )
+    bench.link.answer_delay = 5
+    bench.delete("ConfigMap/top", policy="Orphan")
+    bench.link.answer_delay = 0
+    bench.delete("ConfigMap/gone")
+    bench.delete("ConfigMap/replaced")
+    bench.create(a.config_map("replaced"))
+    bench.wait(2)
+    assert bench.writes[:2] == ["PATCH configmaps/last", "PATCH configmaps/top"]
+
+
+@on_bench("")
+def test_only_the_last_thousand_absent_owners_are_remembered(bench):
+    async def look_up():
+        lookup = OwnerLookup(bench.context, OwnerGraph(), ServedKinds(bench.context, [kinds.NODE]))
+        for number in (*range(1001), 1, 0):
+            reference = a.owner(f"Node/n{number}", uid="0")
+            assert await lookup.state(reference, a.pod()) is Owner.ABSENT
+
+    with bench.refusing("GET nodes/*", 404):
+        bench.step(look_up())
+    assert bench.asked[1000:] == ["GET nodes/n1000", "GET nodes/n0"]

@@ -91,6 +91,7 @@ SOLID, ABSENT, WAITING, UNRESOLVED = Owner.SOLID, Owner.ABSENT, Owner.WAITING, O
     [
         (node(), [SOLID], False, GarbagePlan()),
         (node(), [ABSENT], False, GarbagePlan(delete="Background")),
+        (node(), [ABSENT], True, GarbagePlan(delete="Background")),
         (node(), [WAITING], False, GarbagePlan(delete="Background")),
         (node(), [WAITING], True, GarbagePlan(delete="Foreground")),
         (node("orphan"), [ABSENT], False, GarbagePlan(delete="Orphan")),
@@ -107,3 +108,34 @@ def test_an_object_goes_when_no_owner_is_left(
 ) -> None:
     named = [({"name": str(number)}, state) for number, state in enumerate(owners)]
     assert plan_dependent(dependent, named, has_dependents=has_dependents) == expected
+
+
+def test_the_graph_knows_the_highest_revision_that_is_a_number():
+    graph = OwnerGraph()
+    for version, highest in (("x", 0), ("7", 7), ("3", 7), ("12", 12)):
+        graph.observe(kinds.POD, "p", owned("1", resourceVersion=version))
+        assert graph.revision == highest
+
+
+@pytest.mark.parametrize("deleting", [None, "2026-01-01T00:00:00Z"])
+@pytest.mark.parametrize(
+    ("finalizer", "checked"), [("orphan", {"1"}), (FOREGROUND, {"1", "2"}), ("other", set())]
+)
+def test_only_a_deletion_with_a_finalizer_of_the_collector_is_checked(deleting, finalizer, checked):
+    graph = OwnerGraph()
+    graph.observe(kinds.POD, "p", owned("2", "1"))
+    owner = owned("1", deletionTimestamp=deleting, finalizers=[finalizer])
+    assert graph.observe(kinds.POD, "o", owner) == (checked if deleting else set())
+
+
+def test_a_change_in_the_middle_of_a_chain_concerns_both_neighbors():
+    graph = OwnerGraph()
+    going = {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": [FOREGROUND]}
+    graph.observe(kinds.POD, "top", owned("1", **going))
+    assert graph.observe(kinds.POD, "middle", owned("2", "1", "unknown")) == {"2"}
+    graph.observe(kinds.POD, "low", owned("3", "2"))
+    assert graph.observe(kinds.POD, "middle", owned("2", "1", "1")) == {"1", "2"}
+    assert graph.observe(kinds.POD, "middle", owned("2", "1", "1", finalizers=["x"])) == {"2"}
+    assert graph.observe(kinds.POD, "middle", owned("4", "3")) == {"1", "3", "4"}
+    assert graph.observe(kinds.POD, "never", None) == set()
+    assert len(graph) == 3

@@ -1,64 +1,79 @@
 """The controller keeps what quotas say is used."""
 
-from typing import Any
-
 import pytest
 
 from podling.kube import kinds
-from podling.kube.kinds import Kind
 from podling.kube.objects.errors import Forbidden
-from podling.kube.objects.meta import Object
-from tests.controlplane.controllers.world import World, running
-
-WIDGET = Kind("example.com", "v1", "Widget", "widgets", True)
-WIDGETS = "count/widgets.example.com"
+from tests.controlplane.bench import on_bench
+from tests.twin import objects as a
 
 
-def quota(hard: Object, **spec: Any) -> Object:
-    return {"metadata": {"name": "q"}, "spec": {"hard": hard, **spec}}
+def used(bench):
+    return bench.status("ResourceQuota")["used"]
 
 
-def definition() -> Object:
-    schema = {"openAPIV3Schema": {"type": "object"}}
-    return {
-        "metadata": {"name": "widgets.example.com"},
-        "spec": {
-            "group": "example.com",
-            "names": {"kind": "Widget", "plural": "widgets"},
-            "scope": "Namespaced",
-            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
-        },
-    }
+@on_bench("resourcequota")
+def test_use_is_counted_when_the_quota_changes_and_when_objects_go(bench):
+    bench.create(
+        *(a.thing("Secret", name) for name in "ab"),
+        a.meta(a.thing("Secret"), namespace="kube-system"),
+    )
+    bench.create(a.quota({"secrets": "2"}))
+    assert bench.asked == ["GET secrets", "PUT resourcequotas/limits/status"]
+    assert bench.status("ResourceQuota") == {"hard": {"secrets": "2"}, "used": {"secrets": "2"}}
+    assert bench.timers == [(300.1, "REPEATING")]
+    with pytest.raises(Forbidden, match="exceeded quota: limits"):
+        bench.create(a.thing("Secret", "c"))
+    with bench.lagging("ResourceQuota"):
+        bench.delete("Secret/a")
+        assert used(bench) == {"secrets": "1"}
+        assert bench.timers == [(300.1, "REPEATING")]
+    bench.create(a.config_map("unlimited"), a.node("a"))
+    assert bench.timers == [(299.1, "REPEATING")]
+    bench.change("ResourceQuota", hard={"secrets": "3"})
+    assert bench.status("ResourceQuota")["hard"] == {"secrets": "3"}
+    bench.report("ResourceQuota/limits", used={"secrets": "3"})
+    assert used(bench) == {"secrets": "1"}
+
+    bench.create(a.DEFINITION)
+    bench.create(a.thing("Widget"))
+    widgets = "count/widgets.example.com"
+    bench.change("ResourceQuota", hard={"secrets": None, widgets: "5"})
+    assert used(bench) == {widgets: "1"}
+    bench.delete("Widget")
+    assert used(bench) == {widgets: "0"}
+    bench.patch("ResourceQuota", spec=None)
+    assert not bench.status("ResourceQuota")
 
 
-async def until_used(world: World, used: Object) -> None:
-    async def holds() -> bool:
-        found = await world.get(kinds.RESOURCE_QUOTA, "q")
-        return (found.get("status") or {}).get("used") == used
-
-    await world.until(f"the quota has {used}", holds)
-
-
-async def test_use_is_counted_when_the_quota_comes_and_when_objects_go() -> None:
-    async with running() as world:
-        for name in "ab":
-            await world.make(kinds.SECRET, {"metadata": {"name": name}})
-        await world.make(kinds.RESOURCE_QUOTA, quota({"secrets": "2"}))
-        await until_used(world, {"secrets": "2"})
-        with pytest.raises(Forbidden, match="exceeded quota: q"):
-            await world.make(kinds.SECRET, {"metadata": {"name": "c"}})
-        await world.client.delete(kinds.SECRET, "a", "default")
-        await until_used(world, {"secrets": "1"})
-        await world.patch(kinds.RESOURCE_QUOTA, "q", {"spec": {"hard": {"configmaps": "9"}}})
-        await until_used(world, {"secrets": "1", "configmaps": "1"})  # kube-root-ca.crt
+@on_bench("resourcequota")
+def test_new_limits_take_effect_without_a_pause(bench):
+    bench.step(bench.client.create(kinds.RESOURCE_QUOTA, a.quota({"pods": "1"}), "default"), 0.05)
+    assert bench.writes
+    assert bench.timers == [(0.1, "BRIEF")]
+    raised = bench.get("ResourceQuota") | {"spec": {"hard": {"pods": "2"}}}
+    bench.step(bench.client.update(kinds.RESOURCE_QUOTA, raised), 0.05)
+    assert bench.writes
 
 
-async def test_custom_objects_are_counted_too() -> None:
-    async with running() as world:
-        await world.make(kinds.CUSTOM_RESOURCE_DEFINITION, definition())
-        await world.make(kinds.RESOURCE_QUOTA, quota({WIDGETS: "5"}))
-        await until_used(world, {WIDGETS: "0"})
-        await world.make(WIDGET, {"metadata": {"name": "w"}})
-        await until_used(world, {WIDGETS: "1"})
-        await world.client.delete(WIDGET, "w", "default")
-        await until_used(world, {WIDGETS: "0"})
+@on_bench("resourcequota")
+def test_which_updates_cause_a_recount(bench):
+    def recounts(target, **patch):
+        bench.patch(target, **patch)
+        [(until_resync, _)] = bench.timers
+        return until_resync > 300
+
+    limits = a.quota({"pods": "9", "services.nodeports": "9", "secrets": "9"})
+    bench.create(a.service(type="NodePort"), a.pod(nodeName="node-a"), a.thing("Secret"), limits)
+    labeled = {"labels": {"more": "x"}}
+    assert recounts("Secret", metadata=labeled)
+    assert not recounts("Pod", metadata=labeled)
+    assert not recounts("Service/web", metadata=labeled)
+    assert recounts("Service/web", spec={"type": "ClusterIP"})
+    assert used(bench) == {"pods": "1", "services.nodeports": "0", "secrets": "1"}
+    for field in ("initContainerStatuses", "containerStatuses"):
+        assert not recounts("Pod/p/status", status={field: [{"name": "main"}]})
+        resized = {"name": "main", "resources": {"requests": {"cpu": "1"}}}
+        assert recounts("Pod/p/status", status={field: [resized]})
+    bench.delete("Pod", grace=30)
+    assert bench.timers == [(300.1, "REPEATING")]

@@ -189,22 +189,6 @@ def test_the_ends_of_a_migration(bench):
 
 
 @on_bench("garbagecollector")
-def test_a_removed_kind_leaves_the_record_after_ten_minutes(bench):
-    def define_and_remove(kind):
-        plural = f"{kind.lower()}s"
-        spec = a.DEFINITION["spec"] | {"names": {"kind": kind, "plural": plural}}
-        bench.create(a.thing("CustomResourceDefinition", f"{plural}.example.com", spec=spec))
-        bench.create(a.config_map("dependent", a.owner(f"{kind}/x", "example.com/v1", uid="0")))
-        bench.delete("CustomResourceDefinition")
-        return sorted(bench.get("ConfigMap/garbage-collector-*")["data"].values())
-
-    define_and_remove("Ant")
-    bench.wait(600)
-    assert define_and_remove("Bee") == ["Ant", "Bee"]
-    assert define_and_remove("Cow") == ["Bee", "Cow"]
-
-
-@on_bench("garbagecollector")
 def test_dependents_stay_while_a_finalizer_holds_their_owner(bench):
     bench.create(
         a.config_map("top", finalizers=a.HOLD),

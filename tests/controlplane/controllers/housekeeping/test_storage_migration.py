@@ -5,11 +5,11 @@ import pytest
 
 from podling.controlplane.apiserver.storage.memory_storage import MemoryStorage
 from podling.kube import kinds
-from podling.kube.objects import conditions
+from podling.kube.objects import conditions, meta
 from podling.simulate.cluster.scenarios.housekeeping import WIDGET, WIDGETS
-from podling.simulate.cluster.user import User
-from tests.controlplane.controllers.simulated import simulated
+from tests.controlplane.bench import on_bench, refusal
 from tests.controlplane.controllers.world import running
+from tests.twin import objects as a
 from tests.waiting import until
 
 DEFINITIONS, MIGRATIONS = kinds.CUSTOM_RESOURCE_DEFINITION, kinds.STORAGE_VERSION_MIGRATION
@@ -44,9 +44,73 @@ async def test_objects_are_rewritten_in_the_new_storage_version() -> None:
         assert (await world.get(DEFINITIONS, NAME))["status"]["storedVersions"] == ["v2"]
 
 
-@simulated()
-async def test_a_migration_of_a_resource_that_is_not_served_fails(user: User) -> None:
-    await user.create(MIGRATIONS, "none", RESOURCE)
-    await user.until_condition(MIGRATIONS, "none", "Failed")
-    found = conditions.of(user.state.get(MIGRATIONS, "none"), "Failed") or {}
-    assert found["message"] == "resource does not exist in discovery"
+MIGRATION = "StorageVersionMigration"
+on_migrator = on_bench("storage-version-migrator-controller")
+
+
+def migration(resource, name="web", group=""):
+    return a.thing(MIGRATION, name, spec={"resource": {"resource": resource, "group": group}})
+
+
+@on_migrator
+def test_a_resource_that_cannot_be_listed_and_patched_is_awaited_for_thirty_seconds(bench):
+    bench.create(migration("bindings"))
+    assert bench.timers == [(1, "EXACT")]
+    bench.skip(28)
+    assert not bench.writes
+    bench.wait(1)
+    [failed] = bench.status(MIGRATION)["conditions"]
+    assert (failed["type"], failed["message"]) == ("Failed", "resource does not exist in discovery")
+    bench.restart()
+    assert not bench.asked
+
+
+@on_migrator
+def test_a_migration_fails_on_a_refusal_and_skips_what_has_changed_or_gone(bench):
+    def outcome(name, patched, read=None):
+        bench.link.answers = {"PATCH secrets/web": refusal(patched)}
+        if read:
+            bench.link.answers["GET secrets/web"] = read
+        bench.create(migration("secrets", name))
+        last = bench.status(f"{MIGRATION}/{name}")["conditions"][-1]
+        return last["message"] if last["type"] == "Failed" else last["type"]
+
+    bench.create(a.thing("Secret"))
+    for code in (400, 403, 405):
+        assert outcome(f"refused-{code}", code) == "migration encountered unhandled error: no"
+    assert outcome("denied", 404).endswith('secrets "web" is forbidden: no')
+    assert outcome("gone", 404, refusal(404)) == "Succeeded"
+    assert outcome("changed", 409, (200, {"metadata": {"resourceVersion": "999"}})) == "Succeeded"
+    assert outcome("retried", 500) == "Running"
+    assert len(bench.sent("PUT *")) == 1
+
+
+@on_migrator
+def test_a_migration_stops_when_it_is_deleted_replaced_or_ended(bench):
+    bench.create(a.thing("Secret"))
+    bench.stop()
+    bench.create(migration("secrets"))
+    made = bench.get(MIGRATION)
+    ended = made | {"status": {"conditions": [{"type": "Failed", "status": "True"}]}}
+    for answer in (refusal(404), (200, a.meta(made, uid="other")), (200, ended)):
+        bench.link.answers["GET storageversionmigrations/web"] = answer
+        bench.restart()
+        assert bench.asked[-1] == "GET storageversionmigrations/web"
+        assert not bench.writes
+
+
+@on_migrator
+def test_a_migration_starts_over_if_the_definition_changes_meanwhile(bench):
+    [first] = a.DEFINITION["spec"]["versions"]
+    bench.create(a.DEFINITION)
+    bench.create(a.thing("Widget"), migration("widgets", group="example.com"))
+    assert not bench.writes
+    change = {"spec": {"versions": [first | {"storage": False}, first | {"name": "v2"}]}}
+    bench.run(bench.client.patch(DEFINITIONS, NAME, change))
+    bench.wait(1)
+    assert list(bench.conditions(MIGRATION)) == ["Running"]
+    version = meta.resource_version(bench.get("CustomResourceDefinition"))
+    bench.wait(2)
+    assert bench.sent("PATCH customresourcedefinitions/*/status") == [
+        {"metadata": {"resourceVersion": version}, "status": {"storedVersions": ["v2"]}}
+    ]

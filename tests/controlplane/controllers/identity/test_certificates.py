@@ -2,13 +2,14 @@
 
 import base64
 from dataclasses import replace
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from podling.aiokit.clock import system_wall_clock
@@ -16,10 +17,11 @@ from podling.cluster.identity.certificates import Authority
 from podling.controlplane.controllers.identity import certificate_rules as rules
 from podling.controlplane.controllers.identity.certificate_authority import CertificateAuthority
 from podling.kube import kinds
+from podling.kube.client.client import Client
 from podling.kube.objects import timestamps
 from podling.kube.objects.meta import Object
+from podling.simulate.api_server import ADMIN
 from tests.controlplane.bench import Bench
-from tests.controlplane.controllers.world import CONFIG, running
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 NOW = 1_700_000_000.0
@@ -59,6 +61,10 @@ def request(
         (request(rules.KUBELET_CLIENT, CLIENT, dns="n-1"), "not allowed"),
         (request(rules.KUBELET_SERVING, SERVER, dns="n-1"), ""),
         (request(rules.KUBELET_SERVING, SERVER), "must have DNS names"),
+        (request(rules.KUBELET_SERVING, ["server auth"], dns="n-1"), "usages"),
+        (request(rules.KUBELET_SERVING, SERVER, ("jane", "people"), dns="n-1"), "organization"),
+        (request(rules.API_CLIENT, None), "usages"),
+        (request(rules.API_CLIENT, [*CLIENT, "cert sign"]), "usages"),
         (request(rules.LEGACY, ["code signing"], ("x", "y")), ""),
     ],
 )
@@ -107,40 +113,6 @@ def test_requests_are_kept_for_a_time() -> None:
     assert rules.kept_until(asked) == NOW + 24 * 3600
     decided = {"type": "Denied", "lastUpdateTime": timestamps.format_time(NOW + 5)}
     assert rules.kept_until({**asked, "status": {"conditions": [decided]}}) == NOW + 5 + 3600
-
-
-async def test_requests_are_approved_signed_and_refused(root: tuple[bytes, bytes]) -> None:
-    """The requester is an administrator, who may have certificates of nodes."""
-    config = replace(CONFIG, root_ca=root[0].decode(), signing_key=root[1])
-    async with running(config) as world:
-
-        async def status(name: str, field: str) -> Any:
-            found = await world.get(kinds.CERTIFICATE_SIGNING_REQUEST, name)
-            return (found.get("status") or {}).get(field)
-
-        async def make(name: str, asked: Object) -> Object:
-            return await world.make(kinds.CERTIFICATE_SIGNING_REQUEST, asked, name=name)
-
-        async def is_signed(name: str) -> bool:
-            return bool(await status(name, "certificate"))
-
-        await make("node", request(rules.KUBELET_CLIENT, CLIENT))
-        await world.until("the node's certificate", lambda: is_signed("node"))
-        (approved,) = await status("node", "conditions")
-        assert (approved["type"], approved["reason"]) == ("Approved", "AutoApproved")
-
-        for name, usages in (("jane", ["client auth"]), ("odd", ["code signing"])):
-            made = await make(name, request(rules.API_CLIENT, usages, ("jane", "people")))
-            condition = {"type": "Approved", "status": "True", "reason": "x", "message": "y"}
-            decided = {**made, "status": {"conditions": [condition]}}
-            await world.client.update(kinds.CERTIFICATE_SIGNING_REQUEST, decided, "approval")
-        await world.until("jane's certificate", lambda: is_signed("jane"))
-
-        async def has_failed() -> bool:
-            return "Failed" in [each["type"] for each in await status("odd", "conditions")]
-
-        await world.until("the refusal", has_failed)
-        assert not await is_signed("odd")
 
 
 def issued(root: tuple[bytes, bytes], usages: list[str], **spec: Any) -> x509.Certificate:
@@ -229,3 +201,123 @@ def test_what_is_left_unsigned_and_when_requests_go(root) -> None:
         bench.epoch += 86400
         bench.wait(20)
         assert not bench.all(kind)
+
+
+def pkcs10(common_names, *alternative_names):
+    names = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes")]
+    names += [x509.NameAttribute(NameOID.COMMON_NAME, name) for name in common_names]
+    builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name(names))
+    extension = x509.SubjectAlternativeName([x509.DNSName("n-1"), *alternative_names])
+    return builder.add_extension(extension, critical=False).sign(KEY, hashes.SHA256())
+
+
+def test_a_serving_certificate_has_only_host_names_and_addresses():
+    asked = request(rules.KUBELET_SERVING, SERVER)
+    names = [x509.IPAddress(ip_address("10.0.0.1"))]
+    rules.check(asked, pkcs10(NODE[:1], *names))
+    with pytest.raises(rules.Unfit, match="only DNS names and IP addresses"):
+        rules.check(asked, pkcs10(NODE[:1], *names, x509.RFC822Name("a@example.com")))
+
+
+def test_the_last_common_name_counts():
+    assert rules.common_name(pkcs10(["first", "second", "third"])) == "third"
+    assert rules.common_name(pkcs10([])) == ""
+
+
+def test_a_request_must_be_readable_and_signed_by_its_key():
+    der = pkcs10(["jane"]).public_bytes(serialization.Encoding.DER).replace(b"jane", b"john")
+    altered = x509.load_der_x509_csr(der).public_bytes(serialization.Encoding.PEM)
+    for pem, complaint in ((altered, "not signed by its own key"), (b"x", "unable to parse")):
+        with pytest.raises(rules.Unfit, match=complaint):
+            rules.parse({"spec": {"request": base64.b64encode(pem)}})
+
+
+@pytest.mark.parametrize(
+    ("decided", "certificate", "kept"),
+    [
+        ({"Approved": 5}, "", 86400),
+        ({"Approved": 5}, "x", 3605),
+        ({}, "x", 86400),
+        ({"Approved": 5, "Failed": 9}, "", 3609),
+        ({"Denied": 9, "Failed": 5}, "", 3605),
+        ({"Denied": None}, "", 86400),
+    ],
+)
+def test_a_request_goes_an_hour_after_its_first_final_decision(decided, certificate, kept):
+    listed = [
+        {"type": kind, "lastUpdateTime": after and timestamps.format_time(NOW + after)}
+        for kind, after in decided.items()
+    ]
+    status = {"conditions": listed, "certificate": certificate}
+    assert rules.kept_until(request(rules.LEGACY, CLIENT) | {"status": status}) == NOW + kept
+
+
+def test_a_certificate_has_no_usage_by_default_and_ends_with_its_authority(root):
+    end = x509.load_pem_x509_certificate(root[0]).not_valid_after_utc
+    asked = request(rules.LEGACY, None)
+    signed = CertificateAuthority(*root).sign(asked, rules.parse(asked), end.timestamp() - 60)
+    found = x509.load_pem_x509_certificate(signed)
+    assert found.not_valid_after_utc == end
+    assert {type(each.value) for each in found.extensions} == {
+        x509.BasicConstraints,
+        x509.AuthorityKeyIdentifier,
+    }
+
+
+def test_an_authority_needs_a_key_that_signs_with_a_hash(root):
+    key = ed25519.Ed25519PrivateKey.generate().private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+    with pytest.raises(ValueError, match="RSA or elliptic curve"):
+        CertificateAuthority(root[0], key)
+
+
+KIND = "CertificateSigningRequest"
+
+
+@pytest.fixture
+def signing(root):
+    with Bench("csrsigning", root_ca=root[0].decode(), signing_key=root[1]).running() as bench:
+        bench.jump(NOW - bench.epoch)
+        yield bench
+
+
+@pytest.mark.parametrize(("name", "own"), [(NODE[0], "self "), ("installer", "")])
+def test_a_permitted_request_of_a_kubelet_is_approved_and_signed_in_real_time(signing, name, own):
+    bench = signing
+    user = replace(ADMIN, name=name, uid="7", extra={"team": ("a",)})
+    client = Client(bench.server.transport(user), user_agent="test")
+    bench.skip(5000)
+    bench.step(
+        client.create(kinds.CERTIFICATE_SIGNING_REQUEST, request(rules.KUBELET_CLIENT, CLIENT))
+    )
+    review, approved, signed = bench.sent("*")
+    assert review["spec"].items() > {"user": name, "uid": "7", "extra": {"team": ["a"]}}.items()
+    condition = {
+        "type": "Approved",
+        "status": "True",
+        "reason": "AutoApproved",
+        "message": f"Auto approving {own}kubelet client certificate after SubjectAccessReview.",
+        "lastUpdateTime": bench.stamp,
+        "lastTransitionTime": bench.stamp,
+    }
+    assert approved["status"] == {"conditions": [condition]}
+    assert signed["status"]["conditions"] == [condition]
+    found = x509.load_pem_x509_certificate(base64.b64decode(bench.status(KIND)["certificate"]))
+    assert found.not_valid_before_utc.timestamp() == int(bench.clock.real()) - 300
+    bench.skip(3597)
+    bench.restart()
+    assert not bench.writes
+    bench.wait(1)
+    assert not bench.all(KIND)
+
+
+@pytest.mark.parametrize(("verdict", "subresource"), [("Denied", "approval"), ("Failed", "status")])
+def test_a_refused_request_of_a_kubelet_is_not_approved(signing, verdict, subresource):
+    signing.stop()
+    signing.create(request(rules.KUBELET_CLIENT, CLIENT) | {"kind": KIND})
+    signing.patch(
+        f"{KIND}/r/{subresource}", status={"conditions": [{"type": verdict, "status": "True"}]}
+    )
+    signing.start()
+    assert not signing.asked

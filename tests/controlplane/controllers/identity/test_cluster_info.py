@@ -7,11 +7,10 @@ import jwt
 import pytest
 
 from podling.controlplane.controllers.identity import cluster_info
-from podling.kube import kinds
 from podling.kube.objects.meta import Object
 from podling.kube.objects.timestamps import format_time
 from tests.controlplane.bench import on_bench
-from tests.controlplane.controllers.world import World
+from tests.twin import objects as a
 
 ID, SECRET = "abcdef", "0123456789abcdef"
 
@@ -35,24 +34,6 @@ def test_a_signature_is_one_that_others_can_verify() -> None:
     whole = f"{header}.{base64.urlsafe_b64encode(b'content').rstrip(b'=').decode()}.{signature}"
     assert jwt.get_unverified_header(whole) == {"alg": "HS256", "kid": ID}
     assert jwt.PyJWS().decode(whole, SECRET, ["HS256"]) == b"content"
-
-
-async def test_the_cluster_is_told_and_signed(cluster: World) -> None:
-    await cluster.make(kinds.SECRET, token(), namespace="kube-system")
-    found: Object = {}
-
-    async def is_signed() -> bool:
-        nonlocal found
-        if await cluster.gone(kinds.CONFIG_MAP, "cluster-info", "kube-public"):
-            return False
-        found = await cluster.get(kinds.CONFIG_MAP, "cluster-info", "kube-public")
-        return f"jws-kubeconfig-{ID}" in found["data"]
-
-    await cluster.until("the signature", is_signed)
-    data = found["data"]
-    (named,) = json.loads(data["kubeconfig"])["clusters"]
-    assert named["cluster"]["server"] == "https://127.9.0.1:6443"
-    assert data[f"jws-kubeconfig-{ID}"] == cluster_info.signature(data["kubeconfig"], ID, SECRET)
 
 
 @on_bench("bootstrapsigner", api_server="https://api.invalid", root_ca="ca")
@@ -80,3 +61,41 @@ def test_only_live_signing_tokens_of_the_system_namespace_sign(bench) -> None:
     bench.rests_for(9)
     assert [name[-6:] for name in bench.names("Secret")] == ["abroad", "silent", "nokey0", "second"]
     assert "jws-kubeconfig-first0" not in bench.get("ConfigMap/cluster-info")["data"]
+
+
+@pytest.mark.parametrize(
+    ("changes", "signs"),
+    [
+        ({}, True),
+        ({"token-id": None}, False),
+        ({"token-secret": None}, False),
+        ({"usage-bootstrap-signing": None}, False),
+        ({"description": "\xff"}, True),
+        ({"expiration": format_time(100)}, False),
+        ({"expiration": format_time(101)}, True),
+    ],
+)
+def test_a_token_signs_if_it_is_complete_and_has_not_expired(changes, signs):
+    given = token(**changes)["stringData"]
+    data = {key: base64.b64encode(text.encode("latin-1")) for key, text in given.items() if text}
+    signatures = {f"jws-kubeconfig-{ID}": cluster_info.signature("x", ID, SECRET)} if signs else {}
+    assert cluster_info.signed("x", [{}, {"data": data}], 100) == {"kubeconfig": "x"} | signatures
+
+
+@on_bench("bootstrapsigner", api_server="https://api.invalid")
+def test_the_information_is_restored_and_tokens_expire_by_the_real_clock(bench):
+    assert bench.writes == ["POST namespaces/kube-public/configmaps"]
+    bench.delete("ConfigMap/cluster-info")
+    assert bench.writes == ["POST namespaces/kube-public/configmaps"]
+    secret = token(expiration=format_time(bench.clock() + 500)) | {"kind": "Secret"}
+    secret = a.meta(secret, namespace="kube-system")
+    bench.create(a.meta(secret, name="opaque") | {"type": "Opaque"})
+    assert not bench.writes
+    bench.create(secret)
+    assert bench.writes == ["PUT namespaces/kube-public/configmaps/cluster-info"]
+    assert not bench.timers
+    bench.skip(1000)
+    bench.restart()
+    assert not bench.writes
+    bench.jump(500)
+    assert bench.names("Secret") == ["opaque"]

@@ -51,3 +51,40 @@ def test_the_rules_of_its_author_stay_until_a_role_has_others_to_take(bench) -> 
     assert (patch["rules"], patch["metadata"].keys()) == ([RULE], {"uid", "resourceVersion"})
     bench.delete("ClusterRole/part")
     assert not bench.get("ClusterRole/web").get("rules")
+
+
+@on_bench("clusterrole-aggregation")
+def test_a_default_role_has_no_rules_of_its_own_and_a_plain_role_is_left_alone(bench):
+    role = thing(
+        "ClusterRole",
+        "gathering",
+        rules=[RULE],
+        aggregationRule={"clusterRoleSelectors": [SELECTOR]},
+    )
+    bench.create(meta(role, labels={"kubernetes.io/bootstrapping": "rbac-defaults"}))
+    assert [each["rules"] for each in bench.sent("*")] == [[]]
+    with bench.refusing("PATCH *"):
+        bench.create(
+            meta(role, name="doomed"),
+            meta(thing("ClusterRole", rules=[RULE | {"verbs": ["list"]}]), labels=WEB),
+        )
+        assert bench.remembers("gathering")
+        bench.patch("ClusterRole/gathering", aggregationRule=None)
+        bench.delete("ClusterRole/doomed")
+    bench.wait(30)
+    assert not bench.asked
+    assert not bench.remembers("gathering")
+    assert not bench.remembers("doomed")
+
+
+@on_bench("clusterrole-aggregation")
+def test_an_edit_by_somebody_else_does_not_remove_the_rules_of_the_author(bench):
+    bench.create(
+        thing("ClusterRole", rules=[RULE], aggregationRule={"clusterRoleSelectors": [SELECTOR]})
+    )
+    bench.step(
+        bench.context.client.patch(
+            kinds.CLUSTER_ROLE, "web", {"metadata": {"labels": {"more": "x"}}}
+        )
+    )
+    assert bench.get("ClusterRole/web")["rules"] == [RULE]

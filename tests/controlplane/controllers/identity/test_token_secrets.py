@@ -3,12 +3,17 @@
 import base64
 
 import jwt
+import pytest
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from podling.kube import kinds
+from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
 from podling.simulate.api_server import TOKEN_KEY
-from tests.controlplane.bench import on_bench
+from tests.controlplane.bench import Bench, on_bench
 from tests.controlplane.controllers.world import World
+from tests.twin import objects as a
 
 
 def secret(account: str) -> Object:
@@ -41,22 +46,6 @@ async def test_a_secret_gets_the_token_of_its_account_and_goes_with_it(cluster: 
     await cluster.until("the secret to go", lambda: cluster.gone(kinds.SECRET, "robot-token"))
 
 
-async def test_an_account_stops_listing_its_deleted_secret(cluster: World) -> None:
-    body = {"metadata": {"name": "robot"}, "secrets": [{"name": "robot-token"}]}
-    await cluster.make(kinds.SERVICE_ACCOUNT, body)
-    await cluster.make(kinds.SECRET, secret("robot"))
-
-    async def filled() -> bool:
-        return "data" in await cluster.get(kinds.SECRET, "robot-token")
-
-    async def unlisted() -> bool:
-        return not (await cluster.get(kinds.SERVICE_ACCOUNT, "robot")).get("secrets")
-
-    await cluster.until("the token", filled)
-    await cluster.client.delete(kinds.SECRET, "robot-token", "default")
-    await cluster.until("the reference to go", unlisted)
-
-
 @on_bench("serviceaccount-token", service_account_key=TOKEN_KEY, root_ca="ca")
 def test_a_secret_is_repaired_and_belongs_to_one_very_account(bench) -> None:
     account = {
@@ -80,3 +69,53 @@ def test_a_secret_is_repaired_and_belongs_to_one_very_account(bench) -> None:
         "Secret", metadata={"annotations": {"kubernetes.io/service-account.uid": "earlier"}}
     )
     assert bench.writes == ["DELETE secrets/robot-token"]
+
+
+@pytest.mark.parametrize("algorithm", ["ES256", "RS256"])
+def test_a_token_is_signed_with_either_kind_of_key(algorithm):
+    key = (
+        ec.generate_private_key(ec.SECP256R1())
+        if algorithm == "ES256"
+        else rsa.generate_private_key(65537, 2048)
+    )
+    pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    with Bench("serviceaccount-token", service_account_key=pem).running() as bench:
+        bench.create(a.thing("ServiceAccount", "robot"), secret("robot") | {"kind": "Secret"})
+        data = bench.get("Secret")["data"]
+        assert data.keys() == {"namespace", "token"}
+        assert jwt.decode(base64.b64decode(data["token"]), key.public_key(), [algorithm]) == {
+            "iss": "kubernetes/serviceaccount",
+            "kubernetes/serviceaccount/namespace": "default",
+            "kubernetes/serviceaccount/secret.name": "robot-token",
+            "kubernetes/serviceaccount/service-account.name": "robot",
+            "kubernetes/serviceaccount/service-account.uid": meta.uid(bench.get("ServiceAccount")),
+            "sub": "system:serviceaccount:default:robot",
+        }
+
+
+@on_bench("serviceaccount-token", service_account_key=TOKEN_KEY)
+def test_an_account_stops_listing_its_secret_once_that_is_gone(bench):
+    made = secret("robot") | {"kind": "Secret"}
+    listed = [{"name": "robot-token"}, {"name": "opaque"}]
+    bench.create(a.thing("ServiceAccount", "robot", secrets=listed), a.thing("Secret", "opaque"))
+    assert not bench.asked
+    bench.create(a.meta(made, finalizers=a.HOLD))
+    assert bench.asked == ["PUT secrets/robot-token"]
+    bench.patch(
+        "Secret/robot-token", metadata={"annotations": {"kubernetes.io/service-account.uid": None}}
+    )
+    assert bench.asked == ["PUT secrets/robot-token"]
+    bench.delete("Secret/robot-token")
+    bench.patch("Secret/robot-token", data=None)
+    assert not bench.asked
+    with bench.refusing("PUT *"):
+        bench.patch("Secret/robot-token", metadata={"finalizers": None})
+    bench.wait(9)
+    assert bench.get("ServiceAccount")["secrets"] == [{"name": "opaque"}]
+    assert not bench.remembers("robot-token")
+    bench.create(made)
+    bench.delete("Secret/robot-token")
+    assert not bench.asked
+    bench.create(made)
+    bench.delete("ServiceAccount")
+    assert bench.names("Secret") == ["opaque"]

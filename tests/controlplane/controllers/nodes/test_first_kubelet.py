@@ -1,35 +1,21 @@
+"""A test's Nodes are left alone until a kubelet registers."""
+
 import asyncio
-import random
-from types import SimpleNamespace
 
-from podling.controlplane.controllers.nodes.first_kubelet import AfterFirstKubelet
-from podling.kube import kinds
-from podling.kube.control.informer import InformerFactory
-from tests.controlplane.controllers.simulated import simulated
+from tests.controlplane.bench import on_bench
+from tests.twin import objects as a
 
 
-@simulated(nodes=0, max_nodes=0)
-async def test_a_controller_is_held_back_until_a_node_has_a_lease(user):
-    started = []
+@on_bench("")
+def test_nodes_get_no_network_until_one_has_a_lease(bench):
+    bench.create(a.node("a"), a.thing("Lease"))
+    assert not bench.writes
+    bench.stop()
+    assert not [task for task in bench.run(tasks()) if "wait-for-kubelet" in task.get_name()]
+    bench.start()
+    bench.create(a.meta(a.thing("Lease"), namespace="kube-node-lease"))
+    assert bench.writes == ["PATCH nodes/node-a"]
 
-    class Controller:
-        name = "test"
 
-        async def start(self):
-            started.append(True)
-
-        async def stop(self):
-            pass
-
-    informers = InformerFactory(user.client, random.Random(0))
-    held = AfterFirstKubelet(SimpleNamespace(informers=informers), Controller())
-    await informers.start()
-    await held.start()
-    await user.create(kinds.NODE, "made-by-a-test")
-    await asyncio.sleep(10)
-    assert not started
-    await user.client.create(kinds.LEASE, {"metadata": {"name": "real"}}, "kube-node-lease")
-    await asyncio.sleep(1)
-    assert started
-    await held.stop()
-    await informers.stop()
+async def tasks():
+    return asyncio.all_tasks()

@@ -1,12 +1,10 @@
 """Nodes come when pods fit nowhere, and go when they have nothing to do."""
 
 import asyncio
-from dataclasses import replace
 from typing import Any
 
 import pytest
 
-from podling.controlplane.controllers.nodes.node_autoscaler import NodeAutoscalerConfig
 from podling.controlplane.controllers.nodes.node_fit import (
     HOST_NAME,
     Host,
@@ -16,13 +14,11 @@ from podling.controlplane.controllers.nodes.node_fit import (
     waits_for_node,
 )
 from podling.kube import kinds
-from podling.kube.objects import conditions, meta
 from podling.kube.objects.meta import Object
 from podling.simulate.cluster.scenarios import specs
 from podling.simulate.cluster.user import User
 from tests.controlplane.controllers.objects import node, pod
 from tests.controlplane.controllers.simulated import events, simulated
-from tests.controlplane.controllers.world import CONFIG, World, running
 from tests.manifests import an_owner
 from tests.twin.objects import beside, required, taint
 
@@ -104,57 +100,6 @@ def test_a_node_is_unneeded_if_its_pods_can_move_without_loss(
     assert is_unneeded(Host(sized("node-2", disk="ssd"), (there,)), [other]) is unneeded
 
 
-class Rack:
-    """A provider whose instances register at once."""
-
-    name = "rack"
-
-    def __init__(self) -> None:
-        self.world: World | None = None
-        self.found = {"node-1": False}
-
-    async def instances(self) -> dict[str, bool]:
-        return dict(self.found)
-
-    async def create_instance(self) -> str:
-        assert self.world is not None
-        name = f"node-{len(self.found) + 1}"
-        self.found[name] = True
-        await register(self.world, name)
-        return name
-
-    async def delete_instance(self, name: str) -> None:
-        del self.found[name]
-
-
-async def register(world: World, name: str) -> None:
-    made = await world.make(kinds.NODE, sized(name))
-    await world.client.update(kinds.NODE, {**made, "status": sized(name)["status"]}, "status")
-
-
-async def test_a_node_comes_for_a_pod_and_goes_when_that_has_ended() -> None:
-    rack = Rack()
-    config = replace(
-        CONFIG,
-        node_monitor_grace_period=600,
-        node_autoscaler=NodeAutoscalerConfig(2, scale_down_unneeded_time=0.01),
-    )
-    async with running(config, rack) as world:
-        rack.world = world
-        await register(world, "node-1")
-        await world.make(kinds.POD, wanting("2", nodeName="node-1"), name="full")
-        made = await world.make(kinds.POD, wanting("1"))
-        refused = conditions.set_condition((), "PodScheduled", "False", "Unschedulable")
-        await world.client.update(kinds.POD, {**made, "status": {"conditions": refused}}, "status")
-
-        async def nodes(*names: str) -> bool:
-            return {meta.name(one) for one in await world.list(kinds.NODE, "")} == {*names}
-
-        await world.until("another node", lambda: nodes("node-1", "node-2"))
-        await world.client.delete(kinds.POD, "p", "default", grace_period_seconds=0)
-        await world.until("the first node alone", lambda: nodes("node-1"))
-
-
 @pytest.mark.slow
 @simulated(max_nodes=3)
 async def test_no_node_comes_for_a_missing_claim_and_none_goes_with_a_volume(user: User) -> None:
@@ -210,6 +155,8 @@ SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
         (near("db", "zone"), {}, False),
         (near("db", "zone", "podAntiAffinity"), {}, False),
         (spread("zone"), {}, False),
+        (near("db", "zone"), None, False),
+        (near("db", "zone", "podAntiAffinity"), None, False),
         ({"topologySpreadConstraints": [{"whenUnsatisfiable": "ScheduleAnyway"}]}, {}, True),
         ({}, near("web", "zone", "podAntiAffinity"), False),
     ],
@@ -254,3 +201,37 @@ def test_no_node_is_needed_while_one_has_room_and_no_taint() -> None:
         False,
         True,
     ]
+
+
+def test_a_new_node_has_the_daemons_of_its_model_and_limited_room():
+    daemon = wanting("1500m", owner=an_owner("DaemonSet"))
+    twin = Host(sized("node-1"), (daemon, wanting("500m"))).twin()
+    assert [twin.takes(wanting(cpu)) for cpu in ("500m", "501m")] == [True, False]
+    assert not twin.takes(pod(requests={"example.com/gpu": "1"}))
+    small = sized("small") | {"status": {"allocatable": {"pods": "2"}}}
+    assert [Host(small, (pod(),) * count).takes(pod()) for count in (1, 2)] == [True, False]
+    assert not Host({"metadata": {}}, ()).takes(pod())
+    assert not waits_for_node(pod())
+
+
+def test_what_a_new_node_is_near_to():
+    def helps(hosts, **spec):
+        return needs_node(wanting("1", **spec), hosts, hosts[0].twin())
+
+    here = Host(sized("here", zone="a"), (wanting("2", labels={}),))
+    there = Host(sized("there", zone="b"), (wanting("2"),))
+    assert not helps([here, there], **near("web", "zone"))
+    assert helps([there, here], **near("web", "zone"))
+    assert helps([there], **near("web", "rack", "podAntiAffinity"))
+    assert helps([there], affinity=required("podAntiAffinity", [{"topologyKey": "zone"}]))
+    assert not helps([here, Host(sized("free"), ())])
+
+
+def test_pods_that_are_stopping_and_other_resources_do_not_keep_a_node():
+    owned = {"owner": an_owner("ReplicaSet")}
+    small = sized("small") | {"status": {"allocatable": {"pods": "1", "cpu": "2"}}}
+    pods = (
+        wanting("2", deleting=True),
+        wanting("999m", volumes=[{"secret": {}}], ports=[{"containerPort": 80}], **owned),
+    )
+    assert is_unneeded(Host(small, pods), [Host(sized("other"), ())])

@@ -122,6 +122,8 @@ def test_a_pod_that_came_after_the_taint_counts_from_its_arrival(
         (1, 1, False, False),
         (2, 3, True, True),
         (3, 6, True, True),
+        (11, 20, True, False),
+        (54, 100, True, True),
         (3, 5, True, False),
         (5, 5, False, False),
     ],

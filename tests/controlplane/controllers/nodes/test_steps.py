@@ -170,6 +170,7 @@ def test_a_node_goes_with_its_instance_once_it_is_not_ready():
         assert identities == ["cloud://node-a", "cloud://node-b", None]
         for letter in "ca":
             bench.report(f"Node/node-{letter}", conditions=[{"type": "Ready", "status": "Unknown"}])
+        assert bench.timers == [(5, "REPEATING")]
         cloud.running.clear()
         bench.rests_for(5)
         assert (bench.writes, *bench.events) == (["DELETE nodes/node-a"], "Normal DeletingNode")
@@ -207,7 +208,8 @@ def test_an_unneeded_node_is_drained_and_removed():
         bench.wait(7)
         assert [each["reason"] for each in bench.link.events] == ["ScaleDown"] * 2
         [eviction] = bench.sent("POST pods/p/eviction")
-        assert eviction["deleteOptions"] == {"preconditions": {"uid": meta.uid(bench.get("Pod"))}}
+        options = {"preconditions": {"uid": meta.uid(bench.get("Pod"))}}
+        assert eviction == a.thing("Eviction", "p", apiVersion="policy/v1", deleteOptions=options)
         assert taints(bench) == [own, draining]
         bench.create(a.pod("bare", nodeName="node-a"))
         bench.delete("Pod/p")
@@ -215,3 +217,123 @@ def test_an_unneeded_node_is_drained_and_removed():
         bench.become("exit:0", "bare")
         bench.wait(16)
         assert list(cloud.running) == bench.names("Node") == ["node-b"]
+
+
+def test_a_node_of_another_provider_and_one_that_is_being_deleted_are_left_alone():
+    with Bench("cloud-node", Cloud(a=False)).running() as bench:
+        held = a.meta(a.node("b", providerID="cloud://node-b"), finalizers=a.HOLD)
+        bench.create(a.node("a", providerID="other://a"), held | {"status": {}})
+        assert bench.asked == ["DELETE nodes/node-b"]
+
+
+def refuse(bench, name="waits", cpu="3"):
+    """Create a pod for which the scheduler finds no node."""
+    bench.create(a.pod(name, requests={"cpu": cpu}))
+    refused = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+    bench.report(f"Pod/{name}", conditions=[refused])
+
+
+def remove_volume(bench):
+    bench.patch("PersistentVolume", metadata={"finalizers": None})
+    bench.delete("PersistentVolume")
+
+
+FULL = a.pod("full", nodeName="node-a", requests={"cpu": "3"})
+
+
+def test_an_instance_is_replaced_if_it_does_not_register_in_time():
+    config = NodeAutoscalerConfig(9, max_node_provision_time=5)
+    with Bench("", cloud := Cloud(a=False), node_autoscaler=config).running() as bench:
+        bench.create(a.node("a"), FULL)
+        refuse(bench, "huge", "5")
+        bench.report(NODE, conditions=None)
+        refuse(bench)
+        assert bench.told == bench.timers == []
+        bench.stop()
+        bench.report(NODE, conditions=[{"type": "Ready", "status": "True"}])
+        bench.start()
+        for _ in range(2):
+            assert len(cloud.running) == 2
+            bench.wait(7)
+            assert not bench.told
+            bench.wait(1)
+            assert (
+                bench.told[0]
+                == "Warning ScaleUpTimedOut: node node-b failed to register within 5s; "
+                "deleting its instance"
+            )
+
+
+def test_a_late_instance_stays_if_it_has_registered_or_holds_a_volume():
+    config = NodeAutoscalerConfig(9, max_node_provision_time=9)
+    with Bench(
+        "", cloud := Cloud(a=False, b=True, c=True), node_autoscaler=config
+    ).running() as bench:
+        starting = a.node("b") | {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
+        bench.create(
+            a.node("a"), starting, FULL, a.volume("here", on="node-c"), a.volume("anywhere")
+        )
+        bench.wait(10)
+        assert len(cloud.running) == 3
+        remove_volume(bench)
+        bench.wait(2)
+        assert list(cloud.running) == ["node-a", "node-b"]
+        bench.restart()
+        refuse(bench)
+        bench.wait(6)
+        assert not bench.told
+        bench.wait(2)
+        assert list(bench.events) == ["Normal TriggeredScaleUp"]
+
+
+def test_a_drain_is_cancelled_for_a_pod_that_needs_the_node():
+    config = NodeAutoscalerConfig(9, scale_down_unneeded_time=0)
+    with Bench(
+        "", cloud := Cloud(a=False, b=True, c=True), node_autoscaler=config
+    ).running() as bench:
+        bench.stop()
+        owner = manifests.an_owner("ReplicaSet")
+        bench.create(
+            *a.nodes("abc"),
+            FULL,
+            a.pod("busy", nodeName="node-c", requests={"cpu": "3"}),
+            *(a.pod(name, nodeName="node-b", owner=owner) for name in "pq"),
+        )
+        bench.start()
+        assert bench.told == ["Normal ScaleDown: marked the node as toBeDeleted/unschedulable"]
+        with bench.refusing("POST pods/p/eviction", 404):
+            bench.rests_for(2)
+            assert bench.told == ["Normal ScaleDown: deleting pod for node scale down"]
+            refuse(bench)
+        assert (taints(bench, "Node/node-b"), len(cloud.running)) == ([], 3)
+
+
+def test_a_node_stays_for_its_volume_and_for_a_pod_that_fits_nowhere_else():
+    config = NodeAutoscalerConfig(9, scale_down_unneeded_time=0)
+    with Bench("", cloud := Cloud(a=True, b=True), node_autoscaler=config).running() as bench:
+        tied = a.pod(
+            nodeName="node-b",
+            nodeSelector={a.HOST: "node-b"},
+            owner=manifests.an_owner("ReplicaSet"),
+        )
+        bench.create(a.volume("v", on="node-a"), tied, *a.nodes("ab"))
+        bench.wait(4)
+        assert not bench.asked
+        with bench.lagging("Pod"):
+            bench.create(a.pod("unseen", nodeName="node-a"))
+            remove_volume(bench)
+            bench.wait(6)
+            assert len(cloud.running) == 2
+            bench.delete("Pod/unseen")
+            bench.wait(2)
+            assert list(cloud.running) == bench.names("Node") == ["node-b"]
+
+
+def test_an_instance_that_the_autoscaler_did_not_add_is_never_removed():
+    config = NodeAutoscalerConfig(9, scale_down_unneeded_time=0, max_node_provision_time=5)
+    with Bench(
+        "", cloud := Cloud(a=False, b=True, c=False), node_autoscaler=config
+    ).running() as bench:
+        bench.create(*a.nodes("ab"))
+        bench.wait(20)
+        assert (list(cloud.running), bench.names("Node")) == (["node-a", "node-c"], ["node-a"])

@@ -1,13 +1,16 @@
 """Endpoints from pods, and EndpointSlices from the Endpoints that people write."""
 
-from podling.controlplane.controllers.services import endpoints_mirroring, endpoints_objects
+import pytest
+
+from podling.controlplane.controllers.services import endpoints_mirroring
 from podling.controlplane.controllers.services.endpoints_mirroring import plan_mirror
 from podling.controlplane.controllers.services.endpoints_objects import plan_endpoints
-from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
+from tests import manifests
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import metadata, pod, service
-from tests.controlplane.controllers.world import World, running
+from tests.twin import objects as a
 
 
 def made(obj: Object, *pods: Object) -> Object:
@@ -29,12 +32,6 @@ def test_endpoints_that_are_right_stay_and_others_are_put_right() -> None:
     right = plan_endpoints(web, pods, None)
     assert plan_endpoints(web, pods, right) == right
     assert plan_endpoints(web, pods, {**right, "subsets": []}) == right
-
-
-def test_endpoints_have_a_thousand_addresses_at_most() -> None:
-    found = made(service(), *(pod(f"p{number}") for number in range(1001)))
-    assert len(found["subsets"][0]["addresses"]) == endpoints_objects.CAPACITY
-    assert meta.annotations(found)["endpoints.kubernetes.io/over-capacity"] == "truncated"
 
 
 def test_each_port_is_in_one_subset() -> None:
@@ -69,44 +66,141 @@ def test_each_family_and_set_of_ports_has_a_slice() -> None:
 
 def test_what_is_not_mirrored_is_said() -> None:
     many = [{"ip": f"10.0.{n // 250}.{n % 250}"} for n in range(endpoints_mirroring.CAPACITY + 2)]
-    slices, events = plan_mirror(written({"addresses": [{"ip": "010.0.0.1"}, *many]}))
+    slices, events = plan_mirror(written({"addresses": [{"ip": "010.0.0.1"}, *many, {"ip": "x"}]}))
     assert len(slices[0]["endpoints"]) == endpoints_mirroring.CAPACITY
-    assert [reason for reason, _ in events] == ["InvalidIPAddress", "TooManyAddressesToMirror"]
+    assert dict(events) == {
+        "InvalidIPAddress": "Skipped 2 invalid IP addresses when mirroring to EndpointSlices",
+        "TooManyAddressesToMirror": "A max of 1000 addresses can be mirrored to EndpointSlices "
+        "per Endpoints subset. 2 addresses were skipped",
+    }
 
 
-async def until_mirrored(world: World, *addresses: str) -> None:
-    async def holds() -> bool:
-        found = await world.list(kinds.ENDPOINT_SLICE)
-        mirrored = [one for one in found if meta.labels(one).get("of") == "people"]
-        return [x["addresses"][0] for one in mirrored for x in one["endpoints"]] == [*addresses]
-
-    await world.until(f"the slices have {addresses}", holds)
-
-
-async def test_slices_follow_endpoints_that_people_write() -> None:
-    async with running() as world:
-        spec = {"ports": [{"port": 5}]}
-        await world.make(kinds.SERVICE, {"metadata": {"name": "db"}, "spec": spec})
-        subsets = [{"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 5}]}]
-        body = {"metadata": {"name": "db", "labels": {"of": "people"}}, "subsets": subsets}
-        await world.make(kinds.ENDPOINTS, body)
-        await until_mirrored(world, "10.0.0.1")
-        subsets = [{"addresses": [{"ip": "10.0.0.2"}], "ports": [{"port": 5}]}]
-        await world.patch(kinds.ENDPOINTS, "db", {"subsets": subsets})
-        await until_mirrored(world, "10.0.0.2")
-        await world.client.delete(kinds.SERVICE, "db", "default")
-        await until_mirrored(world)
-        await world.until("they go with it", lambda: world.gone(kinds.ENDPOINTS, "db"))
+@pytest.mark.parametrize(
+    ("ready", "unready", "shown"), [(999, 1, [999, 1]), (999, 2, [999, 1]), (1001, 0, [1000])]
+)
+def test_endpoints_have_a_thousand_addresses_at_most_and_prefer_ready_ones(ready, unready, shown):
+    found = made(service(ports=[]), *[pod(ready=False)] * unready, *[pod()] * ready)
+    [subset] = found["subsets"]
+    assert list(map(len, subset.values())) == shown
+    truncated = {"endpoints.kubernetes.io/over-capacity": "truncated"}
+    assert meta.annotations(found) == (truncated if ready + unready > 1000 else {})
 
 
-async def test_endpoints_come_and_go_with_their_service() -> None:
-    async with running() as world:
-        spec = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
-        await world.make(kinds.SERVICE, {"metadata": {"name": "web"}, "spec": spec})
+def test_endpoints_have_the_labels_of_their_service_and_sorted_addresses():
+    web = a.meta(service(), labels={"team": "a", "service.kubernetes.io/headless": ""})
+    labels = {"team": "a", "endpoints.kubernetes.io/managed-by": "endpoint-controller"}
+    assert made(web) == a.meta(
+        a.thing("Endpoints", apiVersion="v1"), namespace="default", labels=labels
+    )
+    [subset] = made(web, pod(address="10.0.0.2"), pod(address="10.0.0.1"))["subsets"]
+    assert [each["ip"] for each in subset["addresses"]] == ["10.0.0.1", "10.0.0.2"]
 
-        async def exists() -> bool:
-            return not await world.gone(kinds.ENDPOINTS, "web")
 
-        await world.until("there are Endpoints", exists)
-        await world.client.delete(kinds.SERVICE, "web", "default")
-        await world.until("they are gone", lambda: world.gone(kinds.ENDPOINTS, "web"))
+def test_a_pod_that_is_not_shown_does_not_split_the_ports():
+    web = service(ports=[{"port": 1, "targetPort": "named"}, {"port": 2}])
+    both = pod("a", containers=[{"ports": [{"name": "named", "containerPort": 1}]}])
+    [subset] = made(web, both, pod("b", deleting=True))["subsets"]
+    assert [each["port"] for each in subset["ports"]] == [1, 2]
+
+
+def test_subsets_with_the_same_ports_are_mirrored_into_one_slice():
+    subsets = [
+        {"addresses": [{"ip": ip}], "ports": [{"port": 80}]} for ip in ("fd00::01", "fd00::2")
+    ]
+    found = a.meta(
+        written(*subsets),
+        labels={"team": "a"},
+        annotations={"endpoints.kubernetes.io/last-change-trigger-time": "x"},
+    )
+    [mirror], _ = plan_mirror(found)
+    assert mirror["metadata"].pop("name").startswith("web-")
+    labels = {
+        "team": "a",
+        "kubernetes.io/service-name": "web",
+        "endpointslice.kubernetes.io/managed-by": "endpointslicemirroring-controller.k8s.io",
+    }
+    assert mirror == {
+        "apiVersion": "discovery.k8s.io/v1",
+        "kind": "EndpointSlice",
+        "metadata": {
+            "generateName": "web-",
+            "namespace": "default",
+            "labels": labels,
+            "ownerReferences": [manifests.owner_reference(found)],
+        },
+        "addressType": "IPv6",
+        "endpoints": [
+            {"addresses": [ip], "conditions": {"ready": True}} for ip in ("fd00::1", "fd00::2")
+        ],
+        "ports": [{"name": "", "protocol": "TCP", "port": 80}],
+    }
+    assert plan_mirror({}) == ([], [])
+
+
+def by_hand(*addresses):
+    return [{"addresses": [{"ip": each} for each in addresses], "ports": [{"port": 80}]}]
+
+
+@on_bench("endpointslicemirroring")
+def test_a_mirror_follows_its_endpoints_to_their_end_and_leaves_other_slices(bench):
+    foreign = a.meta(
+        a.thing("EndpointSlice", "foreign", addressType="IPv4"),
+        labels={"kubernetes.io/service-name": "web"},
+    )
+    held = a.meta(a.thing("Endpoints", subsets=by_hand("10.1.0.1")), finalizers=a.HOLD)
+    bench.create(foreign, held)
+    assert not bench.writes
+    bench.create(a.service(selector=None))
+    assert bench.writes == ["POST endpointslices"]
+    path = f"endpointslices/{bench.names('EndpointSlice/web-*')[0]}"
+    bench.delete("Endpoints/web")
+    bench.patch(
+        "Endpoints/web", subsets=by_hand(*(f"10.2.{n // 250}.{n % 250}" for n in range(1001)))
+    )
+    assert bench.writes == [f"PUT {path}"]
+    assert (*bench.events, *bench.sources) == (
+        "Warning TooManyAddressesToMirror",
+        "endpoint-slice-mirroring-controller",
+    )
+    bench.change("Service/web", selector=a.WEB)
+    assert bench.writes == [f"DELETE {path}"]
+
+
+@on_bench("endpoint")
+def test_an_edit_of_endpoints_lasts_until_a_change_that_upstream_notices(bench):
+    def is_undone(change, *arguments, **fields):
+        bench.patch("Endpoints/web", subsets=by_hand("10.1.0.1"))
+        assert not bench.writes
+        change(*arguments, **fields)
+        return bool(bench.writes)
+
+    bench.create(a.service(selector=a.WEB | {"tier": "front"}))
+    assert not is_undone(bench.create, a.pod("half"), a.pod("bare", labels=None))
+    assert is_undone(
+        bench.create,
+        *(a.pod(name, labels=a.WEB | {"tier": "front"}, nodeName="node-a") for name in "pqr"),
+    )
+    assert not is_undone(bench.patch, "Pod/q", metadata={"labels": None})
+    assert is_undone(bench.delete, "Pod/r", grace=30)
+    assert is_undone(bench.become, "unready", "p")
+    assert not is_undone(bench.patch, "Pod/p", metadata={"labels": {"more": "x"}})
+    assert is_undone(bench.report, "Pod/p", podIPs=[{"ip": "10.200.0.1"}, {"ip": "fd00::1"}])
+    assert is_undone(
+        bench.patch,
+        "Endpoints/web",
+        metadata={"annotations": {"endpoints.kubernetes.io/last-change-trigger-time": "earlier"}},
+    )
+    bench.patch("Endpoints/web", metadata={"labels": {"more": "x"}})
+    assert not bench.writes
+    assert not is_undone(bench.patch, "Endpoints/web", subsets=None)
+
+
+@on_bench("endpoint")
+def test_a_change_that_is_undone_before_the_cache_shows_the_write_is_published(bench):
+    bench.create(a.service(), a.pod())
+    bench.become("ready")
+    bench.change("Service/web", ports=[{"port": 81}])
+    with bench.lagging("Endpoints"):
+        bench.patch("Pod", metadata={"labels": None})
+        bench.patch("Pod", metadata={"labels": a.WEB})
+    assert bench.get("Endpoints/web")["subsets"]

@@ -7,13 +7,12 @@ from hypothesis import strategies as st
 
 from podling.controlplane.controllers.services import endpoints
 from podling.controlplane.controllers.services.endpointslice import SlicePlan, plan_slices
-from podling.kube import kinds
 from podling.kube.objects import meta
 from podling.kube.objects.meta import Object
-from podling.simulate.cluster.scenarios import specs
-from podling.simulate.cluster.user import User
+from tests import manifests
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.objects import metadata, pod, service, uid
-from tests.controlplane.controllers.simulated import simulated
+from tests.twin import objects as a
 
 
 def plan(obj: Object, pods: list[Object], slices: list[Object], capacity: int = 100) -> SlicePlan:
@@ -75,26 +74,6 @@ def test_ready_endpoints_get_the_hints_of_the_traffic_distribution(
 ) -> None:
     [made] = plan(service(trafficDistribution=distribution), [pod(ready=ready)], []).create
     assert made["endpoints"][0].get("hints") == hints
-
-
-@simulated()
-async def test_hints_follow_the_zone_of_a_node_and_the_service(user: User) -> None:
-    def hints() -> list[Object | None]:
-        slices = user.state.of(kinds.ENDPOINT_SLICE, "web")
-        found = [each for one in slices for each in one.get("endpoints") or ()]
-        return [each.get("hints") for each in found if each["conditions"]["ready"]]
-
-    await user.create(kinds.DEPLOYMENT, "web", specs.workload("web", replicas=1))
-    spec = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
-    await user.create(kinds.SERVICE, "web", spec | {"trafficDistribution": "PreferSameZone"})
-    await user.until("a node without a zone gives no hint", lambda: hints() == [None])
-    [node] = user.state.of(kinds.NODE, "")
-    labels = {"metadata": {"labels": {endpoints.TOPOLOGY_ZONE: "zone-a"}}}
-    await user.client.patch(kinds.NODE, meta.name(node), labels)
-    await user.change(kinds.SERVICE, "web", trafficDistribution="PreferClose")
-    await user.until("the zone is hinted", lambda: hints() == [FOR_ZONE])
-    await user.change(kinds.SERVICE, "web", trafficDistribution=None)
-    await user.until("the hint is removed", lambda: hints() == [None])
 
 
 def test_a_slice_is_found_by_its_labels_and_owner() -> None:
@@ -241,3 +220,140 @@ def test_whatever_becomes_of_pods_their_slices_say_it(history: list[list[Any]]) 
         ]
         assert plan(web, pods, slices, capacity=2) == SlicePlan()
         assert slices
+
+
+def test_a_new_slice_has_none_of_the_reserved_labels_of_its_service():
+    web = a.meta(
+        service(),
+        labels={"service.kubernetes.io/headless": "", "kubernetes.io/service-name": "other"},
+    )
+    [made] = plan(web, [], []).create
+    assert made["metadata"].pop("name").startswith("web-")
+    labels = {
+        "kubernetes.io/service-name": "web",
+        "endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io",
+    }
+    assert made == {
+        "apiVersion": "discovery.k8s.io/v1",
+        "kind": "EndpointSlice",
+        "metadata": {
+            "generateName": "web-",
+            "namespace": "default",
+            "labels": labels,
+            "ownerReferences": [manifests.owner_reference(web)],
+        },
+        "addressType": "IPv4",
+        "endpoints": [],
+        "ports": [],
+    }
+
+
+def test_the_fullest_slice_is_filled_first_and_a_duplicate_stays_in_the_first_by_name():
+    web = service()
+    pods = [pod(f"p{n}", address=f"10.0.0.{n}") for n in range(4)]
+
+    def holding(name, *numbers):
+        return a.meta(stored(plan(web, [pods[n] for n in numbers], []).create[0]), name=name)
+
+    [changed] = plan(web, pods, [holding("a", 0), holding("b", 1, 2)]).update
+    assert (meta.name(changed), len(changed["endpoints"])) == ("b", 3)
+    for numbers in ([], [0]):
+        twins = [holding(name, *numbers) for name in "ba"]
+        assert plan(web, pods[: len(numbers)], twins) == SlicePlan(delete=twins[:1])
+
+
+def test_only_a_slice_of_the_same_service_and_family_is_reused():
+    web = service()
+    first = pod()
+    old = a.meta(stored(plan(web, [first], []).create[0]), name="old", annotations={"note": "x"})
+    for other in (old | {"addressType": "IPv6"}, a.meta(old, ownerReferences=[])):
+        found = plan(web, [first], [other])
+        assert (len(found.create), found.update, found.delete) == (1, [], [other])
+    for successor in (pod(), pod(uid=meta.uid(first), address="10.0.0.9")):
+        [fresh] = plan(web, [successor], []).create
+        reused = a.meta(fresh, name="old", uid=meta.uid(old), resourceVersion="1")
+        assert plan(web, [successor], [old]) == SlicePlan(update=[reused])
+    [kept] = plan(web, [first], [old | {"endpoints": [{}, *old["endpoints"]]}]).update
+    assert kept == old
+    assert plan(a.meta(web, labels={"team": "a"}), [first], [old]).update == [
+        a.meta(old, labels=meta.labels(old) | {"team": "a"})
+    ]
+
+
+def test_the_ports_of_a_slice_are_read_with_their_defaults():
+    assert endpoints.ports_of({"ports": [{}, {"appProtocol": "h2"}]}) == (
+        ("", "TCP", 0, ""),
+        ("", "TCP", 0, "h2"),
+    )
+
+
+def test_without_zones_a_service_that_wants_hints_is_told_so():
+    found = plan_slices(service(), [pod()], [], {}, 9, Random(1), {})
+    assert found.unhinted.startswith("Insufficient Node information")
+
+
+@on_bench("endpointslice")
+def test_only_a_pod_with_an_address_on_a_missing_node_is_reported(bench):
+    etcd = {
+        "labels": a.WEB | {"tier": "control-plane"},
+        "annotations": {"kubernetes.io/config.mirror": "x"},
+    }
+    bench.create(
+        a.thing("Node", "bare"),
+        a.pod("plain", nodeName="bare"),
+        a.pod("unbound"),
+        a.pod("etcd", nodeName="replica", **etcd),
+        *(a.pod(name, nodeName="gone") for name in ("new", "ended", "lost")),
+    )
+    for name in ("plain", "unbound", "etcd", "lost"):
+        bench.become("ready", name)
+    bench.become("exit:0", "ended")
+    bench.create(a.service())
+    assert set(bench.told) == {
+        "Warning FailedToUpdateEndpointSlices: Error updating Endpoint Slices for Service "
+        "default/web: skipping Pod lost for Service default/web: Node gone Not Found"
+    }
+    listed = bench.get("EndpointSlice/web-*")["endpoints"]
+    assert {each["targetRef"]["name"]: each.get("zone") for each in listed} == dict.fromkeys(
+        ("plain", "unbound", "etcd")
+    )
+    bench.patch("Node", metadata={"labels": {a.ZONE: "east"}})
+    assert bench.told == bench.writes == []
+    bench.delete("Service/web")
+    assert not bench.remembers("default/web")
+
+
+@on_bench("endpointslice")
+def test_a_slice_that_is_being_deleted_is_replaced_but_not_an_orphan_or_a_stranger(bench):
+    foreign = a.meta(
+        a.thing("EndpointSlice", "foreign", addressType="IPv4"),
+        labels={"kubernetes.io/service-name": "web"},
+    )
+    bench.create(foreign, a.service(), a.service("manual", selector=None))
+    assert bench.writes == ["POST endpointslices"]
+    assert not bench.remembers("default/manual")
+    bench.patch("EndpointSlice/web-*", metadata={"finalizers": a.HOLD, "ownerReferences": None})
+    assert not bench.writes
+    bench.delete("EndpointSlice/web-*")
+    assert bench.writes == ["POST endpointslices"]
+
+
+@on_bench("endpointslice")
+def test_an_edit_of_a_slice_is_undone(bench):
+    bench.create(a.service())
+    for edit in (
+        {"ports": [{"port": 1}]},
+        {"endpoints": [{"addresses": ["10.1.0.1"]}]},
+        {"metadata": {"labels": {"stray": "yes"}}},
+    ):
+        bench.patch("EndpointSlice/web-*", **edit)
+        assert len(bench.sent("PUT *")) == 1
+
+
+def test_objects_without_a_spec_or_a_status_have_no_ports_or_addresses():
+    bare = a.thing("Service", apiVersion="v1")
+    addressed = a.thing("Pod", status={"podIP": "10.0.0.1"})
+    assert not endpoints.is_managed(bare)
+    for web in (bare, service(ports=[{"targetPort": "named"}, {}])):
+        [made] = plan(web, [a.thing("Pod"), addressed], []).create
+        assert (addresses(made), made["ports"]) == (["10.0.0.1"], [])

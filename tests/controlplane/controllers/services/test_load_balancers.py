@@ -5,9 +5,9 @@ from ipaddress import IPv4Network
 import pytest
 
 from podling.controlplane.controllers.services.load_balancers import AllocationError, plan_address
-from podling.kube import kinds
 from podling.kube.objects.meta import Object
-from tests.controlplane.controllers.world import World
+from tests.controlplane.bench import on_bench
+from tests.twin import objects as a
 
 
 @pytest.mark.parametrize(
@@ -15,6 +15,7 @@ from tests.controlplane.controllers.world import World
     [
         ({}, "", "10.0.0.2"),
         ({}, "10.0.0.5", None),
+        ({"loadBalancerIP": "10.0.0.1"}, "10.0.0.1", None),
         ({"type": "NodePort"}, "", None),
         ({"loadBalancerClass": "example.com/other"}, "", None),
         ({"loadBalancerIP": "10.0.0.6"}, "10.0.0.5", "10.0.0.6"),
@@ -33,20 +34,21 @@ def test_which_address_a_service_gets(spec: Object, current: str, wanted: str | 
     assert found == wanted
 
 
-async def test_a_service_waits_until_an_address_is_free(cluster: World) -> None:
-    async def holders_are(*names: str) -> bool:
-        services = await cluster.list(kinds.SERVICE)
-        return names == tuple(
-            s["metadata"]["name"] for s in services if s["status"]["loadBalancer"]
-        )
-
-    async def reported() -> bool:
-        return any(one["reason"] == "AllocationFailed" for one in await cluster.list(kinds.EVENT))
-
-    spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
-    for name in "ab":
-        await cluster.make(kinds.SERVICE, {"metadata": {"name": name}, "spec": spec})
-        await cluster.until("a has the only address", lambda: holders_are("a"))
-    await cluster.until("an Event says that b has none", reported)
-    await cluster.patch(kinds.SERVICE, "a", {"spec": {"type": "ClusterIP"}})
-    await cluster.until("b has it", lambda: holders_are("b"))
+@on_bench("service", load_balancer_pool="10.3.0.1/32")
+def test_a_service_waits_until_an_address_is_free(bench):
+    with bench.refusing("PATCH *"):
+        bench.create(a.service("one", type="LoadBalancer"))
+    bench.wait(9)
+    assigned = ["Normal IPAllocated: Assigned IP 10.3.0.1"]
+    assert bench.told == assigned
+    bench.restart()
+    bench.create(a.service("two", type="LoadBalancer"))
+    assert bench.told == [
+        "Warning AllocationFailed: all addresses of the pool 10.3.0.1/32 are in use"
+    ]
+    for leaving, waiting in (("one", "two"), ("two", "one")):
+        bench.change(f"Service/{waiting}", type="LoadBalancer")
+        bench.change(f"Service/{leaving}", type="ClusterIP")
+        assert (bench.writes, bench.told) == ([f"PATCH services/{waiting}/status"], assigned)
+    ingress = [{"ip": "10.3.0.1", "ipMode": "VIP"}]
+    assert bench.sent("*")[0]["status"] == {"loadBalancer": {"ingress": ingress}}

@@ -7,7 +7,9 @@ import pytest
 from podling.kube.kinds import SERVICE, SERVICE_CIDR
 from podling.kube.objects import conditions, errors
 from podling.simulate.cluster.user import User
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.simulated import simulated
+from tests.twin import objects as a
 
 PORTS = [{"port": 80}]
 
@@ -33,3 +35,34 @@ async def test_a_range_stays_until_no_service_depends_on_it(user: User) -> None:
     await user.client.delete(SERVICE_CIDR, "wider")
     await user.delete(SERVICE, "a")
     await user.until_count(SERVICE_CIDR, "wider", 0)
+
+
+@on_bench("service-cidr-controller", routed_service_blocks=[("10.7.0.0", "10.7.0.255")])
+def test_only_a_range_that_the_cluster_routes_is_ready(bench):
+    for name, cidr, state in (
+        ("inside", "10.7.0.0/24", "True Ready"),
+        ("beyond", "10.7.0.0/23", "False NotRoutable"),
+    ):
+        bench.create(a.thing("ServiceCIDR", name, spec={"cidrs": [cidr]}))
+        assert bench.conditions(f"ServiceCIDR/{name}") == {"Ready": state}
+    bench.restart()
+    assert not bench.writes
+    bench.delete("ServiceCIDR/inside")
+    bench.wait(8)
+    bench.restart()
+    bench.rests_for(1)
+    assert not bench.remembers("inside")
+
+
+@on_bench("service-cidr-controller")
+def test_an_address_of_either_family_keeps_a_range_and_one_outside_does_not(bench):
+    parent = {"parentRef": {"group": "example.com", "resource": "things", "name": "one"}}
+    bench.create(
+        a.thing("ServiceCIDR", spec={"cidrs": ["10.7.0.0/24", "fd00::/112"]}),
+        *(a.thing("IPAddress", name, spec=parent) for name in ("10.7.0.9", "10.8.0.9")),
+    )
+    bench.delete("ServiceCIDR/web")
+    bench.wait(10)
+    assert bench.conditions("ServiceCIDR/web") == {"Ready": "False Terminating"}
+    bench.delete("IPAddress/10.7.0.9")
+    assert not bench.all("ServiceCIDR/web")

@@ -1,7 +1,12 @@
 """What the controllers of Services write and report, and when."""
 
+import asyncio
+
+import pytest
+
+from podling.kube import kinds
 from podling.kube.objects import conditions, meta
-from tests.controlplane.bench import on_bench
+from tests.controlplane.bench import Bench, on_bench
 from tests.twin import objects as a
 
 TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
@@ -95,6 +100,8 @@ def test_topology_hints_follow_the_nodes(bench):
         metadata={"annotations": {"service.kubernetes.io/topology-aware-hints": "auto"}},
     )
     assert None not in hints()
+    bench.create(a.thing("Node", "unready"))
+    assert bench.writes == bench.told == []
     bench.report("Node/node-a", allocatable={"cpu": "7"})
     assert hints() == [None, None]
 
@@ -159,3 +166,53 @@ def test_a_range_goes_ten_seconds_after_its_deletion_if_another_has_its_addresse
     bench.wait(10)
     bench.delete("IPAddress/10.7.0.9")
     assert list(meta.finalizers(bench.get("ServiceCIDR/large"))) == a.HOLD
+
+
+@on_bench("endpoint endpointslice service", load_balancer_pool="10.3.0.1/32")
+def test_nothing_is_remembered_of_a_deleted_service(bench):
+    bench.create(a.node("a"), a.node("b", "b"), *(a.pod(n, nodeName=f"node-{n}") for n in "ab"))
+    for name in "ab":
+        bench.become("ready", name)
+    bench.create(
+        a.meta(
+            a.service(type="LoadBalancer"),
+            annotations={"service.kubernetes.io/topology-mode": "Auto"},
+        )
+    )
+    assert bench.remembers("default/web")
+    with bench.lagging("EndpointSlice"), bench.lagging("Endpoints"):
+        bench.create(a.service("web-2", type="LoadBalancer"))
+        bench.delete("Service/web-2")
+        bench.delete("Service/web")
+        assert not bench.remembers("default/web")
+
+
+@on_bench("endpoint")
+def test_a_pod_that_joins_gives_its_time_of_readiness_and_one_that_leaves_gives_none(bench):
+    bench.create(a.service(), a.pod(labels=None))
+    bench.become("ready")
+    since = conditions.of(bench.get("Pod"), "Ready")["lastTransitionTime"]
+    for labels, notes in ((a.WEB, {TRIGGER_TIME: since}), (None, {})):
+        bench.patch("Pod", metadata={"labels": labels})
+        assert meta.annotations(bench.get("Endpoints/web")) == notes
+    bench.change("Service/web", selector=None)
+    bench.patch("Pod", metadata={"labels": a.WEB})
+    assert not bench.writes
+    bench.change("Service/web", selector=a.WEB)
+    created = bench.get("Service/web")["metadata"]["creationTimestamp"]
+    assert meta.annotations(bench.get("Endpoints/web")) == {TRIGGER_TIME: created}
+
+
+@pytest.mark.parametrize(("controller", "pods"), [("endpoint", 17), ("endpointslice", 50)])
+def test_the_changes_of_a_large_service_are_gathered(controller, pods):
+    async def relabel():
+        for value in "xyz":
+            await bench.client.patch(
+                kinds.SERVICE, "web", {"metadata": {"labels": {"more": value}}}, "default"
+            )
+            await asyncio.sleep(0.001)
+
+    with Bench(controller).running() as bench:
+        bench.create(*(a.pod(f"p{number}") for number in range(pods)), a.service())
+        bench.step(relabel())
+        assert [meta.labels(each)["more"] for each in bench.sent("PUT *")] == ["x", "z"]

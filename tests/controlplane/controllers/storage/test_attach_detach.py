@@ -176,10 +176,3 @@ async def test_only_volumes_that_need_it_are_attached(world: World) -> None:
     pod = await run(world, "db", "a", "own", "nfs", inline, *ephemeral)
     await bound(world, "db-scratch", ownerReferences=[meta.controller_reference(pod)])
     await until_attachments(world, ON_A)
-
-
-async def test_a_leftover_attachment_goes_but_one_that_a_user_named_stays(world: World) -> None:
-    spec = {"attacher": DRIVER, "nodeName": "a", "source": {"persistentVolumeName": "gone"}}
-    for name in ("by-hand", ON_A):
-        await world.client.create(ATTACHMENT, {"metadata": {"name": name}, "spec": spec})
-    await until_attachments(world, "by-hand")

@@ -1,15 +1,23 @@
 """The decisions about one volume's attachments."""
 
 from dataclasses import replace
+from hashlib import sha256
 from random import Random
 from typing import Any
 
 import pytest
 
 from podling.controlplane.controllers.storage import attachment_plan
-from podling.controlplane.controllers.storage.attachment_plan import Consumer, Site, Step, plan
-from podling.kube.objects import csi_volumes, timestamps
+from podling.controlplane.controllers.storage.attachment_plan import (
+    Consumer,
+    Plan,
+    Site,
+    Step,
+    plan,
+)
+from podling.kube.objects import csi_volumes, meta, timestamps
 from podling.kube.objects.meta import Object
+from tests.twin import objects as a
 
 UNIQUE = csi_volumes.unique_name("d", "h")
 VOLUME = {"metadata": {"name": "pv"}, "spec": {"csi": {"driver": "d", "volumeHandle": "h"}}}
@@ -109,3 +117,110 @@ def test_in_no_state_does_an_exclusive_volume_reach_a_second_node() -> None:
         for name in steps.keys() - gaining:
             assert not (sites[name].is_reported and sites[name].is_in_use), sites
     assert taken == set(Step)
+
+
+@pytest.mark.parametrize(
+    ("modes", "exclusive"),
+    [
+        ([], False),
+        ([None], True),
+        ([["ReadWriteOncePod"]], True),
+        ([["ReadWriteOnce", "ReadOnlyMany"], ["ReadWriteMany"]], False),
+        ([["ReadWriteMany"], ["ReadWriteOnce"]], True),
+    ],
+)
+def test_a_volume_is_exclusive_if_one_of_its_objects_allows_a_single_node(modes, exclusive):
+    assert (
+        attachment_plan.is_exclusive({"spec": {"accessModes": each}} for each in modes) is exclusive
+    )
+
+
+@pytest.mark.parametrize("mark", [{}, {"podling.io/exclusive": "true"}])
+def test_an_attachment_has_the_name_of_upstream_and_a_label_that_earlier_leaders_gave_too(mark):
+    assert attachment_plan.new_attachment(VOLUME, "a", exclusive=bool(mark)) == {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "VolumeAttachment",
+        "metadata": {
+            "name": f"csi-{sha256(b'hda').hexdigest()}",
+            "labels": {"podling.io/volume": sha256(b"kubernetes.io/csi/d^h").hexdigest()[:40]},
+            "annotations": {"podling.io/volume": "kubernetes.io/csi/d^h", **mark},
+        },
+        "spec": {"attacher": "d", "nodeName": "a", "source": {"persistentVolumeName": "pv"}},
+    }
+
+
+DB = used_by("db")
+GOING = an_attachment(deleting=True)
+STUCK = 'AttachVolume.Attach failed for volume "pv" : volume attachment is being deleted: busy'
+IDLE = a_node(reported=False, in_use=False)
+
+
+@pytest.mark.parametrize(
+    ("site", "planned"),
+    [
+        (Site(UNIQUE, a_node(), [DB], [an_attachment()]), Plan()),
+        (Site(UNIQUE, IDLE, [DB], [an_attachment()]), Plan({"a": Step.REPORT})),
+        (Site(UNIQUE, a_node(), [DB], [GOING]), Plan()),
+        (Site(UNIQUE, IDLE, [DB], [GOING]), Plan()),
+        (Site(UNIQUE, a_node(in_use=False), [DB], [GOING]), Plan({"a": Step.DETACH})),
+        (
+            Site(UNIQUE, IDLE, [DB], [GOING | {"status": {"detachError": {"message": "busy"}}}]),
+            Plan(warnings=[(DB.pod, STUCK)]),
+        ),
+        (
+            Site(UNIQUE, IDLE, [DB], [an_attachment() | {"status": None}]),
+            Plan(deadlines=[START + 120]),
+        ),
+        (Site(UNIQUE, IDLE, doubtful_until=START + 7), Plan(deadlines=[START + 7])),
+        (Site(UNIQUE, IDLE, [], [GOING]), Plan()),
+        (Site(UNIQUE, a_node(in_use=False)), Plan({"a": Step.DETACH})),
+        (Site(UNIQUE, a_node(ready="False")), Plan(deadlines=[START + 369])),
+        (
+            Site(UNIQUE, a_node(ready="False"), unwanted_since=START + 5),
+            Plan(deadlines=[START + 365]),
+        ),
+        (Site(UNIQUE, None, [DB], [an_attachment()]), Plan()),
+        (Site(UNIQUE, IDLE | {"metadata": {}}, [DB], [an_attachment()]), Plan()),
+    ],
+)
+def test_the_next_step_on_a_single_node(site, planned):
+    assert plan({"a": site}, START + 9, exclusive=True) == planned
+
+
+def waiting(*times, node=IDLE):
+    pods = [a.pod(f"p{each}", created=each) for each in times]
+    return Site(UNIQUE, node, [Consumer(pod, VOLUME) for pod in pods])
+
+
+def test_the_managed_node_with_the_oldest_pod_gets_an_exclusive_volume():
+    sites = {
+        "gone": waiting(1, node=None),
+        "hollow": waiting(1, node={"metadata": {}}),
+        "idle": waiting(),
+        "a": waiting(3),
+        "b": waiting(9, 2),
+        "c": waiting(4),
+    }
+    found = plan(sites, START, exclusive=True)
+    assert found.steps == {"b": Step.ATTACH}
+    text = 'Multi-Attach error for volume "pv" Volume is already used by pod(s) p2, p9'
+    assert [(meta.name(pod), why) for pod, why in found.warnings] == [("p3", text), ("p4", text)]
+
+
+def test_an_attachment_goes_before_a_doubt_and_strangers_are_only_counted():
+    sites = {
+        "a": replace(waiting(1), doubtful_until=START),
+        "b": Site(
+            UNIQUE, IDLE, [Consumer(a.pod(namespace="other", created=2), VOLUME)], [an_attachment()]
+        ),
+    }
+    found = plan(sites, START, exclusive=True)
+    [(_, text)] = found.warnings
+    assert not found.steps
+    assert text.endswith("already used by 1 pod(s) in different namespaces")
+
+
+def test_the_pods_of_each_node_hear_of_its_error():
+    failed = an_attachment() | {"status": {"attachError": {"message": "busy"}}}
+    sites = {name: replace(waiting(1, 2), attachments=[failed]) for name in "ab"}
+    assert len(plan(sites, START, exclusive=False).warnings) == 4

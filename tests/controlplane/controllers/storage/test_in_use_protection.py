@@ -1,10 +1,17 @@
 import pytest
 
+from podling.controlplane.controllers.storage.in_use_protection import (
+    attributes_class,
+    bound_volume,
+    claims_of_pod,
+)
 from podling.kube import kinds
-from podling.kube.objects import errors
+from podling.kube.objects import errors, meta
 from podling.kube.objects.meta import Object
 from tests.controlplane.apiserver.smallest import smallest
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.world import running
+from tests.twin import objects as a
 
 POD: Object = {
     "metadata": {"name": "user", "namespace": "default"},
@@ -43,18 +50,67 @@ async def test_a_claim_goes_after_the_last_pod_that_uses_it() -> None:
         await world.until("the claim is gone", is_gone)
 
 
-async def test_a_bound_volume_stays() -> None:
-    volume = kinds.PERSISTENT_VOLUME
-    async with running() as world:
-        made = await world.client.create(volume, smallest(volume))
-        bound = {**made, "status": {"phase": "Bound"}}
-        await world.client.update(volume, bound, "status")
-        await world.client.delete(volume, "a")
-        released = await world.client.get(volume, "a")
-        released["status"]["phase"] = "Released"
-        await world.client.update(volume, released, "status")
+@on_bench("pv-protection")
+def test_a_bound_volume_stays_and_other_finalizers_are_kept(bench):
+    bench.create(a.volume("v"))
+    bench.patch("PersistentVolume", metadata={"finalizers": a.HOLD})
+    assert meta.finalizers(bench.get("PersistentVolume")) == [
+        *a.HOLD,
+        "kubernetes.io/pv-protection",
+    ]
+    bench.report("PersistentVolume/*", phase="Bound")
+    bench.delete("PersistentVolume")
+    assert not bench.asked
+    bench.report("PersistentVolume/*", phase="Released")
+    assert bench.asked == ["PUT persistentvolumes/default-v"]
+    assert meta.finalizers(bench.get("PersistentVolume")) == a.HOLD
 
-        async def is_gone() -> bool:
-            return not await world.list(volume)
 
-        await world.until("the volume is gone", is_gone)
+@on_bench("volumeattributesclass-protection")
+def test_a_class_stays_for_a_user_that_only_the_server_knows(bench):
+    bench.create(
+        *(
+            a.thing("VolumeAttributesClass", name, driverName="x", parameters={"iops": "1"})
+            for name in "xyz"
+        )
+    )
+    with bench.lagging("PersistentVolume"):
+        bench.create(
+            *(a.volume(name, csi=a.csi(), volumeAttributesClassName=name) for name in "xyz")
+        )
+        bench.delete("VolumeAttributesClass/x")
+        assert (bench.writes, bench.timers) == ([], [(5, "REPEATING")])
+        bench.patch("VolumeAttributesClass/x", metadata={"finalizers": None})
+        bench.delete("VolumeAttributesClass/y")
+        bench.wait(5)
+    bench.delete("VolumeAttributesClass/z")
+    assert not bench.asked
+    bench.change("PersistentVolume/*-z", volumeAttributesClassName="other")
+    assert bench.names("VolumeAttributesClass") == ["y"]
+
+
+def test_a_claim_holds_the_class_that_it_wants_has_and_is_getting():
+    status = {
+        "currentVolumeAttributesClassName": "has",
+        "modifyVolumeStatus": {"targetVolumeAttributesClassName": "gets"},
+    }
+    assert attributes_class(a.claim(volumeAttributesClassName="wants") | {"status": status}) == [
+        "wants",
+        "has",
+        "gets",
+    ]
+    assert attributes_class({}) == bound_volume({}) == claims_of_pod({}) == []
+
+
+@pytest.mark.parametrize(
+    ("grace", "held"), [(None, ["data", "p-tmp"]), (1, ["data", "p-tmp"]), (0, ["data"])]
+)
+def test_a_pod_holds_its_ephemeral_claims_until_its_kubelet_is_done(grace, held):
+    volumes = [{"name": "dir", "emptyDir": {}}, *a.uses(), {"name": "tmp", "ephemeral": {}}]
+    pod = a.pod(
+        namespace="shop",
+        nodeName="a",
+        volumes=volumes,
+        metadata={"deletionGracePeriodSeconds": grace},
+    )
+    assert claims_of_pod(pod) == [f"shop/{name}" for name in held]

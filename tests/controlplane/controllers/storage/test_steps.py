@@ -3,6 +3,7 @@
 import pytest
 
 from podling.kube.objects import meta, own_volumes
+from tests import manifests
 from tests.controlplane.bench import Bench, on_bench
 from tests.twin import objects as a
 
@@ -59,10 +60,12 @@ def test_the_life_of_a_local_volume(provisioning):
     bench.patch(CLAIM, metadata={"annotations": {SELECTED: "gone"}})
     assert "Warning ProvisioningFailed" in bench.events
     assert SELECTED not in meta.annotations(bench.get(CLAIM))
+    assert bench.events["Warning ProvisioningFailed"].endswith("there is no node gone")
     bench.wait(30)
     folders.broken = True
     bench.patch(CLAIM, metadata={"annotations": {SELECTED: "node-a"}})
     assert bench.events["Warning ProvisioningFailed"].endswith("broken")
+    assert bench.timers == [(30, "REPEATING")]
     folders.broken = False
     bench.rests_for(30)
     assert "Normal ProvisioningSucceeded" in bench.events
@@ -84,6 +87,7 @@ def test_the_life_of_a_local_volume(provisioning):
     folders.broken = True
     bench.change(VOLUME, persistentVolumeReclaimPolicy="Delete")
     assert bench.events == {"Warning VolumeFailedDelete": "broken"}
+    assert bench.timers == [(30, "REPEATING")]
     assert bench.sent("DELETE *")[0]["preconditions"].keys() == {"uid", "resourceVersion"}
     folders.broken = False
     bench.rests_for(30)
@@ -110,6 +114,8 @@ def test_what_the_own_drivers_provision(provisioning):
     bench.create(*(a.claim(name, **spec) for name, spec in refused.items()))
     failed = [each for each in bench.link.events if each["reason"] == "ProvisioningFailed"]
     assert {each["involvedObject"]["name"] for each in failed} == refused.keys()
+    assert bench.timers == [(30, "REPEATING")]
+    assert any(each.endswith("there is no node that takes pods") for each in bench.told)
     bench.create(a.claim("filled", dataSourceRef=snapshot | {"apiGroup": "example.com"}))
     assert "Normal Provisioning" in bench.events
     bench.create(a.claim(accessModes=["ReadWriteOnce", "ReadWriteMany", "ReadOnlyMany"]))
@@ -188,7 +194,14 @@ def test_what_becomes_of_a_volume_whose_claim_is_gone_or_took_another(bench):
         **dict.fromkeys(("reserved", "chosen"), "Available"),
     }
     assert bench.status(f"{VOLUME}/nfs")["message"].endswith("no deletable volume plugin matched")
-    assert bench.get(f"{VOLUME}/reserved")["spec"]["claimRef"]["name"] == "data"
+    assert bench.get(f"{VOLUME}/reserved")["spec"]["claimRef"].keys() == {
+        "apiVersion",
+        "kind",
+        "name",
+        "namespace",
+    }
+    assert not meta.annotations(bench.get(f"{VOLUME}/chosen"))
+    assert "message" not in bench.status(f"{VOLUME}/csi")
     assert "claimRef" not in bench.get(f"{VOLUME}/chosen")["spec"]
     bench.create(volume("files", reference=a.claim_ref("block")))
     assert {
@@ -308,3 +321,95 @@ def test_a_node_gets_its_volume_once_it_is_managed_and_one_request_detaches_it(b
     bench.patch("VolumeAttachment", metadata={"finalizers": a.HOLD})
     bench.delete("Pod")
     assert len(bench.sent("DELETE volumeattachments/*")) == 1
+
+
+def test_a_volume_is_provisioned_only_on_request_and_only_once(provisioning):
+    bench = provisioning
+    asked = {"volume.kubernetes.io/storage-provisioner": own_volumes.SHARED}
+    bench.create(
+        a.storage_class(own_volumes.SHARED),
+        named_class("late", own_volumes.SHARED, late=True),
+        named_class("foreign", "example.com/disk"),
+    )
+    with bench.refusing("PUT persistentvolumeclaims/data"):
+        bench.create(
+            a.claim(),
+            a.claim("foreign", storageClassName="foreign"),
+            a.claim("unknown", storageClassName="unknown"),
+            a.meta(a.claim("named", volumeName="other"), annotations=asked),
+            a.meta(a.claim("late", storageClassName="late"), annotations=asked, finalizers=a.HOLD),
+        )
+        bench.delete(f"{CLAIM}/late")
+        bench.patch(f"{CLAIM}/late", metadata={"annotations": {SELECTED: "node-a"}})
+        assert not bench.folders.handles
+        bench.patch(CLAIM, metadata={"annotations": asked})
+        assert len(bench.sent("POST *")) == 1
+        bench.patch(CLAIM, metadata={"labels": a.WEB})
+        assert not bench.sent("POST *")
+
+
+def test_only_the_folders_of_provisioned_volumes_of_the_own_drivers_are_removed(provisioning):
+    def volume(name, driver=own_volumes.SHARED, **metadata):
+        made = a.volume(
+            name,
+            csi={"driver": driver, "volumeHandle": name},
+            claimRef=GONE,
+            persistentVolumeReclaimPolicy="Delete",
+        )
+        return a.meta(made, **metadata)
+
+    bench = provisioning
+    bench.folders.handles |= {"static", "foreign", "held"}
+    bench.create(
+        a.volume("host"),
+        volume("static"),
+        volume("foreign", "example.com", annotations=PROVISIONED),
+        volume("held", annotations=PROVISIONED, finalizers=a.HOLD),
+    )
+    assert bench.folders.handles == {"static", "foreign"}
+    assert meta.finalizers(bench.get(f"{VOLUME}/*-held")) == a.HOLD
+    bench.restart()
+    assert not bench.writes
+
+
+@on_bench("persistentvolume-binder")
+def test_a_volume_is_reclaimed_once_and_not_from_a_claim_that_the_cache_lacks(bench):
+    released = {"claimRef": GONE, "persistentVolumeReclaimPolicy": "Delete"}
+    bench.create(
+        a.volume("temporary", hostPath={"path": "/tmp/nonexistent"}, **released),
+        a.volume("local", on="node-a", hostPath=None, local={"path": "/nonexistent"}, **released),
+    )
+    assert bench.sent("DELETE *")[0]["preconditions"].keys() == {"resourceVersion"}
+    assert bench.told == [
+        "Warning VolumeFailedDelete: error getting deleter volume plugin for volume "
+        '"default-local": no volume plugin matched'
+    ]
+    bench.restart()
+    assert bench.writes == bench.told == []
+    bench.create(a.claim(volumeName="other"))
+    bench.patch(CLAIM, metadata={"finalizers": None})
+    with bench.lagging(CLAIM):
+        bench.delete(CLAIM)
+        bench.create(a.claim())
+        bench.create(a.volume("new", claimRef=a.claim_ref()))
+        assert bench.writes == bench.told == []
+
+
+@on_bench("ephemeral-volume")
+def test_each_ephemeral_volume_gets_a_claim_that_its_pod_owns(bench):
+    source = {"volumeClaimTemplate": {"spec": a.claim()["spec"]}}
+    bench.create(a.pod(volumes=[{"name": name, "ephemeral": source} for name in "xy"]))
+    owned = {
+        "namespace": "default",
+        "ownerReferences": [manifests.owner_reference(bench.get("Pod"))],
+    }
+    claims = [
+        a.claim(f"p-{name}", storageClassName="default", volumeMode="Filesystem") for name in "xy"
+    ]
+    assert bench.sent("*")[:2] == [a.meta(each, **owned) | {"apiVersion": "v1"} for each in claims]
+    bench.patch(CLAIM, metadata={"finalizers": None})
+    with bench.lagging(CLAIM):
+        bench.delete("Pod")
+        bench.create(a.pod("q", volumes=[{"name": "x", "ephemeral": source}]))
+        bench.become("ready")
+        assert (bench.writes, bench.told) == (["POST persistentvolumeclaims"], [])

@@ -10,8 +10,10 @@ import pytest
 from podling.kube import kinds
 from podling.kube.objects import errors, meta, volumes
 from podling.kube.objects.meta import Object
+from tests.controlplane.bench import on_bench
 from tests.controlplane.controllers.storage.claims import a_claim, said
 from tests.controlplane.controllers.world import CONFIG, World, running
+from tests.twin import objects as a
 
 CLAIM, VOLUME = kinds.PERSISTENT_VOLUME_CLAIM, kinds.PERSISTENT_VOLUME
 
@@ -44,18 +46,6 @@ async def in_phase(world: World, kind: kinds.Kind, name: str, phase: str) -> Obj
 
     await world.until(f"{kind.kind} {name} is {phase}", holds)
     return found[0]
-
-
-async def test_a_claim_names_the_pod_that_waits_for_a_node(world: World) -> None:
-    await world.client.create(CLAIM, a_claim())
-    await said(world, "data", "WaitForFirstConsumer")
-    spec = {
-        "containers": [{"name": "main", "image": "shop"}],
-        "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}],
-    }
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}
-    await world.client.create(kinds.POD, pod, "default")
-    assert await said(world, "data", "WaitForPodScheduled") == "waiting for pod db to be scheduled"
 
 
 async def test_a_volume_of_the_default_class_is_made_on_the_node_of_the_pod(
@@ -94,40 +84,6 @@ async def test_what_is_to_be_retained_is(world: World, tmp_path: Path) -> None:
     assert (tmp_path / "shared.podling.io" / name / "rows").read_text() == "1"
 
 
-async def test_the_smallest_volume_that_suits_is_taken(world: World) -> None:
-    for name, size in (("small", "1Gi"), ("large", "9Gi"), ("fitting", "5Gi")):
-        await world.client.create(VOLUME, a_volume(name, size))
-        await in_phase(world, VOLUME, name, "Available")
-    await world.client.create(CLAIM, a_claim(size="2Gi", storageClassName=""))
-    claim = await in_phase(world, CLAIM, "data", "Bound")
-    assert claim["spec"]["volumeName"] == "fitting"
-    await in_phase(world, VOLUME, "fitting", "Bound")
-    await world.client.delete(CLAIM, "data", "default")
-    await in_phase(world, VOLUME, "fitting", "Released")
-
-
-async def test_either_half_may_name_the_other(world: World) -> None:
-    reference = {"name": "reserved", "namespace": "default"}
-    await world.client.create(VOLUME, a_volume("its", claimRef=reference))
-    await world.client.create(VOLUME, a_volume("wanted"))
-    await world.client.create(CLAIM, a_claim("wants", volumeName="wanted", storageClassName=""))
-    await world.client.create(CLAIM, a_claim("reserved", storageClassName=""))
-    for claim, volume in (("wants", "wanted"), ("reserved", "its")):
-        bound = await in_phase(world, CLAIM, claim, "Bound")
-        assert bound["spec"]["volumeName"] == volume
-        assert (await in_phase(world, VOLUME, volume, "Bound"))["spec"]["claimRef"]["name"] == claim
-
-
-async def test_a_claim_whose_volume_was_taken_away_is_lost(world: World) -> None:
-    await world.client.create(VOLUME, a_volume("one"))
-    await world.client.create(CLAIM, a_claim(storageClassName=""))
-    await in_phase(world, CLAIM, "data", "Bound")
-    await world.client.delete(VOLUME, "one")
-    await world.patch(VOLUME, "one", {"metadata": {"finalizers": None}})
-    await in_phase(world, CLAIM, "data", "Lost")
-    assert "Data on the volume is lost!" in await said(world, "data", "ClaimLost")
-
-
 @pytest.mark.slow
 async def test_a_bound_claim_may_grow(world: World) -> None:
     await world.client.create(CLAIM, a_claim(storageClassName="podling-shared"))
@@ -163,3 +119,74 @@ async def test_an_ephemeral_volume_belongs_to_its_pod(world: World) -> None:
     assert meta.labels(claim) == {"a": "b"}
     await world.client.delete(kinds.POD, "web", "default", grace_period_seconds=0)
     await world.until("the claim is gone", lambda: world.gone(CLAIM, "web-scratch"))
+
+
+PVC = "PersistentVolumeClaim"
+on_binder = on_bench("persistentvolume-binder")
+
+
+@on_binder
+def test_a_claim_names_the_pods_that_wait_for_a_node(bench):
+    bench.create(
+        a.storage_class(late=True), a.claim(), a.pod("bound", volumes=a.uses(), nodeName="node-a")
+    )
+    bench.create(a.pod("db", volumes=a.uses()))
+    assert bench.told == ["Normal WaitForPodScheduled: waiting for pod db to be scheduled"]
+    bench.become("exit:0", "db")
+    assert (list(bench.events), bench.writes) == (["Normal WaitForFirstConsumer"], [])
+
+
+@on_binder
+def test_a_claim_takes_the_smallest_volume_that_suits_and_is_lost_without_it(bench):
+    bench.create(a.volume("small"), a.volume("large", "9Gi"), a.volume("fits", "5Gi"))
+    with bench.lagging("PersistentVolume"), bench.refusing("PUT persistentvolumeclaims/*"):
+        bench.create(a.claim(size="2Gi"))
+        assert bench.status("PersistentVolume/*-fits")["phase"] == "Bound"
+    assert bench.get(PVC)["spec"]["volumeName"] == "default-fits"
+    bench.restart()
+    assert not bench.asked
+    bench.report(f"{PVC}/data", allocatedResources={"storage": "5Gi"})
+    bench.patch("PersistentVolume/*-fits", metadata={"finalizers": None})
+    bench.delete("PersistentVolume/*-fits")
+    assert bench.status(PVC) == {"phase": "Lost", "allocatedResources": {"storage": "5Gi"}}
+    assert list(bench.events) == ["Warning ClaimLost"]
+
+
+@on_binder
+def test_either_half_may_name_the_other(bench):
+    bench.create(a.claim("wants", volumeName="$NS-wanted", storageClassName=""))
+    assert bench.told == bench.writes == []
+    bench.create(a.claim("reserved"))
+    bench.create(
+        a.volume("its", claimRef={"name": "reserved", "namespace": "default"}),
+        a.volume("wanted", storageClassName=""),
+    )
+    assert [each["spec"]["volumeName"] for each in bench.all(PVC)] == [
+        "default-wanted",
+        "default-its",
+    ]
+    assert [each["spec"]["claimRef"]["name"] for each in bench.all("PersistentVolume")] == [
+        "reserved",
+        "wants",
+    ]
+    assert meta.annotations(bench.get(PVC)) == {"pv.kubernetes.io/bind-completed": "yes"}
+
+
+@on_binder
+def test_a_claim_gets_the_size_that_its_volume_had_before_a_resize(bench):
+    for name, former, size in (
+        ("grown", "1", "1"),
+        ("zero", "0", "2Gi"),
+        ("garbled", "a lot", "2Gi"),
+    ):
+        notes = {"volume.alpha.kubernetes.io/pre-resize-capacity": former}
+        bench.create(a.meta(a.volume(name, "2Gi"), annotations=notes), a.claim(name))
+        assert bench.status(f"{PVC}/{name}")["capacity"] == {"storage": size}
+
+
+@on_binder
+def test_a_provisioner_is_asked_once(bench):
+    bench.create(a.storage_class("example.com/disk"))
+    bench.create(a.meta(a.claim(), annotations={"note": "x"}))
+    assert bench.writes == ["PUT persistentvolumeclaims/data"]
+    assert meta.annotations(bench.get(PVC))["note"] == "x"
