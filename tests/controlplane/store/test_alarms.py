@@ -7,9 +7,11 @@ import pytest
 
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
-from podling.controlplane.store.config import DEFAULT_QUOTA, NO_QUOTA, StoreConfig
+from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.store import Store
 from tests.controlplane.store.members import Members
+from tests.controlplane.store.simulated import PUT, READ, cluster, takes
+from tests.virtual_time import in_virtual_time
 from tests.waiting import until
 
 CONFIG = StoreConfig(min_lease_ttl=1, housekeeping_interval=0.02)
@@ -52,31 +54,6 @@ async def test_over_its_quota_a_member_raises_an_alarm_for_all(members: Members)
     await put(three, b"b")
 
 
-async def test_an_alarm_taken_back_too_early_comes_again(members: Members) -> None:
-    (server,) = await members.start(1, replace(CONFIG, quota_bytes=1000))
-    await members.upgraded()
-    store = server.store
-    await put(store, b"a", b"x" * 1000)
-    await until(store.alarms.raised, "the member has noticed")
-    (alarm,) = store.alarms.raised()
-    await clear(store, alarm)
-    with pytest.raises(errors.NoSpace):
-        await put(store, b"b")
-    assert store.alarms.raised() == [alarm]
-
-
-async def test_an_alarm_is_proposed_once_however_many_writes_find_it(members: Members) -> None:
-    (server,) = await members.start(1, replace(CONFIG, quota_bytes=1000, housekeeping_interval=600))
-    store = server.store
-    await store._proposer.propose(rq.ClusterVersionRequest(2))
-    await put(store, b"a", b"x" * 1000)
-    before = server.replica.applied_index
-    outcomes = await asyncio.gather(*(put(store, b"b") for _ in range(20)), return_exceptions=True)
-    assert {type(each) for each in outcomes} == {errors.NoSpace}
-    assert len(store.alarms.raised()) == 1
-    assert server.replica.applied_index == before + 1
-
-
 async def test_an_alarm_outlives_a_restart(members: Members) -> None:
     (server,) = await members.start(1, replace(CONFIG, quota_bytes=1000))
     await members.upgraded()
@@ -97,63 +74,85 @@ async def test_before_all_are_upgraded_a_member_looks_after_its_own_quota(member
     assert store.alarms.raised() == []
 
 
-@pytest.mark.parametrize(("given", "meant"), [(0, DEFAULT_QUOTA), (-1, NO_QUOTA), (5, 5)])
-def test_the_quota_has_a_default_and_may_be_none(given: int, meant: int) -> None:
+@pytest.mark.parametrize(("given", "meant"), [(0, 2 << 30), (-1, 2**63 - 1), (1, 1)])
+def test_the_quota_is_etcds_by_default_and_at_most_what_a_status_can_carry(given, meant):
     assert StoreConfig(quota_bytes=given).quota == meant
 
 
-CHECKING = replace(CONFIG, corrupt_check_interval=0.05)
+@in_virtual_time
+async def test_an_alarm_is_proposed_once_and_stays_disarmed_until_the_next_write():
+    async with cluster(1, quota_bytes=100) as (_, server):
+        store = server.store
+        await store.put(PUT)
+        await asyncio.sleep(0.6)
+        (alarm,) = store.alarms.raised()
+        await clear(store, alarm)
+        await asyncio.sleep(2)
+        assert store.alarms.raised() == []
+        before = server.replica.applied_index
+        for _ in range(2):
+            outcomes = await asyncio.gather(*map(store.put, [PUT] * 3), return_exceptions=True)
+            assert set(map(type, outcomes)) == {errors.NoSpace}
+        assert store.alarms.raised() == [alarm]
+        assert server.replica.applied_index == before + 1
 
 
-async def checked(store: Store, times: int) -> None:
-    """Wait until the members were compared so often."""
-    machine = store._machine
-    on_check, seen = machine.on_hash_check, []
-
-    def reported(check: rq.HashCheckRequest) -> None:
-        seen.append(check)
-        on_check(check)
-
-    machine.on_hash_check = reported
-    await until(lambda: len(seen) >= times, "members are compared")
-    machine.on_hash_check = on_check
-
-
-@pytest.mark.slow
-async def test_members_with_equal_keys_raise_nothing(members: Members) -> None:
-    servers = await members.start(3, CHECKING)
-    await members.upgraded()
-    for number in range(20):
-        await put(servers[0].store, b"a%d" % (number % 3))
-        if number % 5 == 4:
-            store = servers[number % 3].store
-            await store.linearize()
-            await store.compact(rq.CompactionRequest(store.revision - 2, physical=number > 10))
-    await checked(servers[0].store, 3)
-    assert servers[1].store.alarms.raised() == []
+@pytest.mark.parametrize("damage", ["another key", "a lost write"])
+@in_virtual_time
+async def test_a_member_that_differs_raises_an_alarm_for_itself_and_only_reads_go_on(damage):
+    async with cluster(corrupt_check_interval=1) as (_, leader, odd, _):
+        if damage == "another key":
+            odd.machine.store.put(b"only here", b"", 0)
+        await leader.store.put(PUT)
+        await odd.store.linearize()
+        if damage == "a lost write":
+            odd.machine.store.revision -= 1
+        await asyncio.sleep(1.1)
+        assert leader.store.alarms.raised() == [(odd.replica.member_id, rq.AlarmType.CORRUPT)]
+        for server in (leader, odd):
+            with pytest.raises(errors.Corrupt):
+                await server.store.put(PUT)
+        assert (await leader.store.range(READ)).total == 1
 
 
-@pytest.mark.parametrize("damage", ["another value", "a lost write"])
-async def test_a_member_that_differs_raises_an_alarm_for_itself(
-    members: Members, damage: str
-) -> None:
-    servers = await members.start(3, CHECKING)
-    await members.upgraded()
-    leader = await members.leader()
-    follower = next(server for server in servers if server is not leader)
-    await put(leader.store, b"a")
-    await follower.store.linearize()
-    mvcc = follower.store._machine.store
-    if damage == "another value":
-        mvcc.put(b"a", b"other", 0)
-        mvcc.commit()
-        await put(leader.store, b"b")
-    else:
-        mvcc.revision -= 1
-    await until(leader.store.alarms.raised, "the difference is found")
-    assert {each.member_id for each in leader.store.alarms.raised()} == {follower.replica.member_id}
-    for server in servers:
-        with pytest.raises(errors.Corrupt):
-            await put(server.store, b"a")
-    # Reading goes on, so that an operator can look.
-    await leader.store.range(rq.RangeRequest(b"a"))
+@in_virtual_time
+async def test_members_with_equal_keys_raise_nothing_however_they_are_compacted():
+    async with cluster(corrupt_check_interval=0.2) as (_, *servers):
+        for number, server in enumerate(servers * 3):
+            written = await server.store.put(PUT)
+            await server.store.compact(rq.CompactionRequest(written.revision, number > 4))
+            await asyncio.sleep(0.1)
+        assert servers[0].store.alarms.raised() == []
+
+
+WRONG = rq.HashCheckRequest(member_id=9, hash=5, compact_revision=-1, hash_revision=1)
+
+
+@pytest.mark.parametrize(
+    ("check", "alarms"),
+    [(WRONG, 1), (WRONG._replace(member_id=1), 0), (WRONG._replace(compact_revision=1), 0)],
+    ids=["comparable", "its own", "compacted elsewhere"],
+)
+@in_virtual_time
+async def test_only_comparable_checksums_of_others_are_compared_one_at_a_time(
+    check, alarms, caplog
+):
+    async with cluster(1) as (_, server):
+        for _ in range(2):
+            server.machine.on_hash_check(check)
+        await asyncio.sleep(1)
+        assert len(server.store.alarms.raised()) == alarms
+    assert caplog.text.count("member 9 differ at revision 1") == alarms
+
+
+@in_virtual_time
+async def test_a_checksum_that_a_compaction_has_overtaken_is_not_sent():
+    async with cluster(1) as (_, server):
+        await server.store.put(PUT)
+        checks = []
+        server.machine.on_hash_check = checks.append
+        asyncio.get_running_loop().call_soon(server.machine.store.compact, 1)
+        for _ in range(2):
+            with takes(0, within=0.1):
+                await server.store.alarms.compare()
+        assert checks == [(1, (await server.store.hash_kv(0)).hash, 1, 2)]

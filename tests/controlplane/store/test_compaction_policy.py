@@ -74,6 +74,7 @@ def test_a_number_of_revisions_is_kept() -> None:
         ("periodic", "30m", 1800.0),
         ("periodic", "1h30m", 5400.0),
         ("periodic", "1.5h", 5400.0),
+        ("periodic", "1d", 24 * HOUR),
         ("periodic", "500ms", 0.5),
         ("revision", "1000", 1000.0),
         ("revision", "0", 0.0),
@@ -89,6 +90,7 @@ def test_a_retention_is_a_time_or_a_number(mode: str, text: str, amount: float) 
         ("periodic", "", "is not a duration"),
         ("periodic", "1 hour", "is not a duration"),
         ("periodic", "-1h", "is not a duration"),
+        ("periodic", "1.5", "is not a duration"),
         ("periodic", "h", "is not a duration"),
         ("revision", "1h", "is not a number of revisions"),
         ("revision", "-5", "is not a number of revisions"),
@@ -104,3 +106,8 @@ def test_no_retention_is_no_policy() -> None:
     assert compaction_policy.policy("periodic", 0.0, now=5.0) is None
     assert isinstance(compaction_policy.policy("revision", 5.0, now=5.0), ByRevision)
     assert isinstance(compaction_policy.policy("periodic", 5.0, now=5.0), Periodic)
+
+
+def test_nothing_is_compacted_before_a_revision_was_sampled():
+    policy = Periodic(10, started=100)
+    assert [policy.look(now, 7, leading=True) for now in (110, 111)] == [0, 7]

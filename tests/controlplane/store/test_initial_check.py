@@ -1,5 +1,6 @@
 """Comparing a member that starts with the others: over real replicas, and the way between them."""
 
+import asyncio
 import logging
 import socket
 
@@ -9,8 +10,11 @@ from podling.controlplane.replica.transport import QueryFailed
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.initial_check import InconsistentData, InitialCheck
+from podling.controlplane.store.machine import commands
 from podling.controlplane.store.store_server import StoreServer
 from tests.controlplane.store.members import Members, insist
+from tests.controlplane.store.simulated import PUT, cluster, said, takes
+from tests.virtual_time import in_virtual_time
 
 
 async def started(
@@ -28,29 +32,6 @@ async def started(
 
 async def check(members: Members, server: StoreServer) -> None:
     await InitialCheck(server.store, members.transports[server]).start()
-
-
-async def test_members_that_agree_start(members: Members, caplog: pytest.LogCaptureFixture) -> None:
-    caplog.set_level(logging.INFO)
-    for server in await started(members):
-        await check(members, server)
-    assert "could not compare" not in caplog.text
-    assert "compared with 2 of 2 other members" in caplog.text
-
-
-async def test_one_that_differs_does_not(members: Members) -> None:
-    servers = await started(members)
-    damaged = servers[1].machine.store
-    damaged.revision -= 1
-    damaged.put(b"a", b"other", 0)
-    damaged.commit()
-    with pytest.raises(InconsistentData, match="found data inconsistency with peers") as refused:
-        await check(members, servers[1])
-    for server in (servers[0], servers[2]):
-        assert f"{server.replica.member_id:x}" in str(refused.value)
-    # The others differ from it alone; they do not take it for two.
-    with pytest.raises(InconsistentData, match=f" {servers[1].replica.member_id:x}\\."):
-        await check(members, servers[0])
 
 
 async def test_one_that_was_away_catches_up_first(
@@ -93,19 +74,6 @@ async def test_whom_it_cannot_compare_with_it_does_not_wait_for(
     assert "UNAVAILABLE" in caplog.text
 
 
-async def test_what_was_compacted_in_between_is_not_compared(
-    members: Members, caplog: pytest.LogCaptureFixture
-) -> None:
-    one, ahead = await started(members, 2)
-    ahead.machine.store.compact(2)
-    await check(members, one)
-    assert "its history was compacted at revision 2" in caplog.text
-    ahead.machine.store.compact(3)
-    one.machine.store.revision -= 1
-    await check(members, one)
-    assert "required revision has been compacted" in caplog.text
-
-
 async def test_what_a_member_does_not_know_it_does_not_answer(members: Members) -> None:
     one, two = await started(members, 2)
     query = members.transports[one].query
@@ -114,11 +82,6 @@ async def test_what_a_member_does_not_know_it_does_not_answer(members: Members) 
             await query(two.replica.member_id, question, 10)
     with pytest.raises(QueryFailed, match="no link to that member"):
         await query(99, b"", 10)
-
-
-async def test_alone_there_is_no_peer_to_query(members: Members) -> None:
-    (server,) = await started(members, 1)
-    await check(members, server)
 
 
 async def test_one_that_is_not_there_at_all_costs_a_moment(members: Members) -> None:
@@ -131,14 +94,67 @@ async def test_one_that_is_not_there_at_all_costs_a_moment(members: Members) -> 
             await members.transports[one].query(two.replica.member_id, b"", 30, reach=0.1)
 
 
-async def test_what_cannot_be_read_is_no_answer(
-    members: Members, caplog: pytest.LogCaptureFixture
-) -> None:
-    one, strange = await started(members, 2)
+@in_virtual_time
+async def test_a_member_does_not_start_and_names_exactly_those_from_which_it_differs():
+    async with cluster() as (network, *servers):
+        one, two, _ = sorted(servers, key=lambda each: each.replica.member_id)
+        two.machine.store.put(b"only here", b"", 0)
+        await one.store.put(PUT)
+        for server, others in [(two, "1 and 3"), (one, "2")]:
+            with pytest.raises(InconsistentData, match=rf"at revision 2 .* those of {others}\. "):
+                await InitialCheck(server.store, network.of(server)).start()
 
-    async def answer(_question: bytes) -> bytes:
+
+@pytest.mark.parametrize("checker", [0, 1], ids=["the peer lags", "it lags itself"])
+@in_virtual_time
+async def test_a_lagging_member_catches_up_before_the_comparison(checker, caplog):
+    caplog.set_level(logging.INFO)
+    async with cluster() as (network, leader, *followers):
+        network.slow_down(leader, followers[1], 0.2)
+        await leader.store.put(PUT)
+        await InitialCheck(followers[checker].store, network.of(followers[checker])).start()
+    assert said(caplog, "initial_check") == [
+        "the keys at revision 2, compared with 2 of 2 other members, do not differ"
+    ]
+
+
+@in_virtual_time
+async def test_peers_that_are_not_behind_are_compared_without_a_quorum(caplog):
+    caplog.set_level(logging.INFO)
+    async with cluster(5) as (network, *servers):
+        *away, peer, starting = servers
+        for server in away:
+            network.isolate(server.replica.member_id)
+        for _ in range(2):
+            await InitialCheck(starting.store, network.of(starting)).start()
+            peer.machine.apply(99, 1, commands.encode(PUT))
+    assert caplog.text.count("at revision 1, compared with 1 of 4") == 2
+
+
+@in_virtual_time
+async def test_a_peer_that_is_compacted_elsewhere_or_answers_nonsense_is_skipped(caplog):
+    async def nonsense(_):
         return b"\xff"
 
-    members.transports[strange].query_handler = answer
-    await check(members, one)
-    assert f"could not compare with member {strange.replica.member_id:x}" in caplog.text
+    caplog.set_level(logging.INFO)
+    async with cluster() as (network, leader, compacted, strange):
+        compacted.machine.store.compact(1)
+        network.of(strange).query_handler = nonsense
+        await InitialCheck(leader.store, network.of(leader)).start()
+    assert "its history was compacted at revision 1, and here at -1" in caplog.text
+    assert f"could not compare with member {strange.replica.member_id}" in caplog.text
+    assert "compared with 0 of 2" in caplog.text
+
+
+@in_virtual_time
+async def test_a_peer_has_half_a_minute_to_answer():
+    async with cluster(2, pace=10) as (network, leader, peer):
+        network.of(peer).query_handler = lambda _: asyncio.Event().wait()
+        with takes(30, within=0.1):
+            await InitialCheck(leader.store, network.of(leader)).start()
+
+
+@in_virtual_time
+async def test_alone_there_is_no_peer_to_query():
+    async with cluster(1) as (network, server):
+        await InitialCheck(server.store, network.of(server)).start()

@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from hypothesis import given
 from hypothesis import strategies as st
 
+from podling.controlplane.store import errors
 from podling.controlplane.store.auth_requests import Identity
 from podling.controlplane.store.jwt_signer import JwtSigner, UnfitKey
 
@@ -58,6 +59,8 @@ def test_it_is_good_until_it_ends() -> None:
         {"username": "anna", "revision": 7, "exp": "soon"},
         {"username": "anna", "revision": 7, "exp": None},
         {"username": "anna", "revision": 7, "exp": NOW + 9, "nbf": NOW + 1},
+        {"username": "anna", "revision": 2**64},
+        {"username": "anna", "revision": 7, "nbf": "now"},
         ["anna", 7],
         "anna",
     ],
@@ -101,3 +104,19 @@ def test_any_text_is_nobodys(text: str) -> None:
 def test_a_payload_of_any_depth_is_nobodys() -> None:
     deep = jwt.PyJWS().encode(b"[" * 100_000, SECRET, "HS256")
     assert signer().identity_of(deep) is None
+
+
+def test_a_token_is_valid_from_its_first_moment_and_for_any_revision():
+    claims = {"username": "anna", "revision": 2**64 - 1, "nbf": NOW}
+    assert signer().identity_of(made(claims)) == ("anna", 2**64 - 1)
+
+
+@pytest.mark.parametrize("keys", [(b"short", None), (SECRET, b"short"), (SECRET, b"")])
+def test_a_secret_is_at_least_as_long_as_its_hash(keys):
+    with pytest.raises(UnfitKey):
+        JwtSigner("HS256", *keys, ttl=300, clock=lambda: NOW)
+
+
+def test_a_public_key_alone_signs_nothing():
+    with pytest.raises(errors.VerifyOnly):
+        JwtSigner("ES256", P256.public_key(), None, ttl=300, clock=lambda: NOW).sign("anna", 7)

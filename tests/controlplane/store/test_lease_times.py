@@ -7,10 +7,11 @@ import pytest
 from podling.controlplane.replica.transport import QueryFailed
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
-from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.lease_times import MARK
 from podling.controlplane.store.store_server import StoreServer
 from tests.controlplane.store.members import Members, insist
+from tests.controlplane.store.simulated import TIMEOUT, cluster, takes
+from tests.virtual_time import in_virtual_time
 
 TTL = 60
 
@@ -41,41 +42,41 @@ async def test_a_member_that_was_restarted_says_what_the_leader_says(members: Me
     assert back.machine.leases.remaining(lease, members.clock()) >= TTL - 1
 
 
-async def test_after_a_change_of_leader_all_know_that_the_lease_has_its_full_time(
-    members: Members,
-) -> None:
-    servers = await members.start(3)
-    members.clock.hold()
-    lease = await grant(members, 50)
-    before = await members.leader()
-    successor = next(server for server in servers if server is not before)
-    await successor.store.move_leader(successor.replica.member_id)
-
-    # The clock's fractions are cut off.
-    assert min([await left(server, lease) for server in servers]) >= TTL - 1
+@in_virtual_time
+async def test_a_lease_has_time_only_if_both_the_leader_and_the_member_know_it():
+    async with cluster() as (_, leader, follower, _):
+        for lease, server in enumerate([leader, follower], 1):
+            server.machine.leases.grant(lease, TTL, server.machine.now())
+        for lease in (1, 2, -3):
+            assert await follower.store.lease_time_to_live(lease) == (1, lease, -1, 0, ())
 
 
-async def test_a_lease_that_does_not_exist_has_no_time_anywhere(members: Members) -> None:
-    for server in await members.start(3):
-        assert await left(server, 7) == -1
+@in_virtual_time
+async def test_only_a_leader_that_still_has_its_quorum_answers_peers():
+    async with cluster() as (network, leader, follower, _):
+        await leader.store.lease_grant(rq.LeaseGrantRequest(TTL, 7))
+        await asyncio.sleep(0.1)
+        question = b"\0" + (7).to_bytes(8, "little")
+        assert await network.of(leader).query_handler(question) == (59).to_bytes(8, "little")
+        for wrong, reason in [(question, "does not lead"), (MARK, "requires a buffer")]:
+            with pytest.raises(QueryFailed, match=reason):
+                await network.of(follower).query_handler(wrong)
+        network.isolate(leader.replica.member_id)
+        with pytest.raises(QueryFailed, match="no leader"):
+            await network.of(leader).query_handler(question)
 
 
-async def test_without_a_leader_no_member_guesses(members: Members) -> None:
-    config = StoreConfig(min_lease_ttl=1, housekeeping_interval=0.05, request_timeout=0.5)
-    one, two = await members.start(2, config)
-    lease = (await insist(lambda: one.store.lease_grant(rq.LeaseGrantRequest(TTL)))).id
-    await members.stop(two)
-    with pytest.raises((errors.NoLeader, errors.Timeout)):
-        await one.store.lease_time_to_live(lease)
+@pytest.mark.parametrize(("delay", "attempts"), [(0, range(8, 13)), (60, [1])])
+@in_virtual_time
+async def test_a_leader_that_answers_nonsense_or_nothing_is_given_up_in_time(delay, attempts):
+    questions = []
 
+    async def answer(question):
+        questions.append(question)
+        return await asyncio.sleep(delay, b"nonsense!")
 
-async def test_only_the_leader_answers_peers(members: Members) -> None:
-    servers = await members.start(2)
-    leader = await members.leader()
-    (follower,) = (server for server in servers if server is not leader)
-    transport = members.transports[leader]
-    async with asyncio.timeout(30):
-        with pytest.raises(QueryFailed, match="does not lead"):
-            await transport.query(follower.replica.member_id, MARK + bytes(8), 10)
-        with pytest.raises(QueryFailed, match="requires a buffer"):
-            await transport.query(follower.replica.member_id, MARK, 10)
+    async with cluster() as (network, leader, follower, _):
+        network.of(leader).query_handler = answer
+        with takes(TIMEOUT, within=0.06), pytest.raises(errors.Timeout):
+            await follower.store.lease_times.remaining(7)
+    assert len(questions) in attempts

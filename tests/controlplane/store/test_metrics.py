@@ -3,14 +3,19 @@
 import asyncio
 from pathlib import Path
 
+import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
+from podling.aiokit.rpc.framing import RpcError
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
+from podling.controlplane.store.client_calls import ClientCalls
 from podling.controlplane.store.metrics import StoreMetrics
 from podling.controlplane.store.version import VERSION
 from podling.controlplane.wal.disk import OsDisk
 from tests.controlplane.store.members import Members
+from tests.controlplane.store.simulated import PUT, cluster
+from tests.virtual_time import in_virtual_time
 
 
 async def test_a_member_reports_how_it_stands(members: Members) -> None:
@@ -94,3 +99,38 @@ async def test_each_figure_of_the_store_has_its_gauge(members, member):
     samples = [sample for metric in registry.collect() for sample in metric.samples]
     bounds = [each.labels["le"] for each in samples if "le" in each.labels]
     assert bounds[:2] + bounds[-2:] == ["0.001", "0.002", "8.192", "+Inf"]
+
+
+@pytest.mark.parametrize(
+    ("streams_in", "streams_out", "kind"),
+    [
+        (False, False, "unary"),
+        (False, True, "server_stream"),
+        (True, False, "client_stream"),
+        (True, True, "bidi_stream"),
+    ],
+)
+def test_all_listeners_add_to_the_same_counters_of_a_method(streams_in, streams_out, kind):
+    calls = ClientCalls()
+    for _ in range(2):
+        own = calls.of("/a.B/C", streams_in=streams_in, streams_out=streams_out)
+        for error in (RpcError("INTERNAL", ""), ValueError(), asyncio.CancelledError()):
+            own.failed(error)
+    assert (own.service, own.method, own.kind) == ("a.B", "C", kind)
+    assert own.failures == {"INTERNAL": 2, "UNKNOWN": 2, "CANCELLED": 2}
+    assert own.started == own.succeeded == calls.received_bytes == calls.sent_bytes == 0
+
+
+@in_virtual_time
+async def test_a_follower_reports_that_it_is_cut_off():
+    names = ["has_leader", "is_leader", "proposals_failed_total"]
+    metrics = StoreMetrics(registry := CollectorRegistry())
+    assert list(metrics.collect()) == []
+    async with cluster() as (network, _, follower, _):
+        metrics.report(follower.store)
+        assert [registry.get_sample_value(f"etcd_server_{each}") for each in names] == [1, 0, 0]
+        network.isolate(follower.replica.member_id)
+        await asyncio.sleep(3)
+        with pytest.raises(errors.NoLeader):
+            await follower.store.put(PUT)
+        assert [registry.get_sample_value(f"etcd_server_{each}") for each in names] == [0, 0, 1]

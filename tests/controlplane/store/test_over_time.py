@@ -2,77 +2,22 @@
 
 import asyncio
 import contextlib
-from pathlib import Path
-from random import Random
 
 import pytest
 
 from podling.controlplane.etcdpb import auth_pb2, rpc_pb2
-from podling.controlplane.replica.config import ReplicaConfig
-from podling.controlplane.replica.members.membership import Member
-from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store import store as store_module
 from podling.controlplane.store.compactor import Compactor
-from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.etcd import lock_queue
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
 from podling.controlplane.store.etcd.callers_store import CallersStore
-from podling.controlplane.store.etcd.publication import Publication
-from podling.controlplane.store.store_server import StoreServer, StoreServerConfig
 from podling.simulate.api_server import report_death
-from podling.simulate.store.disk import MemoryDisk
-from podling.simulate.store.network import MemoryNetwork
 from tests.controlplane.store.etcd.direct import DirectClient, messages, watch
+from tests.controlplane.store.simulated import PUT, READ, TIMEOUT, cluster, require_users
 from tests.virtual_time import in_virtual_time
 from tests.waiting import until
-
-PUT, READ = rq.PutRequest(b"a", b"1"), rq.RangeRequest(b"a")
-TIMEOUT = 0.5
-
-
-@contextlib.asynccontextmanager
-async def cluster(size=3, **settings):
-    """Yield the network and then the members, with the leader first."""
-    rng, config = Random(0), StoreConfig(request_timeout=TIMEOUT, **settings)
-    network, servers = MemoryNetwork(rng), []
-    members = {n: Member(f"m{n}", (f"http://m{n}:1",)) for n in range(1, size + 1)}
-    async with contextlib.AsyncExitStack() as stack:
-        for number, member in members.items():
-            replica = ReplicaConfig(
-                name=member.name,
-                member_id=number,
-                cluster_id=1,
-                members=members,
-                data_dir=Path("/data"),
-                heartbeat_interval=0.2,
-                election_timeout=1.0,
-                snapshot_count=20,
-                catch_up_entries=5,
-            )
-            server = StoreServer(
-                StoreServerConfig(replica, config),
-                disk=MemoryDisk(rng),
-                transport=network.transport(number),
-                rng=rng,
-                new_id=lambda: rng.getrandbits(64),
-                fatal=report_death,
-            )
-            await server.start()
-            stack.push_async_callback(server.stop)
-            servers.append(server)
-        await asyncio.sleep(3)
-        yield network, *sorted(servers, key=lambda each: not each.replica.leads)
-
-
-def require_users(*servers):
-    for server in servers:
-        server.machine.auth.change(auth.UserAddRequest("root", b""))
-        server.machine.auth.change(auth.UserGrantRoleRequest("root", "root"))
-        server.machine.auth.change(auth.AuthEnableRequest())
-    return servers[0].machine.auth.root()
-
 
 NEEDS_A_LEADER = [
     ("KV/Range", rpc_pb2.RangeRequest(key=b"a")),
@@ -230,25 +175,6 @@ async def test_the_first_addition_beyond_the_quota_is_refused(method, addition):
             await getattr(store, method)(addition)
         assert store.alarms.raised() == [(1, rq.AlarmType.NOSPACE)]
         await store.txn(rq.TxnRequest(success=[rq.DeleteRangeRequest(b"a")]))
-
-
-@in_virtual_time
-async def test_a_member_publishes_its_urls_once_it_can_and_warns_once(caplog):
-    async with cluster() as (network, leader, late, _):
-        own = late.replica.member_id
-        network.isolate(own)
-        publication = Publication(
-            late.store.members, "n", ["http://c:1"], report_death, ["http://p:1"]
-        )
-        await publication.start()
-        await asyncio.sleep(4)
-        advice = f"etcdctl member update {own} --peer-urls=http://p:1"
-        assert advice in caplog.text
-        network.heal()
-        await asyncio.sleep(3)
-        await publication.stop()
-        assert leader.store.members.now.members[own].client_urls == ("http://c:1",)
-    assert caplog.text.count(advice) == 1
 
 
 @in_virtual_time

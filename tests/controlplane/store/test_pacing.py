@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.pacing import PER_ITERATION, Pacer
 
@@ -32,3 +34,18 @@ async def test_a_short_read_overtakes_many_long_ones(member):
 
     await asyncio.gather(*map(read, [b"l"] * 200 + [b"k1"]))
     assert done.index(b"k1") < 50
+
+
+@pytest.mark.parametrize("share", [1, 2, 5])
+async def test_each_iteration_admits_as_many_slices_as_fill_it(share):
+    pacer = Pacer()
+    for _ in range(2):
+        counts = set()
+        async with asyncio.TaskGroup() as group:
+            tasks = [
+                group.create_task(pacer.turn(PER_ITERATION // share)) for _ in range(4 * share)
+            ]
+            for _ in range(10):
+                await asyncio.sleep(0)
+                counts.add(sum(each.done() for each in tasks))
+        assert counts == {share, 2 * share, 3 * share, 4 * share}

@@ -9,6 +9,7 @@ import pytest
 
 from podling.controlplane.store import errors
 from podling.controlplane.store.passwords import BcryptPasswords
+from tests.virtual_time import in_virtual_time
 
 
 @pytest.fixture
@@ -59,3 +60,31 @@ async def test_the_queue_is_bounded(cheap: BcryptPasswords) -> None:
     refused = [each for each in await outcomes if isinstance(each, errors.TooManyRequests)]
     assert len(refused) == 2
     await asyncio.gather(*(cheap.hash("secret") for _ in range(3)))
+
+
+@in_virtual_time
+async def test_a_full_queue_is_as_long_each_time():
+    passwords = BcryptPasswords(4, max_waiting=2)
+    for _ in range(2):
+        outcomes = await asyncio.gather(*map(passwords.hash, "abc"), return_exceptions=True)
+        assert list(map(type, outcomes)) == [bytes, bytes, errors.TooManyRequests]
+        assert outcomes[0].startswith(b"$2b$04$")
+
+
+@pytest.mark.parametrize(("own", "highest"), [(4, 16), (20, 20)])
+async def test_a_hash_above_the_highest_cost_is_not_even_queued(own, highest):
+    passwords = BcryptPasswords(own, max_waiting=0)
+    assert not await passwords.fits("a", b"$2b$%d$" % (highest + 1))
+    with pytest.raises(errors.TooManyRequests):
+        await passwords.fits("a", b"$2b$%d$" % highest)
+
+
+async def test_one_thread_hashes_until_it_is_closed(cheap):
+    for _ in range(2):
+        before = set(threading.enumerate())
+        await asyncio.gather(*map(cheap.hash, "abc"))
+        started = set(threading.enumerate()) - before
+        (thread,) = (each for each in started if each.name.startswith("passwords"))
+        cheap.close()
+        thread.join(30)
+        assert not thread.is_alive()

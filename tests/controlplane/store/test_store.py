@@ -1,16 +1,28 @@
 """The façade over real replicas: what is acknowledged, refused, expired and watched."""
 
 import asyncio
+import weakref
 
 import pytest
 
+from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.config import StoreConfig
 from podling.controlplane.store.key_values import Event
+from podling.controlplane.store.pacing import PER_ITERATION
 from podling.controlplane.store.store import RANGE_SLICE, Store
 from podling.controlplane.store.watch_streams import WatchStream
-from tests.controlplane.store.members import PATIENCE, Members, insist
+from tests.controlplane.store.members import PATIENCE, Members
+from tests.controlplane.store.simulated import (
+    PUT,
+    TIMEOUT,
+    cluster,
+    iterations,
+    require_users,
+    takes,
+)
+from tests.virtual_time import in_virtual_time
 from tests.waiting import until
 
 EVERYTHING = rq.RangeRequest(b"\0", b"\0")
@@ -227,16 +239,6 @@ async def test_any_member_writes_and_every_member_reads_it_at_once(members: Memb
             assert await value(reader.store, b"a") == b"%d" % number
 
 
-async def test_members_agree_on_the_hash(members: Members) -> None:
-    servers = await members.start(3)
-    for number in range(20):
-        await put(servers[number % 3].store, b"%d" % (number % 7), b"%d" % number)
-    for server in servers:
-        await server.store.linearize()
-    hashes = [await server.store.hash_kv(10) for server in servers]
-    assert len({(each.hash, each.compact_revision) for each in hashes}) == 1
-
-
 async def test_a_watch_and_a_lease_survive_the_loss_of_the_leader(members: Members) -> None:
     servers = await members.start(3)
     leader = await members.leader()
@@ -272,14 +274,66 @@ async def test_a_member_that_was_away_for_long_catches_up_by_a_snapshot(members:
     assert len((await response(stream)).events) == 12
 
 
-async def test_without_a_majority_writes_and_reads_are_refused(members: Members) -> None:
-    servers = await members.start(3, StoreConfig(request_timeout=0.5))
-    await insist(lambda: put(servers[0].store, b"a", b"1"))
-    for server in servers[1:]:
-        await members.stop(server)
-    with pytest.raises((errors.NoLeader, errors.Timeout)):
-        await put(servers[0].store, b"a", b"2")
-    with pytest.raises((errors.NoLeader, errors.Timeout)):
-        await value(servers[0].store, b"a")
-    local = await servers[0].store.range(rq.RangeRequest(b"a", serializable=True))
-    assert local.kvs[0].value == b"1"
+@pytest.mark.parametrize(("drawn", "chosen"), [(2**64 - 1, 2**63 - 1), (2**63 + 6, 6), (2**63, 1)])
+@in_virtual_time
+async def test_a_lease_gets_a_positive_id_whatever_number_is_drawn(drawn, chosen):
+    async with cluster(1, new_id=lambda: drawn) as (_, server):
+        assert await server.store.lease_grant(rq.LeaseGrantRequest(0)) == (1, chosen, 2)
+
+
+@in_virtual_time
+async def test_members_agree_on_the_hash_of_each_revision():
+    async with cluster() as (_, *servers):
+        hashes = []
+        for server in servers:
+            await server.store.linearize()
+            hashes.append(await server.store.hash_kv(0))
+            await server.store.put(PUT)
+        for revision, then in enumerate(hashes, 1):
+            assert await server.store.hash_kv(revision) == (4, then.hash, -1, revision)
+
+
+@in_virtual_time
+async def test_a_read_needs_a_key_and_a_long_one_fails_if_users_change_meanwhile():
+    async with cluster(1) as (_, server):
+        with pytest.raises(errors.EmptyKey):
+            await server.store.range(rq.RangeRequest(b""))
+        for number in range(RANGE_SLICE + 1):
+            server.machine.store.put(b"%05d" % number, b"", 0)
+        server.machine.store.commit()
+        read = EVERYTHING._replace(serializable=True)
+        require_users(server)
+        for limit in (0, RANGE_SLICE + 1):
+            await asyncio.sleep(0.01)
+            change = auth.RoleAddRequest(str(limit))
+            asyncio.get_running_loop().call_soon(server.machine.auth.change, change)
+            with pytest.raises(errors.AuthOldRevision):
+                await server.store.range(read._replace(limit=limit), user=server.store.auth.root())
+
+
+@in_virtual_time
+async def test_snapshots_hashes_and_watches_of_history_let_other_work_run():
+    async with cluster(1) as (_, server):
+        store = server.store
+        await store.put(PUT)
+        assert await iterations(store.snapshot())
+        assert await iterations(store.hash_kv(0))
+        stream = await watch(store, b"a", start_revision=1)
+        await store.pacer.turn(PER_ITERATION)
+        assert await iterations(stream.next())
+
+
+@in_virtual_time
+async def test_a_closed_stream_is_forgotten():
+    async with cluster(1) as (_, server):
+        stream = weakref.ref(server.store.watch_stream())
+        stream().close()
+        assert stream() is None
+
+
+@in_virtual_time
+async def test_leadership_is_not_moved_to_a_member_that_is_away():
+    async with cluster() as (network, leader, away, _):
+        network.isolate(away.replica.member_id)
+        with takes(TIMEOUT), pytest.raises(errors.NoLeader):
+            await leader.store.move_leader(away.replica.member_id)

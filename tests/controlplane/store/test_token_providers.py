@@ -1,5 +1,7 @@
 """Signed tokens over real replicas: nothing of them is kept, and every member knows them."""
 
+import asyncio
+import itertools
 from pathlib import Path
 
 import pytest
@@ -9,9 +11,13 @@ from podling.aiokit.clock import system_wall_clock
 from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
+from podling.controlplane.store.etcd.caller import Caller
 from podling.controlplane.store.jwt_signer import JwtSigner
 from podling.controlplane.store.store import Store
+from tests.controlplane.store.etcd.direct import DirectClient
 from tests.controlplane.store.members import Members, files
+from tests.controlplane.store.simulated import cluster, takes
+from tests.virtual_time import in_virtual_time
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 
@@ -70,3 +76,66 @@ async def test_while_it_is_off_a_token_says_nothing(members: Members) -> None:
     await store.auth.change(auth.AuthDisableRequest(), user=root)
     assert await store.auth.identify(token) is None
     assert await store.auth.identify("unsigned") is None
+
+
+def shared_secret():
+    return JwtSigner("HS256", bytes(64), bytes(64), ttl=300, clock=lambda: 0)
+
+
+EITHER_KIND = pytest.mark.parametrize("signs", [None, shared_secret()], ids=["simple", "signed"])
+
+
+async def add_root(users):
+    await users.user_add("root", "secret")
+    await users.change(auth.UserGrantRoleRequest("root", "root"))
+
+
+@EITHER_KIND
+@in_virtual_time
+async def test_a_member_catches_up_only_for_a_token_that_is_ahead_of_it(signs):
+    async with cluster(signer=signs) as (network, leader, late, _):
+        users = leader.store.auth
+        await add_root(users)
+        await late.store.linearize()
+        network.slow_down(leader, late, 0.2)
+        for change, revision in [(auth.AuthEnableRequest(), 3), (auth.RoleAddRequest("r"), 4)]:
+            await users.change(change, user=users.root())
+            token = (await users.authenticate("root", "secret")).token
+            await DirectClient(late.store).ask("Range", Caller(token), key=b"a", serializable=True)
+            assert late.store.auth.root() == ("root", revision)
+        with takes(0):
+            assert await late.store.auth.identify(token) == ("root", 4)
+            with pytest.raises(errors.InvalidAuthToken):
+                await late.store.auth.identify(f"unknown.{late.replica.applied_index}")
+
+
+@in_virtual_time
+async def test_a_simple_token_has_128_random_bits_and_lasts_for_its_ttl_after_each_use():
+    async with cluster(1, token_ttl=2, new_id=itertools.count(10).__next__) as (_, server):
+        users = server.store.auth
+        await add_root(users)
+        await users.change(auth.AuthEnableRequest())
+        token = (await users.authenticate("root", "secret")).token
+        assert token == f"000000000000000a000000000000000b.{server.replica.applied_index}"
+        for _ in range(2):
+            await asyncio.sleep(1.9)
+            assert await users.identify(token, "other") == ("root", 3)
+        await asyncio.sleep(2.1)
+        with pytest.raises(errors.InvalidAuthToken):
+            await users.identify(token)
+
+
+@in_virtual_time
+async def test_a_login_that_a_new_password_overtakes_fails():
+    async with cluster() as (network, leader, late, _):
+        users = leader.store.auth
+        await add_root(users)
+        await users.change(auth.AuthEnableRequest())
+        network.slow_down(leader, late, 0.2)
+
+        async def change():
+            await asyncio.sleep(0.1)
+            await users.user_change_password("root", "new", user=users.root())
+
+        with pytest.raises(errors.AuthFailed):
+            await asyncio.gather(late.store.auth.authenticate("root", "secret"), change())

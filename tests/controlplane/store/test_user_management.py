@@ -4,12 +4,13 @@ import pytest
 
 from podling.controlplane.store import auth_requests as rq
 from podling.controlplane.store import errors
-from podling.controlplane.store.config import StoreConfig
+from podling.controlplane.store.etcd.caller import Caller
+from tests.controlplane.store.etcd.direct import DirectClient
 
 
 @pytest.fixture
 async def auth(members):
-    (server,) = await members.start(1, StoreConfig(bcrypt_cost=4))
+    (server,) = await members.start(1)
     await members.upgraded()
     auth = server.store.auth
     for name in ("root", "anna"):
@@ -60,3 +61,24 @@ async def test_a_token_from_before_the_start_names_nobody(auth):
         await auth.identify(token, certificate_name="root")
     with pytest.raises(errors.UserEmpty):
         auth.check_authenticated(await auth.identify())
+
+
+async def test_nothing_is_hashed_for_a_caller_who_may_not_set_passwords(auth):
+    anna = await auth.identify(certificate_name="anna")
+    for change in (auth.user_add, auth.user_change_password):
+        with pytest.raises(errors.PermissionDenied):
+            await change("anna", "x" * 73, user=anna)
+        with pytest.raises(errors.NoPasswordUser):
+            await change("anna", hashed_password="AA!AA", user=auth.root())
+
+
+async def test_a_new_user_may_have_an_empty_password_or_none(auth, members):
+    await auth.user_add("empty", user=auth.root())
+    assert (await auth.authenticate("empty", "")).token
+    await auth.user_change_password("empty", user=auth.root())
+    assert members.servers[0].machine.auth.user("empty").password_hash == b""
+    client = DirectClient(members.servers[0].store)
+    fields = {"name": "robot", "password": "x" * 73, "options": {"no_password": True}}
+    await client.ask("UserAdd", Caller(certificate_name="root"), **fields)
+    with pytest.raises(errors.NoPasswordUser):
+        await auth.authenticate("robot", "")

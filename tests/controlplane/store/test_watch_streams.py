@@ -4,13 +4,16 @@ import asyncio
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
+from podling.controlplane.store.pacing import PER_ITERATION
 from podling.controlplane.store.watch_streams import (
     ALL_WATCHES,
     MAX_BACKLOG,
     MAX_WATCHES,
 )
+from tests.controlplane.store.simulated import iterations
 from tests.controlplane.store.watch_world import PATIENCE, World
 from tests.virtual_time import in_virtual_time
 
@@ -239,3 +242,114 @@ async def test_closing_ends_the_wait_for_room(world):
     async with asyncio.timeout(30):
         await world.stream.room()
     assert world.closed
+
+
+async def test_only_a_watch_that_reads_history_waits_for_a_turn_before_each_slice(world):
+    world.stream.create(everything(start_revision=1))
+    await world.next()
+    for _ in range(2):
+        world.put(b"a", value=bytes(1000))
+    for _ in range(2):
+        await world.pacer.turn(PER_ITERATION)
+        assert await iterations(world.stream.next())
+    world.put(b"a")
+    await world.pacer.turn(PER_ITERATION)
+    assert not await iterations(world.stream.next())
+
+
+@pytest.mark.parametrize(("behind", "cost"), [(0, 30), (20, 60), (1100, 3000)])
+async def test_history_is_paced_by_its_length_also_where_it_has_no_events(world, behind, cost):
+    for _ in range(behind + 5):
+        world.put(b"elsewhere")
+    for left, waits in [(cost + 1, False), (cost, True)]:
+        for _ in range(2):
+            world.stream.create(rq.WatchCreateRequest(b"a", start_revision=6))
+            await world.next()
+        world.stream.request_progress()
+        await asyncio.sleep(0)
+        await world.pacer.turn(PER_ITERATION - left)
+        assert bool(await iterations(world.stream.next())) == waits
+
+
+async def test_a_stream_that_is_closed_while_it_waits_for_its_turn_gets_the_first_error(world):
+    world.put(b"a")
+    world.stream.create(everything(start_revision=1))
+    await world.next()
+    await world.pacer.turn(PER_ITERATION)
+    for error in (errors.NoLeader(), errors.Timeout()):
+        asyncio.get_running_loop().call_soon(world.stream.close, error)
+    with pytest.raises(errors.NoLeader):
+        await world.next()
+
+
+async def test_one_wake_up_is_scheduled_for_all_watches_of_a_stream(world):
+    scheduled = []
+    world.stream.schedule = scheduled.append
+    for _ in range(3):
+        world.stream.create(everything())
+    world.put(b"a")
+    assert len(scheduled) == 1
+
+
+async def test_a_compacted_watch_frees_its_id(world):
+    world.put(b"a")
+    world.compact(2)
+    for _ in range(2):
+        world.stream.create(everything(start_revision=1, watch_id=4))
+        assert await world.next() == rq.WatchResponse(2, 4, created=True)
+        assert await world.next() == rq.WatchResponse(2, 4, canceled=True, compact_revision=2)
+    assert not world.machine.watchers
+
+
+async def test_an_assigned_id_is_never_assigned_again(world):
+    for chosen in (3, 4, 5):
+        world.stream.create(everything(watch_id=chosen))
+    for expected in (0, 1, 2, 6, 7):
+        assert world.stream.create(everything()).watch_id == expected
+        world.stream.cancel(expected)
+
+
+@in_virtual_time
+async def test_progress_waits_for_the_last_of_several_future_watches():
+    world = World()
+    for start in (3, 4):
+        world.stream.create(rq.WatchCreateRequest(b"a", start_revision=start))
+        await world.next()
+    for _ in range(2):
+        world.stream.request_progress()
+        await world.nothing()
+        world.put(b"elsewhere")
+    world.stream.request_progress()
+    assert await world.next() == rq.WatchResponse(3, -1)
+    await world.nothing()
+
+
+@in_virtual_time
+async def test_reading_a_response_wakes_the_one_who_waits_for_room():
+    world = World()
+    for _ in range(MAX_BACKLOG + 2):
+        world.stream.refuse(errors.PermissionDenied())
+    async with TaskSet("test") as tasks:
+        room = tasks.spawn(world.stream.room(), name="room")
+        for has_room in (False, False, True):
+            await asyncio.sleep(1)
+            assert room.done() == has_room
+            await world.next()
+
+
+@pytest.mark.parametrize("fragment", [False, True])
+async def test_each_part_of_a_batch_has_the_revision_from_which_to_resume(fragment):
+    world = World(max_response_bytes=150)
+    world.stream.create(rq.WatchCreateRequest(b"a", b"z", fragment=fragment))
+    await world.next()
+    for key in (b"a", b"b", b"c"):
+        world.put(key)
+    world.put(b"d", value=bytes(200))
+    world.put(b"z")
+    parts = [await world.next() for _ in range(2)]
+    assert [(p.revision, len(p.events), p.fragment) for p in parts] == [
+        (4, 3, False),
+        (6, 1, False),
+    ]
+    world.put(b"e", value=bytes(200))
+    assert keys(await world.next()) == [(b"e", 7)]

@@ -7,6 +7,7 @@ import pytest
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.machine import commands
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
+from podling.controlplane.store.pacing import Pacer
 from podling.controlplane.store.watch_streams import (
     WatchStream,
 )
@@ -21,11 +22,13 @@ class World:
     def __init__(self, progress_interval: float = 600.0, max_response_bytes: int = 10**6) -> None:
         self.machine = StoreStateMachine(lambda: 0.0, max_pending_bytes=1000)
         self.closed = 0
+        self.pacer = Pacer()
         self.stream = WatchStream(
             self.machine,
             progress_interval=progress_interval,
             max_response_bytes=max_response_bytes,
             on_close=self._count_close,
+            pacer=self.pacer,
         )
 
     def _count_close(self, stream: WatchStream) -> None:

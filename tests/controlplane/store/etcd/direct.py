@@ -1,6 +1,7 @@
 """The etcd API called as a front calls it, without the gRPC library."""
 
 from collections.abc import AsyncIterator, Iterable
+from contextlib import aclosing
 from typing import Any
 
 from google.protobuf.wrappers_pb2 import BytesValue
@@ -30,8 +31,14 @@ class DirectClient:
         self, path: str, requests: AsyncIterator[Any], caller: Caller = ANONYMOUS
     ) -> AsyncIterator[Any]:
         method = self._method(path)
-        async for response in method.handler(requests, caller):
-            yield sent(method.response, response)
+        async with aclosing(method.handler(requests, caller)) as responses:
+            async for response in responses:
+                yield sent(method.response, response)
+
+    async def ask(self, name: str, caller: Caller = ANONYMOUS, /, **fields: Any) -> Any:
+        """Call a unary method by its bare name, with the fields of its request."""
+        (path,) = (each for each in self.methods if each.endswith(f"/{name}"))
+        return await self.call(path[1:], self.methods[path].request(**fields), caller)
 
     def _method(self, path: str) -> Method:
         return self.methods[f"/{path}" if "." in path else f"/etcdserverpb.{path}"]

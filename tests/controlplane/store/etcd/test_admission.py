@@ -2,19 +2,18 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import aclosing
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store import errors
 from podling.controlplane.store.etcd.admission import Admission
 from podling.controlplane.store.etcd.caller import ANONYMOUS, Caller
 from podling.controlplane.store.etcd.methods import methods_of
-from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.direct import DirectClient, messages, watch
-from tests.controlplane.store.members import QUICK, Members
-from tests.waiting import until
+from tests.controlplane.store.simulated import cluster, takes
+from tests.virtual_time import in_virtual_time
 
 LEADER_WANTED = Caller(requires_leader=True)
 
@@ -24,10 +23,8 @@ class Slow:
 
     def __init__(self) -> None:
         self.end = asyncio.Event()
-        self.under_way = 0
 
     async def put(self, request: rpc_pb2.PutRequest, caller: Caller) -> str:
-        self.under_way += 1
         await self.end.wait()
         return "done"
 
@@ -36,43 +33,40 @@ class Slow:
         await self.end.wait()
 
 
-async def test_calls_are_bounded_and_make_room_when_they_end(member: Store) -> None:
+@in_virtual_time
+async def test_calls_and_streams_are_bounded_apart_and_make_room_however_they_end():
     slow = Slow()
-    (put,) = methods_of(rpc_pb2.DESCRIPTOR.services_by_name["KV"], slow).values()
-    handler = Admission(member.members, max_calls=2).admitted(put).handler
-    async with asyncio.TaskGroup() as tasks:
-        calls = [tasks.create_task(handler(None, ANONYMOUS)) for _ in range(2)]
-        await until(lambda: slow.under_way == 2, "both are under way")
-        with pytest.raises(errors.TooManyRequests, match="etcdserver: too many requests"):
-            await handler(None, ANONYMOUS)
-        calls[0].cancel()
-        slow.end.set()
-    assert await handler(None, ANONYMOUS) == "done"
+    async with cluster(1) as (_, server), TaskSet("test") as tasks:
+        admission = Admission(server.store.members, max_calls=3, max_streams=2)
+        put, stream = (
+            admission.admitted(method).handler
+            for name in ("KV", "Watch")
+            for method in methods_of(rpc_pb2.DESCRIPTOR.services_by_name[name], slow).values()
+        )
+        for _ in range(2):
+            slow.end.clear()
+            calls = [tasks.spawn(put(None, ANONYMOUS), name="put") for _ in range(3)]
+            streams = [stream(None, ANONYMOUS) for _ in range(2)]
+            await asyncio.sleep(0.1)
+            assert [await anext(each) for each in streams] == ["begun"] * 2
+            for more in (put, lambda *given: anext(stream(*given))):
+                with pytest.raises(errors.TooManyRequests):
+                    await asyncio.wait_for(more(None, ANONYMOUS), 1)
+            calls.pop().cancel()
+            await streams.pop().aclose()
+            slow.end.set()
+            assert await asyncio.gather(*calls, anext(streams[0], "done")) == ["done"] * 3
 
 
-async def test_streams_are_bounded_and_make_room_when_they_end(member: Store) -> None:
-    (stream,) = methods_of(rpc_pb2.DESCRIPTOR.services_by_name["Watch"], Slow()).values()
-    handler = Admission(member.members, max_streams=1).admitted(stream).handler
-    async with aclosing(handler(messages([]), ANONYMOUS)) as first:
-        assert await anext(first) == "begun"
-        with pytest.raises(errors.TooManyRequests):
-            await anext(handler(messages([]), ANONYMOUS))
-    async with aclosing(handler(messages([]), ANONYMOUS)) as second:
-        assert await anext(second) == "begun"
-
-
-async def test_who_requires_a_leader_is_notified_at_once_that_there_is_none(
-    members: Members,
-) -> None:
-    first, *others = await members.start(3, election_timeout=QUICK)
-    client = DirectClient(first.store)
-    read = rpc_pb2.RangeRequest(key=b"a", serializable=True)
-    await client.call("KV/Range", read, LEADER_WANTED)
-    for each in others:
-        await members.stop(each)
-    await until(lambda: not first.store.members.leader, "it knows that no member leads")
-    with pytest.raises(errors.NoLeader, match="etcdserver: no leader"):
-        await client.call("KV/Range", read, LEADER_WANTED)
-    with pytest.raises(errors.NoLeader):
-        await anext(client.stream("Watch/Watch", messages([watch(key=b"a")]), LEADER_WANTED))
-    await client.call("KV/Range", read)
+@in_virtual_time
+async def test_who_requires_a_leader_is_notified_at_once_that_there_is_none():
+    async with cluster() as (network, _, lonely, _):
+        client = DirectClient(lonely.store)
+        await client.ask("Status", LEADER_WANTED)
+        network.isolate(lonely.replica.member_id)
+        await asyncio.sleep(3)
+        with takes(0), pytest.raises(errors.NoLeader):
+            await client.ask("Status", LEADER_WANTED)
+        with takes(0), pytest.raises(errors.NoLeader):
+            await anext(client.stream("Watch/Watch", messages([watch(key=b"a")]), LEADER_WANTED))
+        await client.ask("Status")

@@ -1,5 +1,6 @@
 """Probes over HTTP: well, and unwell for each reason."""
 
+import logging
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -18,6 +19,7 @@ from podling.controlplane.store.etcd.http_endpoints import HttpConfig, HttpEndpo
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.store import Store
 from tests.controlplane.store.members import QUICK, Members
+from tests.ports import free_ports
 from tests.waiting import until
 
 #: Status and body.
@@ -35,12 +37,17 @@ class Probe:
         async with self._session.get(self._base + path) as response:
             return response.status, await response.text()
 
+    async def content_type(self, path: str) -> str:
+        async with self._session.get(self._base + path) as response:
+            return response.content_type
+
 
 @asynccontextmanager
 async def probing(store: Store) -> AsyncIterator[Probe]:
     registry = CollectorRegistry()
     Gauge("answer", "Of everything.", registry=registry).set(42)
     endpoints = HttpEndpoints(HttpConfig("127.0.0.1:0"), store, registry)
+    assert endpoints.port == 0
     await endpoints.start()
     async with aiohttp.ClientSession() as session:
         yield Probe(session, f"http://127.0.0.1:{endpoints.port}")
@@ -77,6 +84,9 @@ async def test_version_and_metrics(probe: Probe) -> None:
     status, text = await probe.get("/metrics")
     assert status == 200
     assert "answer 42.0" in text
+    assert await probe.content_type("/metrics") == "text/plain"
+    for path in ("/version", "/health"):
+        assert await probe.content_type(path) == "application/json"
 
 
 async def test_what_is_not_there_and_what_is_not_asked_for(probe: Probe) -> None:
@@ -115,6 +125,7 @@ async def test_a_full_store_is_not_healthy_and_yet_ready(members: Members) -> No
     """Restarting it would not help, and it still serves reads and deletes."""
     async with probing(await raise_alarm(members, rq.AlarmType.NOSPACE)) as probe:
         assert await probe.get("/health") == (503, '{"health":"false","reason":"ALARM NOSPACE"}')
+        assert await probe.content_type("/health") == "text/plain"
         assert (await probe.get("/health?exclude=NOSPACE"))[0] == 200
         assert await probe.get("/livez") == (200, "ok\n")
         assert await probe.get("/readyz") == (200, "ok\n")
@@ -181,3 +192,44 @@ async def test_an_address_in_use_is_named(member: Store) -> None:
     with pytest.raises(OSError, match=address):
         await second.start()
     await first.stop()
+
+
+async def test_a_member_that_has_a_leader_but_cannot_read_says_why(members, caplog):
+    caplog.set_level(logging.INFO)
+    (server,) = await members.start(1, StoreConfig(max_reads=0))
+    reason = "etcdserver: too many requests"
+    async with probing(server.store) as probe:
+        assert await probe.get("/health") == (
+            503,
+            f'{{"health":"false","reason":"RANGE ERROR:{reason}"}}',
+        )
+        assert (await probe.get("/health?serializable=true"))[0] == 200
+        assert await probe.get("/readyz/linearizable_read") == (
+            503,
+            f"[-]linearizable_read failed: {reason}\n",
+        )
+    assert "/health" not in caplog.text, "probes would flood the log"
+
+
+async def test_a_learner_lives_and_is_not_ready(members, member):
+    (port,) = free_ports(1)
+    url = f"http://127.0.0.1:{port}"
+    await member.members.add([url], learner=True)
+    learner = (await members.join("learner", url)).store
+    await learner.caught_up()
+    async with probing(learner) as probe:
+        assert await probe.get("/livez") == (200, "ok\n")
+        assert await probe.get("/readyz/non_learner") == (
+            503,
+            "[-]non_learner failed: not supported for learner\n",
+        )
+
+
+async def test_stopping_frees_the_address_and_may_be_repeated(member):
+    (port,) = free_ports(1)
+    endpoints = HttpEndpoints(HttpConfig(f"[127.0.0.1]:{port}"), member, CollectorRegistry())
+    for _ in range(2):
+        await endpoints.stop()
+        await endpoints.start()
+        assert endpoints.port == port
+        await endpoints.stop()

@@ -1,5 +1,6 @@
 """Each field of etcd's messages is carried over, whether a response is whole or in pieces."""
 
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -7,7 +8,7 @@ import pytest
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.etcd import messages
-from podling.controlplane.store.etcd.large_responses import repeated
+from podling.controlplane.store.etcd.large_responses import Field, repeated
 from podling.controlplane.store.key_values import Event, KeyValue, tombstone
 from tests.controlplane.store.etcd.direct import sent
 
@@ -116,3 +117,104 @@ def test_small_items_fill_their_pieces_and_a_large_one_stands_alone():
     pieces = repeated([33, 16, 16, 1, 32, 33, 34, 31, 1], lambda kib: kib << 10, list, str)
     found = [each() if callable(each) else each for each in pieces]
     assert found == ["33", [16, 16], [1], [32], "33", "34", [31, 1]]
+
+
+@pytest.mark.parametrize(
+    ("target", "field", "operand"),
+    [
+        ("VERSION", "version", 1),
+        ("CREATE", "create_revision", 2),
+        ("MOD", "mod_revision", 3),
+        ("VALUE", "value", b"4"),
+        ("LEASE", "lease", 5),
+    ],
+)
+def test_a_transaction_keeps_its_compares_and_both_branches(target, field, operand):
+    message = rpc_pb2.TxnRequest(
+        compare=[
+            {"key": b"a", "range_end": b"b", "target": target, "result": "LESS", field: operand}
+        ],
+        success=[{"request_put": {"key": b"c"}}, {"request_range": {"key": b"d"}}],
+        failure=[{"request_txn": {"failure": [{"request_delete_range": {"key": b"e"}}]}}],
+    )
+    assert messages.txn_request(message) == rq.TxnRequest(
+        [rq.Compare(b"a", rq.CompareTarget[target], rq.CompareResult.LESS, operand, b"b")],
+        [rq.PutRequest(b"c"), rq.RangeRequest(b"d")],
+        [rq.TxnRequest([], [], [rq.DeleteRangeRequest(b"e")])],
+    )
+
+
+def test_a_watch_without_a_key_begins_at_the_first_and_unknown_filters_are_ignored():
+    found = messages.watch_create_request(rpc_pb2.WatchCreateRequest(filters=[9, 0]))
+    assert found == rq.WatchCreateRequest(b"\0", filters={rq.WatchFilter.NOPUT})
+
+
+@SIZES
+@pytest.mark.parametrize("key", [b"k", b"k" * 40_000], ids=["short", "long"])
+def test_a_read_of_keys_has_no_values(writer, sizes, key):
+    kvs = [each._replace(key=key) for each in records(sizes)]
+    response = writer.range(rq.RangeResponse(9, kvs, False, 1), keys_only=True)
+    shown = [each._replace(value=b"")._asdict() for each in kvs]
+    assert sent(rpc_pb2.RangeResponse, response) == rpc_pb2.RangeResponse(
+        header=HEADER, kvs=shown, count=1
+    )
+
+
+def test_the_keys_of_large_values_share_a_piece_and_long_keys_do_not(writer):
+    def groups(kvs):
+        pieces = writer.range(rq.RangeResponse(9, kvs, False, 0), keys_only=True)
+        return [len(rpc_pb2.RangeResponse.FromString(p()).kvs) for p in pieces if callable(p)]
+
+    kvs = records([40_000] * 3)
+    assert groups(kvs) == [3]
+    assert groups([each._replace(key=bytes(16 << 10)) for each in kvs]) == [1, 1, 1]
+
+
+@pytest.mark.parametrize("beyond", [0, 1])
+def test_a_response_comes_in_pieces_from_the_first_byte_beyond_one(writer, beyond):
+    # A record counts for its key, its value and 24 bytes.
+    kvs = records([(32 << 10) - 2 - 24 + beyond])
+    read, put, bare, delete = operations(kvs)
+    for name, response, _ in (read, put, delete, in_transaction(put, bare)):
+        assert isinstance(getattr(writer, name)(response), Iterator) == beyond
+    event = Event(kvs[0], None, False)
+    assert isinstance(writer.watch(rq.WatchResponse(9, 1, events=[event])), Iterator) == beyond
+    assert isinstance(writer.range(rq.RangeResponse(9, kvs + records([0]), False, 2)), Iterator)
+
+
+def test_the_operations_of_a_transaction_add_up_to_a_large_response(writer):
+    read, put, _, delete = operations(records([20_000]))
+    for each in (read, put, delete, in_transaction(put)):
+        _, response, fields = in_transaction(each, each)
+        assert_sent(writer.txn(response), rpc_pb2.TxnResponse, **fields)
+
+
+def test_a_large_value_is_never_copied(writer):
+    def leaves(pieces):
+        for piece in pieces:
+            yield from leaves(piece.content) if isinstance(piece, Field) else [piece]
+
+    (kv,) = records([40_000])
+    for response in (
+        writer.range(rq.RangeResponse(9, [kv], False, 1)),
+        writer.watch(rq.WatchResponse(9, 1, events=[Event(tombstone(b"k", 9), kv, True)])),
+        writer.time_to_live(rq.LeaseTimeToLiveResponse(9, 1, 2, 3, [kv.value])),
+    ):
+        assert any(each is kv.value for each in leaves(response))
+
+
+def test_a_lease_is_sent_with_its_times_and_keys(writer):
+    keys = [b"a", bytes(40_000), b"b"]
+    response = writer.time_to_live(rq.LeaseTimeToLiveResponse(9, 1, 2, 3, keys))
+    assert_sent(response, rpc_pb2.LeaseTimeToLiveResponse, ID=1, TTL=2, grantedTTL=3, keys=keys)
+
+
+def test_up_to_a_megabyte_of_the_latest_events_is_kept_for_further_watchers(writer):
+    (kv,) = records([30_000])
+    events = [Event(kv._replace(version=number), None, False) for number in range(100)]
+    before = list(map(sys.getrefcount, events))
+    for number in range(100):
+        writer.watch(rq.WatchResponse(9, 1, events=[events[number]]))
+    after = list(map(sys.getrefcount, events))
+    # Each 35 of them exceed a megabyte.
+    assert [n for n in range(100) if after[n] > before[n]] == list(range(70, 100))

@@ -11,7 +11,9 @@ from podling.controlplane.store.etcd.publication import Publication
 from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.direct import DirectClient, messages, watch
 from tests.controlplane.store.members import Members
+from tests.controlplane.store.simulated import cluster
 from tests.ports import free_ports
+from tests.virtual_time import in_virtual_time
 from tests.waiting import until
 
 
@@ -41,29 +43,6 @@ async def test_members_are_listed_as_they_are(client: DirectClient, member: Stor
     assert listed == rpc_pb2.Member(
         ID=1, name="replica-1", peerURLs=peer_urls, clientURLs=["http://a:1"]
     )
-
-
-async def test_a_member_says_that_the_others_look_for_it_elsewhere(
-    member: Store, caplog: pytest.LogCaptureFixture
-) -> None:
-    def said() -> list[str]:
-        texts = [each.getMessage() for each in caplog.records]
-        return [text for text in texts if "the other members look for" in text]
-
-    (listed,) = member.members.now.members[1].peer_urls
-    where_it_is = Publication(member.members, "replica-1", ["http://a:1"], pytest.fail, [listed])
-    await where_it_is.start()
-    await until(lambda: member.members.now.members[1].client_urls, "the member is published")
-    await where_it_is.stop()
-    assert not said()
-
-    moved = Publication(member.members, "replica-1", ["http://a:1"], pytest.fail, ["http://a:2"])
-    await moved.start()
-    await until(said, "a warning")
-    await moved.stop()
-    (warning,) = said()
-    assert listed in warning
-    assert warning.endswith("etcdctl member update 1 --peer-urls=http://a:2")
 
 
 async def test_a_member_is_added_and_has_no_name_until_it_starts(client: DirectClient) -> None:
@@ -110,6 +89,7 @@ async def test_a_learner_follows_serves_what_it_knows_and_is_promoted(members: M
     await until(lambda: caught_up(first.store, added.member.ID), "the leader knows what it has")
     promoted = await call(client, "Promote", ID=added.member.ID)
     assert {each.isLearner for each in promoted.members} == {False}
+    assert promoted.header.revision == 2
     await until(lambda: not joined.store.members.is_learner, "it knows that it votes")
     await learner.call("KV/Put", rpc_pb2.PutRequest(key=b"a", value=b"2"))
     with pytest.raises(errors.MemberNotLearner, match=r"can only promote a learner member$"):
@@ -131,33 +111,6 @@ async def test_what_cannot_be_is_refused(client: DirectClient, member: Store) ->
             await call(client, method, ID=4711)
     with pytest.raises(errors.MemberNotFound):
         await call(client, "Update", ID=4711, peerURLs=[a_url()])
-    assert member.members.now == before
-
-
-@pytest.mark.parametrize(
-    "urls",
-    [
-        [],
-        [""],
-        ["127.0.0.1:2380"],
-        ["ftp://127.0.0.1:2380"],
-        ["http://127.0.0.1"],
-        ["http://127.0.0.1:port"],
-        ["http://127.0.0.1:99999"],
-        ["http://:2380"],
-        ["http://127.0.0.1:2380/path"],
-        ["http://127.0.0.1:2380", "nonsense"],
-        ["http://[::1:2380"],
-    ],
-)
-async def test_member_urls_are_checked(
-    client: DirectClient, member: Store, urls: list[str]
-) -> None:
-    before = member.members.now
-    with pytest.raises(errors.BadMemberUrls, match="given member URLs are invalid"):
-        await call(client, "Add", peerURLs=urls)
-    with pytest.raises(errors.BadMemberUrls):
-        await call(client, "Update", ID=1, peerURLs=urls)
     assert member.members.now == before
 
 
@@ -200,9 +153,19 @@ async def test_the_only_member_is_not_removed(client: DirectClient, member: Stor
     await member.put(rq.PutRequest(b"a"))
 
 
-async def test_a_member_moves(members: Members) -> None:
-    servers = await members.start(3)
-    client, url = DirectClient(servers[0].store), a_url()
-    await members.leader()
-    moved = await call(client, "Update", ID=3, peerURLs=[url])
-    assert [list(each.peerURLs) for each in moved.members if each.ID == 3] == [[url]]
+@in_virtual_time
+async def test_each_change_is_answered_with_a_header_and_all_members():
+    async with cluster(1) as (_, server):
+        client = DirectClient(server.store)
+        await server.store.members.publish("one", ("http://c:1",))
+        header = {"cluster_id": 1, "member_id": 2, "revision": 1, "raft_term": 1}
+        one = {"ID": 1, "name": "one", "peerURLs": ["http://m1:1"], "clientURLs": ["http://c:1"]}
+        new = {"peerURLs": ["http://new:1"], "isLearner": True}
+        added = await call(client, "Add", **new)
+        new["ID"] = added.member.ID
+        assert added == rpc_pb2.MemberAddResponse(header=header, member=new, members=[one, new])
+        new["peerURLs"] = ["http://moved:1"]
+        moved = await call(client, "Update", ID=new["ID"], peerURLs=new["peerURLs"])
+        assert moved == rpc_pb2.MemberUpdateResponse(header=header, members=[one, new])
+        removed = await call(client, "Remove", ID=new["ID"])
+        assert removed == rpc_pb2.MemberRemoveResponse(header=header, members=[one])

@@ -7,7 +7,10 @@ import pytest
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
-from tests.controlplane.store.etcd.direct import messages
+from podling.controlplane.store.etcd.caller import Caller
+from tests.controlplane.store.etcd.direct import DirectClient, messages
+from tests.controlplane.store.simulated import cluster, require_users
+from tests.virtual_time import in_virtual_time
 
 
 def renewing(client, ids):
@@ -49,3 +52,15 @@ async def test_many_streams_wait_for_room_and_unread_ones_take_none(client):
     counts = await asyncio.gather(*(count(renewing(client, range(1000))) for _ in range(7)))
     assert counts == [1000] * 7
     assert [await count(each) for each in unread] == [4499] * 2
+
+
+@in_virtual_time
+async def test_a_renewal_is_made_for_its_caller_and_a_refusal_ends_the_stream():
+    async with cluster(1) as (_, server):
+        await server.store.lease_grant(rq.LeaseGrantRequest(60, 7), user=require_users(server))
+        client = DirectClient(server.store)
+        with pytest.raises(errors.UserEmpty):
+            await anext(renewing(client, [7, 7]))
+        requests = messages([rpc_pb2.LeaseKeepAliveRequest(ID=7)])
+        stream = client.stream("Lease/LeaseKeepAlive", requests, Caller(certificate_name="root"))
+        assert [(each.ID, each.TTL) async for each in stream] == [(7, 60)]

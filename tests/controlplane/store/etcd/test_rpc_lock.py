@@ -8,7 +8,7 @@ from podling.controlplane.etcdpb import lock_pb2, rpc_pb2
 from podling.controlplane.store import errors
 from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.direct import DirectClient
-from tests.controlplane.store.members import PATIENCE, Members
+from tests.controlplane.store.members import PATIENCE
 from tests.waiting import until
 
 
@@ -108,20 +108,3 @@ async def test_who_stops_waiting_leaves_the_line_and_no_watch_behind(
         waiter.cancel()
     assert await in_line(client) == 1
     assert member.status().watchers == 0
-
-
-@pytest.mark.slow
-async def test_a_lease_is_kept_while_its_owner_waits(
-    members: Members, client: DirectClient, member: Store
-) -> None:
-    members.clock.hold()
-    holder, other = await lease(client), await lease(client, ttl=2)
-    held = await lock(client, holder)
-    async with asyncio.TaskGroup() as tasks:
-        waiter = tasks.create_task(lock(client, other))
-        await waiting(member, 1)
-        for _ in range(2):  # longer than the lease would last by itself
-            members.clock.advance(1.5)
-            await members.renewed(other)
-        await unlock(client, held)
-        assert await waiter

@@ -1,5 +1,6 @@
 """The maintenance service: snapshots that restore, checksums, leadership, status."""
 
+import asyncio
 import hashlib
 from typing import Any
 
@@ -12,6 +13,8 @@ from podling.controlplane.store.machine import snapshots
 from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.direct import DirectClient
 from tests.controlplane.store.members import Members
+from tests.controlplane.store.simulated import cluster
+from tests.virtual_time import in_virtual_time
 
 
 async def put(store: Store, *values: bytes) -> None:
@@ -34,12 +37,12 @@ async def test_a_snapshot_is_the_whole_store_and_its_checksum(
     restored = snapshots.read([state]).store
     assert restored.revision == member.revision == 4
     assert [len(kv.value) for kv in restored.live_records()] == [1]
-    assert {len(piece.blob) > 64 * 1024 for piece in pieces} == {False}
+    assert max(len(piece.blob) for piece in pieces) == 64 * 1024
     assert {piece.version for piece in pieces} == {"3.6.0"}
 
 
 async def test_a_snapshot_says_how_much_is_to_come(client: DirectClient, member: Store) -> None:
-    await put(member, *[b"x" * 1000] * 200)
+    await put(member, *[b"x" * 100_000] * 2)
     *pieces, last = await snapshot(client)
     size = sum(len(piece.blob) for piece in pieces)
     assert size % 512 == 0
@@ -47,31 +50,6 @@ async def test_a_snapshot_says_how_much_is_to_come(client: DirectClient, member:
         size -= len(piece.blob)
         assert piece.remaining_bytes == size
     assert last.remaining_bytes == 0
-
-
-@pytest.mark.slow
-async def test_a_snapshot_is_of_one_revision_whatever_happens_meanwhile(
-    client: DirectClient, member: Store
-) -> None:
-    await put(member, *[b"x" * 1000] * 600)
-    stream = client.stream("Maintenance/Snapshot", rpc_pb2.SnapshotRequest())
-    pieces = [await anext(stream)]
-    await put(member, b"later")
-    await member.compact(rq.CompactionRequest(member.revision))
-    pieces += [each async for each in stream]
-    restored = snapshots.read([b"".join(piece.blob for piece in pieces[:-1])]).store
-    assert restored.revision == 601
-
-
-@pytest.mark.slow
-async def test_dropping_a_snapshot_lets_history_go(client: DirectClient, member: Store) -> None:
-    await put(member, *[b"x" * 1000] * 600)
-    stream: Any = client.stream("Maintenance/Snapshot", rpc_pb2.SnapshotRequest())
-    await anext(stream)
-    await stream.aclose()
-    before = member.status().size
-    await member.compact(rq.CompactionRequest(member.revision, physical=True))
-    assert member.status().size < before / 10
 
 
 async def test_checksums_of_revisions(client: DirectClient, member: Store) -> None:
@@ -85,7 +63,7 @@ async def test_checksums_of_revisions(client: DirectClient, member: Store) -> No
     assert now.hash_revision == 4
     assert now.hash == (await hash_at(4)).hash == (await hash_at(-1)).hash != third.hash
     whole = await client.call("Maintenance/Hash", rpc_pb2.HashRequest())
-    assert whole.hash
+    assert whole.hash == now.hash
     with pytest.raises(errors.FutureRevision):
         await hash_at(5)
     await member.compact(rq.CompactionRequest(3))
@@ -128,3 +106,32 @@ async def test_the_status_says_all(members: Members, client: DirectClient, membe
         raftAppliedIndex=known.replica.applied_index,
         raftTerm=known.replica.term,
     )
+
+
+@pytest.mark.parametrize("dropped", [False, True])
+@in_virtual_time
+async def test_a_snapshot_keeps_its_revision_until_it_is_read_or_dropped(dropped):
+    async with cluster(1) as (_, server):
+        await put(server.store, b"then")
+        stream = DirectClient(server.store).stream(
+            "Maintenance/Snapshot", rpc_pb2.SnapshotRequest()
+        )
+        pieces = [await anext(stream)]
+        await put(server.store, b"later")
+        await server.store.compact(rq.CompactionRequest(3))
+        await asyncio.sleep(1)
+        if dropped:
+            await stream.aclose()
+        else:
+            pieces += [each async for each in stream]
+            assert (
+                snapshots.read(each.blob for each in pieces[:-1]).store.get(b"a").value == b"then"
+            )
+        await asyncio.sleep(1)
+        assert not server.machine.store.unswept
+
+
+@pytest.mark.parametrize("fields", [{"action": 9, "alarm": 1}, {"action": 1, "alarm": 9}])
+async def test_an_unknown_alarm_or_action_does_nothing(client, member, fields):
+    answer = await client.ask("Alarm", **fields)
+    assert (answer.header.revision, answer.alarms, member.alarms.raised()) == (1, [], [])

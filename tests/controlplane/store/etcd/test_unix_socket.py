@@ -136,3 +136,14 @@ async def test_etcdctl_comes_in(members: Members, tmp_path: Path) -> None:
         assert await etcdctl(endpoint, "put", "a", "1") == "OK\n"
         assert await etcdctl(endpoint, "get", "a") == "a\n1\n"
         assert endpoint in await etcdctl(endpoint, "endpoint", "status")
+
+
+async def test_stopping_tolerates_a_missing_socket_and_spares_a_successors(member, tmp_path):
+    path = tmp_path / "s"
+    listener = GrpcListener(ListenerConfig(f"unix:{quote(str(path))}", CLUSTER, 1), member)
+    await listener.start()
+    path.unlink()
+    await listener.stop()
+    with unix_socket.listen(path):
+        await listener.stop()
+        assert path.is_socket()

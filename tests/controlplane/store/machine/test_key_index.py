@@ -50,3 +50,8 @@ def test_compacting_at_the_last_deletion_leaves_nothing() -> None:
 def test_a_read_sees_the_newest_record_up_to_its_revision(revision: int, seen: int | None) -> None:
     kv = foo().at(revision)
     assert (kv and kv.mod_revision) == seen
+
+
+def test_the_first_record_since_a_revision_may_be_a_tombstone():
+    found = [foo().first_since(revision) for revision in range(1, 11)]
+    assert [kv and kv.mod_revision for kv in found] == [2, 2, 4, 4, 5, 7, 7, 9, 9, None]

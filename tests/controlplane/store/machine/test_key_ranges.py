@@ -1,10 +1,9 @@
 """Unions of ranges of keys, held against a set of all keys up to a length."""
 
 import itertools
+from random import Random
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from podling.controlplane.store.machine.key_ranges import KeyRanges, is_valid_range
 from podling.controlplane.store.machine.mvcc import in_range
@@ -13,26 +12,10 @@ from tests.properties import examples
 LETTERS = b"\0ab"
 KEYS = [bytes(letters) for size in (1, 2, 3) for letters in itertools.product(LETTERS, repeat=size)]
 SHORT = [key for key in KEYS if len(key) < 3]
-RANGES = st.tuples(st.sampled_from(SHORT), st.sampled_from([b"", b"\0", *SHORT]))
 
 
 def members(start: bytes, range_end: bytes) -> set[bytes]:
     return {key for key in KEYS if in_range(key, start, range_end)}
-
-
-@settings(max_examples=examples(200), deadline=None)
-@given(st.lists(RANGES, max_size=4), RANGES)
-def test_it_covers_what_is_in_the_union(granted: list[tuple[bytes, bytes]], asked: object) -> None:
-    key, range_end = asked  # type: ignore[misc]
-    ranges = KeyRanges(each for each in granted if is_valid_range(*each))
-    union = set().union(*(members(*each) for each in granted if is_valid_range(*each)))
-    if not range_end:
-        assert ranges.covers(key) == (key in union)
-    elif ranges.covers(key, range_end):
-        assert members(key, range_end) <= union
-    elif is_valid_range(key, range_end) and members(key, range_end) <= union:
-        # Longer keys than those listed here, or no end at all, make the difference.
-        assert range_end == b"\0" or not ranges.covers(max(members(key, range_end)) + b"a")
 
 
 @pytest.mark.parametrize(
@@ -58,3 +41,24 @@ def test_ranges_that_touch_are_one_and_a_gap_is_a_gap() -> None:
     open_ = [(b"a", b"f"), (b"e", b""), (b"d", b"g"), (b"p", b"q"), (b"p", b"\0"), (b"w", b"y")]
     assert all(ranges.covers(*each) for each in covered)
     assert not any(ranges.covers(*each) for each in open_)
+
+
+RANGES = list(itertools.product(SHORT, [b"", *SHORT]))
+
+
+@pytest.mark.parametrize("seed", range(examples(8)))
+def test_it_covers_exactly_what_is_in_the_union(seed):
+    rng = Random(seed)
+    keys = {each: members(*each) for each in RANGES}
+    for _ in range(60):
+        granted = rng.sample(RANGES, rng.randrange(9))
+        union = set().union(*map(keys.get, granted))
+        ranges = KeyRanges(granted[::2])
+        ranges.update(KeyRanges(granted[1::2]))
+        for asked in filter(keys.get, RANGES):
+            assert ranges.covers(*asked) == (keys[asked] <= union), (granted, asked)
+
+
+def test_a_backward_range_is_covered_only_where_its_start_is():
+    ranges = KeyRanges([(b"a", b"c")])
+    assert [ranges.covers(start, b"a") for start in (b"b", b"c")] == [True, False]

@@ -1,7 +1,10 @@
 """Leases that end by themselves: what is agreed on, and what a renewal in the last moment does."""
 
+import pickle
+
 import pytest
 
+from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.errors import LeaseNotFound
 from podling.controlplane.store.machine import commands
@@ -61,3 +64,34 @@ def test_leases_expire_in_order_after_thousands_of_others_were_revoked():
         if lease > 3:
             leases.revoke(lease)
     assert leases.expired(1998, 9) == [3, 2]
+
+
+def test_only_the_upgrade_itself_resets_the_count_of_renewals():
+    machine = StoreStateMachine(lambda: 0.0, max_pending_bytes=1000)
+    do(machine, rq.LeaseGrantRequest(5, LEASE))
+    for version, renewals in [(1, 1), (1, 2), (2, 0), (2, 1)]:
+        assert do(machine, rq.LeaseKeepAliveRequest(LEASE)) == (1, LEASE, 5)
+        assert do(machine, rq.ClusterVersionRequest(version)) == (1, version)
+        assert machine.leases.get(LEASE).renewals == renewals
+
+
+def test_a_lease_needs_an_id_and_a_ttl_within_etcds_limit():
+    leases = Leases()
+    leases.grant(1, 9_000_000_000, 0)
+    with pytest.raises(errors.LeaseTTLTooLarge):
+        leases.grant(2, 9_000_000_001, 0)
+    with pytest.raises(LeaseNotFound):
+        leases.grant(0, 5, 0)
+    with pytest.raises(LeaseNotFound):
+        leases.remaining(2, 0)
+    leases.attach(2, b"a")
+    leases.renew_all(7)
+    assert [(each.deadline, each.keys) for each in leases] == [(9_000_000_007, set())]
+
+
+def test_revoked_leases_do_not_pile_up_on_a_member_that_never_looks_for_expired_ones():
+    leases = Leases()
+    for lease in range(1, 5500):
+        leases.grant(lease, 60, 0)
+        leases.revoke(lease)
+    assert len(pickle.dumps(leases)) < 20_000

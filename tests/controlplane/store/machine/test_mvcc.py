@@ -1,28 +1,19 @@
 """The multi-version map against a model that keeps a whole copy of the state for each revision."""
 
 from collections.abc import Callable
+from random import Random
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from podling.controlplane.store import errors
-from podling.controlplane.store.key_values import KeyValue
+from podling.controlplane.store.key_values import Event, KeyValue
 from podling.controlplane.store.machine import snapshots
 from podling.controlplane.store.machine.leases import Leases
 from podling.controlplane.store.machine.mvcc import Mvcc, in_range
 from tests.properties import examples
 
-KEYS = st.sampled_from([b"a", b"b", b"bb", b"c", b"d"])
-ENDS = st.sampled_from([b"", b"\0", b"a", b"b", b"c", b"e"])
-ACTIONS = st.one_of(
-    st.tuples(st.just("put"), KEYS, st.binary(max_size=2)),
-    st.tuples(st.just("delete"), KEYS, ENDS),
-    st.tuples(st.just("both"), KEYS, KEYS),
-    st.tuples(st.just("compact"), st.integers(1, 5)),
-    st.tuples(st.just("sweep"), st.integers(1, 4)),
-    st.tuples(st.just("reload")),
-)
+KEYS = [b"a", b"b", b"bb", b"c", b"d"]
+ENDS = [b"", b"\0", b"a", b"b", b"c", b"e"]
 
 
 class Model:
@@ -93,73 +84,6 @@ def act(store: Mvcc, model: Model, action: tuple[object, ...]) -> Mvcc:
     return store
 
 
-@settings(max_examples=examples(200), deadline=None)
-@given(st.lists(ACTIONS, max_size=30), KEYS, ENDS, st.integers(0, 3))
-def test_every_readable_revision_reads_as_the_model_does(
-    actions: list[tuple[object, ...]], key: bytes, end: bytes, limit: int
-) -> None:
-    store, model = Mvcc(), Model()
-    for action in actions:
-        store = act(store, model, action)
-    assert store.revision == model.revision
-    for revision in range(max(model.compacted, 1), model.revision + 1):
-        expected = model.range(key, end, revision)
-        found = store.range(key, end, limit=limit, revision=revision)
-        assert list(found.kvs) == (expected[:limit] if limit and end else expected)
-        assert found.total == store.count(key, end, revision) == len(expected)
-    for revision in range(1, model.compacted):
-        with pytest.raises(errors.Compacted):
-            store.range(key, end, revision=revision)
-
-
-@settings(max_examples=examples(100), deadline=None)
-@given(st.lists(ACTIONS, max_size=30))
-def test_history_is_the_difference_between_successive_states(
-    actions: list[tuple[object, ...]],
-) -> None:
-    store, model = Mvcc(), Model()
-    for action in actions:
-        store = act(store, model, action)
-    for revision in range(max(model.compacted, 1) + 1, model.revision + 1):
-        before, after = model.states[revision - 1], model.states[revision]
-        changed = {key for key in before.keys() | after.keys() if before.get(key) != after.get(key)}
-        events = {event.kv.key: event for event in store.events(revision)}
-        assert events.keys() == changed
-        for key, event in events.items():
-            assert event.previous == before.get(key)
-            assert event.deleted == (key not in after)
-            assert event.deleted or event.kv == after[key]
-
-
-@settings(max_examples=examples(100), deadline=None)
-@given(st.lists(ACTIONS, max_size=20))
-def test_sweeping_everything_leaves_only_what_can_be_read(
-    actions: list[tuple[object, ...]],
-) -> None:
-    store, model = Mvcc(), Model()
-    for action in actions:
-        store = act(store, model, action)
-    store.compact(model.revision) if model.revision > model.compacted else None
-    while store.sweep(3):
-        pass
-    live = model.states[model.revision]
-    assert store.unswept == 0
-    assert store.next_keys(None, 100) == sorted(live)
-    assert store.size == reloaded(store).size
-
-
-def test_a_pinned_store_is_not_swept() -> None:
-    store = Mvcc()
-    for value in (b"1", b"2"):
-        store.put(b"a", value, 0)
-        store.commit()
-    store.compact(3)
-    store.pin()
-    assert store.sweep(10) == 0
-    store.unpin()
-    assert store.sweep(10) == 3
-
-
 def test_a_replaced_store_is_taken_apart_in_slices_unless_pinned() -> None:
     store = Mvcc()
     for number in range(7):
@@ -183,3 +107,102 @@ def test_a_read_without_revision_sees_the_transaction_under_way() -> None:
     assert store.range(b"a", b"b").total == 1
     store.commit()
     assert store.revision == store.read_revision == 2
+
+
+def random_action(rng):
+    key = rng.choice(KEYS)
+    writes = [("put", key, rng.randbytes(rng.randrange(3))), ("both", key, rng.choice(KEYS))]
+    others = [("compact", rng.randrange(8)), ("sweep", rng.randint(1, 9)), ("reload",)]
+    return rng.choice([*writes, *writes, ("delete", key, rng.choice(ENDS)), *others])
+
+
+def check_reads(store, model, key, end, limit):
+    for revision in (-1, 0, *range(max(model.compacted, 1), model.revision + 1)):
+        expected = model.range(key, end, revision if revision > 0 else model.revision)
+        found = store.range(key, end, limit=limit, revision=revision)
+        assert found == (expected[: limit or None], len(expected), model.revision)
+        assert store.count(key, end, revision) == len(expected)
+    for read in (store.range, store.count):
+        with pytest.raises(errors.FutureRevision):
+            read(key, end, revision=model.revision + 1)
+        for revision in {1, model.compacted - 1} if model.compacted > 1 else ():
+            with pytest.raises(errors.Compacted):
+                read(key, end, revision=revision)
+
+
+def check_history(store, model, key, end):
+    """History is the difference between successive states, and nothing else takes memory."""
+    oldest = max(model.compacted, 1)
+    records = list(model.states[oldest].values())
+    next_change = model.revision + 1
+    for at in range(model.revision, oldest, -1):
+        before = model.states[at - 1]
+        after = model.states[at]
+        events = [
+            Event(
+                after.get(each, KeyValue(each, b"", 0, at, 0, 0)),
+                before.get(each),
+                each not in after,
+            )
+            for each in KEYS
+            if before.get(each) != after.get(each)
+        ]
+        assert sorted(store.events(at)) == events
+        records += [event.kv for event in events]
+        if any(in_range(event.kv.key, key, end) for event in events):
+            next_change = at
+        assert store.first_change(key, end, at) == next_change
+    own = sorted((kv for kv in records if kv.key == key), key=lambda kv: kv.mod_revision)
+    assert store.readable_records(key, oldest, model.revision) == own
+    if not store.unswept:
+        assert store.size == sum(len(kv.key) + len(kv.value) + 200 for kv in records)
+        assert store.next_keys(key, 2) == sorted({kv.key for kv in records if kv.key > key})[:2]
+        assert not any(map(store.events, range(oldest)))
+
+
+@pytest.mark.parametrize("seed", range(examples(32)))
+def test_after_each_step_reads_history_and_size_are_those_of_the_model(seed):
+    rng = Random(seed)
+    store = Mvcc()
+    model = Model()
+    for _ in range(60):
+        store = act(store, model, random_action(rng))
+        live = model.states[model.revision]
+        assert sorted(store.live_records()) == sorted(live.values())
+        assert list(map(store.get, KEYS)) == list(map(live.get, KEYS))
+        for end in (b"\0", rng.choice(ENDS)):
+            check_reads(store, model, rng.choice(KEYS), end, rng.randrange(4))
+            check_history(store, model, rng.choice(KEYS), end)
+
+
+def with_keys(count):
+    store = Mvcc()
+    for number in range(count):
+        store.put(b"%03d" % number, b"", 0)
+        store.commit()
+    return store
+
+
+def test_a_count_of_the_past_ignores_the_transaction_under_way():
+    store = with_keys(3)
+    store.put(b"new", b"", 0)
+    assert [store.count(b"0", b"z", at) for at in range(6)] == [4, 0, 1, 2, 3, 4]
+    assert store.record_at(b"unknown", 3) is None
+
+
+@pytest.mark.parametrize(("keys", "first"), [(100, 2), (101, 1)])
+def test_the_first_change_is_searched_only_among_few_keys(keys, first):
+    assert with_keys(keys).first_change(b"0", b"z", 1) == first
+
+
+def test_a_sweep_counts_each_revision_and_each_change_and_waits_for_all_pins():
+    store = with_keys(10)
+    store.compact(11)
+    for _ in range(2):
+        store.pin()
+    for _ in range(2):
+        assert store.sweep(99) == 0
+        store.unpin()
+    found = [(store.sweep(limit), store.unswept) for limit in (2, 1, 4, 5, 99, 99)]
+    assert found == [(2, 9), (1, 8), (2, 6), (3, 3), (3, 0), (0, 0)]
+    assert reloaded(store).unswept == 0

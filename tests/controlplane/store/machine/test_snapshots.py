@@ -160,16 +160,6 @@ def test_a_newer_format_is_refused_with_advice() -> None:
         snapshots.read([bytes(whole)])
 
 
-def test_large_values_are_written_a_few_at_a_time() -> None:
-    store = Mvcc()
-    for _ in range(9):
-        store.put(b"key", bytes(600_000), 0)
-        store.commit()
-    chunks = list(snapshots.write(store, Leases()))
-    assert max(map(len, chunks)) < 2 << 20
-    assert digest(snapshots.read(chunks).store) == digest(store)
-
-
 def test_a_hash_depends_on_each_readable_record_and_lets_the_store_be_swept():
     def changed(*values):
         store = filled(3)
@@ -192,3 +182,27 @@ def test_only_zeros_may_follow_the_end():
     for chunks in ([whole + b"\0x"], [whole, b"\0", b"\0x"]):
         with pytest.raises(snapshots.SnapshotError, match="bytes after its end"):
             snapshots.read(chunks)
+
+
+@pytest.mark.parametrize(
+    ("size", "counts"), [(50, [256, 256, 1]), (1 << 19, [2, 2, 1]), ((1 << 20) - 1, [2, 2])]
+)
+def test_a_section_ends_with_256_records_or_a_megabyte(size, counts):
+    store = Mvcc()
+    value = bytes(size - 41)  # The rest is the record's head and its key.
+    for _ in range(sum(counts)):
+        store.put(b"k", value, 0)
+        store.commit()
+    chunks = list(snapshots.write(store, Leases()))
+    assert [int.from_bytes(each[1:5]) for each in chunks[2:-1]] == counts
+    assert digest(snapshots.read(chunks).store) == digest(store)
+
+
+@pytest.mark.parametrize(("cluster_version", "renewals"), [(1, {}), (2, {8: 1})])
+def test_renewals_are_written_only_once_every_member_can_read_them(cluster_version, renewals):
+    leases = Leases()
+    for lease in (7, 8):
+        leases.grant(lease, 60, 0)
+    leases.renew(8, 0)
+    data = b"".join(snapshots.write(Mvcc(), leases, cluster_version))
+    assert (data[9], snapshots.read([data]).renewals) == (cluster_version, renewals)

@@ -6,7 +6,7 @@ import pytest
 
 from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store import requests as rq
-from podling.controlplane.store.machine import commands, flat_commands
+from podling.controlplane.store.machine import commands, flat_commands, hashing, snapshots
 from podling.controlplane.store.machine.state_machine import StoreStateMachine
 
 A, B, C = "00000001 61", "00000001 62", "00000001 63"
@@ -68,3 +68,82 @@ def test_a_snapshot_keeps_its_bytes():
         f"0a 00000001 {7:016x} {1:016x}"
     )
     assert b"".join(machine.snapshot()) == data + b"\4" + zlib.crc32(data).to_bytes(4)
+
+
+@pytest.mark.parametrize("flags", range(8))
+def test_each_flag_of_a_transaction_keeps_its_bit(flags):
+    bits = [bool(flags & bit) for bit in (1, 2, 4)]
+    read = rq.RangeRequest(
+        b"a", b"b", 1, 2, rq.SortOrder.DESCEND, rq.SortTarget.MOD, *bits, 3, 4, 5, 6
+    )
+    compare = rq.Compare(b"a", rq.CompareTarget.LEASE, rq.CompareResult.GREATER, -1, b"c")
+    txn = rq.TxnRequest([compare], [read], [rq.PutRequest(b"a", b"bc", 7, *bits)])
+    numbers = "".join(f"{number:016x}" for number in range(1, 7))
+    data = bytes.fromhex(
+        f"01 03 00000001 04 01 {A} {C} ffffffffffffffff"
+        f"00000001 04 {flags:02x} 02 03 {numbers} {A} {B}"
+        f"00000001 01 {flags:02x} {7:016x} 00000001 00000002 616263"
+    )
+    assert commands.encode(txn) == data
+    assert commands.decode(data) == txn
+
+
+RANGE = f"04 {'00' * 51} {A} {B}"
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("", "version none"),
+        ("00 0d", "version 0"),
+        ("01 63", "unknown kind 99"),
+        (f"01 {RANGE}", "damaged"),
+        (f"02 0a {A} {ONE} {RANGE}", "not a replicated command"),
+        (f"02 0a {A} {ONE} 0a {A} {ONE} 0d", "two users"),
+        ("02 03 00000000 00000001 0d 00000000", "kind 13 within a transaction"),
+        (f"01 01 00 {0:016x} 00000001 00000001 61", "cut short"),
+        (f"01 02 00 {A} 00000002 61", "cut short"),
+        ("02 15 00000002 61", "cut short"),
+    ],
+)
+def test_what_the_grammar_does_not_allow_is_refused_with_its_reason(text, reason):
+    with pytest.raises(commands.CommandError, match=reason):
+        commands.decode(bytes.fromhex(text))
+
+
+RECORD = f"{2:016x} {2:016x} {1:016x} {0:016x} 00000001 00000001 6162"
+
+
+def snapshot(sections, version=1, revision=2):
+    data = b"podlingS" + bytes.fromhex(f"{version:04x} {revision:016x} {'ff' * 8} {sections}")
+    return [data, b"\4", zlib.crc32(data).to_bytes(4)]
+
+
+def test_a_snapshot_without_a_cluster_version_is_of_the_first():
+    contents = snapshots.read(snapshot(f"03 00000001 {RECORD}"))
+    assert (contents.cluster_version, contents.attached) == (1, [])
+    assert contents.store.get(b"a") == (b"a", b"b", 2, 2, 1, 0)
+
+
+@pytest.mark.parametrize(
+    ("chunks", "reason"),
+    [
+        ([bytes(40)], "not a snapshot"),
+        (snapshot("", version=0), "version 0"),
+        (snapshot("63 00000000"), "unknown section 99"),
+        (snapshot(f"03 00000001 {RECORD}", revision=1), "changes beyond it"),
+        (snapshot("03 00000001"), "^snapshot is cut short"),
+        (snapshot(f"06 00000001 {1:016x} 09"), "is damaged: 9"),
+    ],
+)
+def test_a_snapshot_without_sense_is_refused_with_its_reason(chunks, reason):
+    with pytest.raises(snapshots.SnapshotError, match=reason):
+        snapshots.read(chunks)
+
+
+def test_the_checksum_that_members_of_any_release_compare_keeps_its_value():
+    slices = hashing.hash_kv(snapshots.read(snapshot(f"03 00000001 {RECORD}")).store, 0)
+    next(slices)
+    with pytest.raises(StopIteration) as end:
+        next(slices)
+    assert end.value.value == zlib.crc32(bytes.fromhex("ff" * 8 + RECORD))

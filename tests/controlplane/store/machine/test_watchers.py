@@ -2,9 +2,12 @@
 
 import itertools
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from podling.controlplane.store import errors
+from podling.controlplane.store import requests as rq
 from podling.controlplane.store.key_values import Event
 from podling.controlplane.store.machine.mvcc import Mvcc, in_range
 from podling.controlplane.store.machine.watchers import Batch, Watcher, Watchers
@@ -109,3 +112,99 @@ def test_pending_memory_is_bounded() -> None:
     for _ in range(100):
         write(store, watchers, [b"a"])
     assert len(watcher.pending) <= 3
+
+
+def watching(store, limit, **options):
+    """Return new watchers, one that watches [a, c), and a list that grows when it is notified."""
+    watchers = Watchers(lambda: store, max_pending_bytes=limit)
+    calls = []
+    options = {"start_revision": 0, "filters": frozenset(), **options}
+    return watchers, watchers.add(b"a", b"c", on_ready=lambda: calls.append(1), **options), calls
+
+
+@pytest.mark.parametrize("limit", [1, 10_000], ids=["from history", "at once"])
+@pytest.mark.parametrize("prev_kv", [False, True])
+@pytest.mark.parametrize(
+    ("options", "revisions"),
+    [
+        ({}, [2, 3, 5]),
+        ({"start_revision": 3}, [3, 5]),
+        ({"filters": {rq.WatchFilter.NOPUT}}, [5]),
+        ({"filters": {rq.WatchFilter.NODELETE}}, [2, 3]),
+    ],
+)
+def test_a_watcher_gets_only_what_it_has_asked_for(limit, prev_kv, options, revisions):
+    store = Mvcc()
+    watchers, watcher, _ = watching(store, limit, prev_kv=prev_kv, **options)
+    for key in (b"a", b"a", b"c"):
+        write(store, watchers, [key])
+    store.delete(b"a")
+    watchers.publish(store.commit())
+    batches = take_all(watchers, watcher)
+    events = [store.events(at)[0] for at in revisions]
+    shown = [each if prev_kv else each._replace(previous=None) for each in events]
+    assert [each for batch in batches for each in batch.events] == shown
+    sizes = {2: 256 + 301, 3: 256 + 602, 5: 256 + 302}
+    assert sum(batch.size for batch in batches) == sum(map(sizes.get, revisions))
+    assert watchers.take(watcher) is None
+
+
+def test_a_batch_ends_as_soon_as_it_has_reached_the_limit():
+    store = Mvcc()
+    size = 256 + 302
+    watchers, watcher, _ = watching(store, 2 * size)
+    for prefix, base in [(b"a", 1), (b"b", 7)]:
+        for key in (b"1", b"2", b"3", b"4", b"5"):
+            write(store, watchers, [prefix + key])
+        write(store, watchers, [b"z"])
+        found = [(each.revision - base, each.size) for each in take_all(watchers, watcher)]
+        assert found == [(2, 2 * size), (4, 2 * size), (6, size)]
+
+
+def test_history_is_walked_a_thousand_revisions_at_a_time():
+    store = Mvcc()
+    watchers, watcher, calls = watching(store, 10_000, start_revision=1)
+    assert calls == [1]
+    for key in [b"a", *[b"z"] * 1000]:
+        write(store, watchers, [key])
+    assert [each.revision for each in take_all(watchers, watcher)] == [1001, 1002]
+
+
+@pytest.mark.parametrize(("start", "revisions"), [(0, [2, 3, 4, 5]), (1, [2, 3, 4, 5]), (5, [5])])
+def test_a_rewound_watcher_is_notified_and_reads_what_was_never_published(start, revisions):
+    store = Mvcc()
+    watchers, watcher, calls = watching(store, 10_000, start_revision=start)
+    write(store, watchers, [b"a"])
+    calls.clear()
+    watchers.rewind(2)
+    assert calls == [1]
+    store.put(b"a", b"", 0)
+    store.commit()
+    batches = take_all(watchers, watcher)
+    for _ in range(2):
+        write(store, watchers, [b"a"])
+    batches += take_all(watchers, watcher)
+    assert [each.kv.mod_revision for batch in batches for each in batch.events] == revisions
+
+
+@pytest.mark.parametrize("end", [b"", b"b"])
+@pytest.mark.parametrize("prev_kv", [False, True])
+def test_watchers_of_one_range_share_their_events_and_leave_one_by_one(end, prev_kv):
+    store = Mvcc()
+    watchers, *_ = watching(store, 10_000)
+    options = {"start_revision": 0, "filters": frozenset(), "on_ready": list, "prev_kv": prev_kv}
+    for _ in range(2):
+        group = [watchers.add(b"a", end, **options) for _ in range(3)]
+        gone = []
+        while group:
+            write(store, watchers, [b"a"])
+            gone.append(group.pop())
+            watchers.remove(gone[-1])
+            assert not any(each.pending or each.pending_bytes for each in gone)
+            found = [watchers.take(each).events for each in group]
+            assert all(events is found[0] and len(events) == 1 for events in found)
+
+
+def test_a_range_that_ends_at_its_start_is_empty():
+    with pytest.raises(errors.EmptyWatchRange):
+        Watchers(Mvcc, 1).add(b"a", b"a", start_revision=0, filters=frozenset(), on_ready=list)

@@ -3,10 +3,15 @@
 import pytest
 
 from podling.controlplane.raft.quorum import Configuration
+from podling.controlplane.replica.members.membership import Member, Membership, configuration_of
 from podling.controlplane.store import auth_requests as auth
 from podling.controlplane.store.entry_subjects import subject
 from podling.controlplane.store.machine import commands
-from podling.controlplane.store.offline.entry_text import describe_command, describe_entry
+from podling.controlplane.store.offline.entry_text import (
+    describe_command,
+    describe_configuration,
+    describe_entry,
+)
 from podling.controlplane.store.requests import (
     Compare,
     CompareResult,
@@ -80,3 +85,11 @@ def test_other_entries_are_described_as_far_as_they_can_be_read():
         assert describe_entry(entry) == "voters a"
     for damaged in (entry._replace(data=b"?"), command_entry(1, b"?")):
         assert describe_entry(damaged).startswith("unreadable: ")
+
+
+def test_a_member_that_has_not_started_is_shown_by_its_urls_alone():
+    members = Membership({10: Member("one", ("a", "b")), 11: Member("", ("c",), learner=True)})
+    assert (
+        describe_configuration(configuration_of(members)) == "voters a (one, a, b); learners b (c)"
+    )
+    assert describe_configuration(Configuration(frozenset())) == "no members"

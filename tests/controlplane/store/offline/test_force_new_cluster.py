@@ -1,16 +1,18 @@
 import random
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from podling.controlplane.raft import configuration_entry
-from podling.controlplane.raft.messages import Entry, EntryKind
+from podling.controlplane.raft.messages import Entry, EntryKind, HardState
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.raft.storage import StoredState
 from podling.controlplane.replica.members import membership
 from podling.controlplane.replica.members.membership import configuration_of
 from podling.controlplane.store.offline import force_new_cluster
 from podling.controlplane.store.offline.errors import OfflineError
+from podling.controlplane.store.offline.inspection import inspect
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import DataDirectoryError
 from podling.simulate.store.disk import MemoryDisk, PowerLost
@@ -174,3 +176,36 @@ def test_killed_at_any_step_it_is_done_or_not(size: int) -> None:
             assert force_new_cluster.plan(disk, PATH).is_done
         assert 5 < steps < 49
     assert found == {False, True}
+
+
+def configured(path, members):
+    member = WrittenMember(path / "m1")
+    member.write([configuration(1, members)], 1)
+    member.stop()
+    return member.path
+
+
+def test_a_learner_is_listed_as_a_voter_in_the_next_version(tmp_path):
+    me = MEMBERS.members[0xA]
+    before = membership.Membership({**MEMBERS.members, 0xA: replace(me, learner=True)}, version=4)
+    after = recover(configured(tmp_path, configuration_of(before)))
+    expected = membership.Membership({0xA: me}, frozenset({0xB, 0xC}), 5)
+    assert membership.decode(configuration_of_last(after).context) == expected
+    assert after.hard_state == HardState(2, 0xA, 2)
+
+
+def test_a_configuration_without_a_list_of_members_gets_none(tmp_path):
+    after = recover(configured(tmp_path, Configuration(THREE.voters)))
+    assert configuration_of_last(after) == Configuration(frozenset({0xA}))
+
+
+def test_an_unreadable_list_of_members_is_refused(tmp_path):
+    with pytest.raises(OfflineError, match="the list of members cannot be read"):
+        recover(configured(tmp_path, Configuration(THREE.voters, context=b"?")))
+
+
+def test_a_member_that_never_joined_is_refused(tmp_path):
+    WrittenMember(tmp_path / "m1").stop()
+    inspect(DISK, tmp_path / "m1").snapshots[0].path.unlink()
+    with pytest.raises(OfflineError, match=r"its own configuration \(empty\)"):
+        recover(tmp_path / "m1")

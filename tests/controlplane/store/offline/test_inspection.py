@@ -8,19 +8,23 @@ from pathlib import Path
 import pytest
 
 from podling.controlplane.raft.messages import SnapshotMeta
+from podling.controlplane.raft.quorum import Configuration
+from podling.controlplane.store import requests as rq
 from podling.controlplane.store.offline import inspection_text
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.inspection import Inspection, inspect
+from podling.controlplane.store.offline.snapshot_inspection import StateSummary
 from podling.controlplane.wal import snapshot_file
 from podling.controlplane.wal.data_dir import DAMAGED_SUFFIX
 from podling.controlplane.wal.disk import OsDisk
-from podling.controlplane.wal.errors import DataDirectoryError
+from podling.controlplane.wal.errors import SNAPSHOT_REMEDY, DataDirectoryError
 from podling.controlplane.wal.part_file import PART_SUFFIX
 from tests.controlplane.store.offline.directories import (
     ME,
     THREE,
     WrittenMember,
     command_entry,
+    configuration,
     put,
     recovered,
     written,
@@ -180,6 +184,7 @@ def test_what_is_wrong_is_reported_and_nothing_is_changed(
     assert what in reported
     for problem in found.problems:
         assert problem.path.is_relative_to(directory)
+        assert problem.path.exists() or harm is identity_missing
         assert (
             problem.remedy.startswith(("Nothing:", "Nothing,", "If the member runs"))
             == problem.harmless
@@ -251,3 +256,60 @@ def test_an_incomplete_record_before_the_last_segment_is_damage(directory):
     problem = inspect(OsDisk(), directory).problems[0]
     assert problem.what == "the last record is incomplete, but a segment follows"
     assert (problem.path, problem.harmless) == (first, False)
+
+
+@pytest.mark.parametrize("name", ["wal", "snapshots"])
+def test_any_one_part_makes_a_data_directory(tmp_path, name):
+    (tmp_path / name).mkdir()
+    found = inspect(OsDisk(), tmp_path)
+    assert [each.path for each in found.problems] == [tmp_path / "member.json"]
+    assert (found.configuration(), found.last_index) == (None, 0)
+
+
+@pytest.mark.parametrize("harm", [torn, identity_missing, voided_by_a_snapshot, log_gone])
+def test_one_harm_is_one_problem(directory, harm):
+    harm(directory)
+    assert len(inspect(OsDisk(), directory).problems) == 1
+
+
+def test_a_snapshot_that_is_removed_after_the_listing_is_passed_over(directory):
+    snapshot_file.path_of(directory / "snapshots", SnapshotMeta(7, 1)).symlink_to("gone")
+    found = inspect(OsDisk(), directory)
+    assert ([each.meta.index for each in found.snapshots], found.problems) == ([5, 0], [])
+
+
+def test_without_a_readable_snapshot_no_member_starts(directory):
+    files = sorted((directory / "snapshots").iterdir(), reverse=True)
+    for file in files:
+        file.write_bytes(file.read_bytes()[:-1])
+    found = inspect(OsDisk(), directory)
+    assert [(each.path, each.remedy, each.harmless) for each in found.problems] == [
+        (file, SNAPSHOT_REMEDY, False) for file in files
+    ]
+    assert found.newest == SnapshotMeta()
+
+
+@pytest.mark.parametrize(
+    ("cluster_id", "what"), [(7, "cluster"), (0xC1, "not a snapshot of a store")]
+)
+def test_a_foreign_snapshot_is_not_the_newest(directory, cluster_id, what):
+    meta = SnapshotMeta(7, 1, THREE)
+    data = b"".join(snapshot_file.encode(cluster_id, meta, [bytes(50)]))
+    snapshot_file.path_of(directory / "snapshots", meta).write_bytes(data)
+    found = inspect(OsDisk(), directory)
+    assert what in found.snapshots[0].damage
+    assert found.newest.index == 5
+
+
+@pytest.mark.parametrize(("saved", "index", "voters"), [(1, 2, {7}), (3, 3, THREE.voters)])
+def test_the_later_configuration_of_the_log_and_the_snapshot_counts(tmp_path, saved, index, voters):
+    member = WrittenMember(tmp_path / "m1")
+    changed = configuration(2, Configuration(frozenset({7})))
+    member.write(
+        [command_entry(1, put(b"a")), changed, command_entry(3, rq.CompactionRequest(1))], 3
+    )
+    member.save(saved)
+    member.stop()
+    found = inspect(OsDisk(), member.path)
+    assert (found.configuration()[0], found.configuration()[1].voters) == (index, voters)
+    assert found.snapshots[0].state == StateSummary(2, 1, 1, 0, 0, 0, 1)

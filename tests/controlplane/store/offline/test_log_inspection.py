@@ -4,12 +4,12 @@ import pytest
 
 from podling.controlplane.raft.messages import Entry, EntryKind, HardState
 from podling.controlplane.store.offline.inspection import inspect
-from podling.controlplane.store.offline.log_inspection import Problem
+from podling.controlplane.store.offline.log_inspection import LogReport, Problem, inspect_log
 from podling.controlplane.wal import encoding, records, segments
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import LOG_REMEDY
 from podling.controlplane.wal.records import RecordKind
-from tests.controlplane.store.offline.directories import ME
+from tests.controlplane.store.offline.directories import ME, THREE, configuration
 
 
 def head(sequence=1, identity=ME):
@@ -85,3 +85,61 @@ def test_a_record_that_does_not_fit_is_reported_at_its_place(tmp_path, files, wh
 def test_entries_that_are_missing_at_either_end_are_reported(tmp_path, only, what):
     found, *_ = inspected(tmp_path, [head(), only])
     assert found.problems == [Problem(tmp_path, None, what, LOG_REMEDY)]
+
+
+@pytest.mark.parametrize("harm", ["removed", "removed after the listing", "emptied"])
+def test_the_log_is_read_on_after_a_lost_segment(tmp_path, harm):
+    _, last, _ = inspected(tmp_path, [head(), batch(1)], [head(2)], [head(3), batch(2)])
+    lost = segments.path_of(last.parent, 2, 1)
+    lost.unlink()
+    expected = Problem(last, 0, "segment 2 before it is missing", LOG_REMEDY)
+    if harm == "emptied":
+        lost.touch()
+        expected = Problem(lost, 0, "the segment does not begin with its header record", LOG_REMEDY)
+    elif harm != "removed":
+        lost.symlink_to("gone")
+    log = inspect_log(OsDisk(), last.parent)
+    assert log.problems[: 1 if harm == "emptied" else None] == [expected]
+    assert [each.index for each in log.entries] == [1, 2]
+
+
+@pytest.mark.parametrize(("damaged", "reported", "read"), [(1, 1, 2), (3, 3, 4), (22, 20, 20)])
+def test_up_to_twenty_damaged_records_of_a_file_are_reported_and_passed(
+    tmp_path, damaged, reported, read
+):
+    pairs = [each for n in range(damaged) for each in (batch(), batch(n + 2))]
+    _, file, _ = inspected(tmp_path, [head(), batch(1), *pairs])
+    data = bytearray(file.read_bytes())
+    victims = list(records.decode(bytes(data), None, 0))[2::2]
+    for record in victims:
+        data[record.end - 10] ^= 1
+    file.write_bytes(data)
+    log = inspect_log(OsDisk(), file.parent)
+    assert [each.offset for each in log.problems] == [each.offset for each in victims[:reported]]
+    assert [each.index for each in log.entries] == list(range(1, read + 1))
+
+
+@pytest.mark.parametrize("cut", [False, True], ids=["garbled", "cut short"])
+def test_a_segment_without_an_intact_record_has_two_problems(tmp_path, cut):
+    _, file, _ = inspected(tmp_path, [head()])
+    file.write_bytes(file.read_bytes()[:30] if cut else b"x" * 100)
+    problems = inspect_log(OsDisk(), file.parent).problems
+    assert [(each.offset, each.harmless) for each in problems] == [(0, cut), (0, False)]
+
+
+def test_a_segment_of_another_history_breaks_the_chain_of_checksums(tmp_path):
+    _, file, _ = inspected(tmp_path, [head()], [head(2)])
+    file.write_bytes(records.encode(*head(2), 12345)[0])
+    assert not inspect(OsDisk(), tmp_path).starts
+
+
+def test_a_record_whose_payload_cannot_be_read_is_reported(tmp_path):
+    found, file, offset = inspected(tmp_path, [head(), (RecordKind.BATCH, batch(1)[1][:-1])])
+    assert [(each.path, each.offset) for each in found.problems] == [(file, offset)]
+
+
+def test_the_newest_readable_configuration_counts():
+    entries = [configuration(index, THREE) for index in range(1, 5)]
+    entries[2] = entries[2]._replace(data=b"?")
+    entries[3] = entries[3]._replace(kind=EntryKind.COMMAND)
+    assert LogReport(entries=entries).configuration() == (2, THREE)

@@ -1,11 +1,16 @@
 """Saved snapshots that are made without a running member."""
 
+from pathlib import Path
+from random import Random
+
 import pytest
 
 from podling.controlplane.raft.messages import Entry, EntryKind
 from podling.controlplane.store.key_values import KeyValue
-from podling.controlplane.store.offline import current_keys, replay
+from podling.controlplane.store.machine import snapshots
+from podling.controlplane.store.offline import current_keys, replay, saved_snapshot
 from podling.controlplane.wal.disk import OsDisk
+from podling.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import (
     WrittenMember,
     command_entry,
@@ -35,3 +40,29 @@ def test_current_keys_keep_their_records_and_leases_at_the_next_revision(tmp_pat
     keys = current_keys.CurrentKeys(9, [KeyValue(b"a", b"1", 2, 9, 3, 7)], {7: 60})
     current_keys.save(DISK, tmp_path / "saved", keys)
     assert current_keys.load(DISK, tmp_path / "saved") == keys._replace(revision=10)
+    assert (
+        saved_snapshot.load(DISK, tmp_path / "saved", snapshots.read).store.compact_revision == 10
+    )
+
+
+def test_a_snapshot_beyond_all_logs_is_the_latest_state(tmp_path):
+    ahead = WrittenMember(tmp_path / "ahead")
+    ahead.machine.apply(20, 1, put(b"new"))
+    ahead.save(20)
+    ahead.stop()
+    replay.save(DISK, [written(tmp_path / "long"), ahead.path], tmp_path / "saved")
+    assert [kv.key for kv in current_keys.load(DISK, tmp_path / "saved").records] == [b"new"]
+
+
+@pytest.mark.parametrize("source", ["keys", "log"])
+def test_a_full_disk_is_left_without_a_partial_file(source):
+    disk = MemoryDisk(Random(0))
+    WrittenMember(Path("/m1"), disk, segment_bytes=600).stop()
+    disk.make_directory(Path("/out"))
+    disk.capacity = disk.used + 30
+    with pytest.raises(OSError, match="No space"):
+        if source == "keys":
+            current_keys.save(disk, Path("/out/saved"), current_keys.CurrentKeys(1, [], {}))
+        else:
+            replay.save(disk, [Path("/m1")], Path("/out/saved"))
+    assert disk.list_files(Path("/out")) == []

@@ -68,6 +68,7 @@ def test_each_member_begins_with_the_state_and_the_same_cluster(request_: Restor
         name for _, name in sorted(zip(ids, CLUSTER, strict=True))
     ]
     assert stored.entries == ()
+    assert (stored.snapshot.index, stored.snapshot.term) == (1, 1)
     assert store.store.revision == made[0].revision == 4
     assert made[0].keys == 2
     assert [(kv.key, kv.value) for kv in store.store.range(b"a").kvs] == [(b"a", b"a" * 9)]
@@ -119,12 +120,13 @@ def test_alarms_of_the_former_members_are_left_behind(
 def test_what_a_killed_restore_left_is_no_hindrance(request_: RestoreRequest) -> None:
     part = request_.data_dir.with_name("m1.part")
     restore(DISK, replace(request_, data_dir=part, token="another"))
-    (part / "wal" / "junk").write_text("junk")
+    for name in ("wal/junk", "snapshots/junk", "member.json.part"):
+        (part / name).write_text("junk")
     made = restore(DISK, request_)
 
     assert started(request_.data_dir, made)[1].store.revision == 4
     assert not part.exists()
-    assert not (request_.data_dir / "wal" / "junk").exists()
+    assert not list(request_.data_dir.rglob("junk"))
 
 
 WRONG: dict[str, tuple[dict[str, Any], str]] = {
@@ -176,3 +178,25 @@ def test_a_cluster_that_went_over_to_newer_commands_makes_nothing(
     with pytest.raises(OfflineError, match=r"cannot be read: .* upgrade this member"):
         restore(DISK, replace(request_, snapshot=file))
     assert not request_.data_dir.exists()
+
+
+def test_somebodys_directory_under_the_temporary_name_is_left_alone(request_):
+    part = request_.data_dir.with_name("m1.part")
+    part.mkdir()
+    (part / "mine").touch()
+    with pytest.raises(OfflineError, match="has files that no restore has left"):
+        restore(DISK, request_)
+    assert list(part.iterdir()) == [part / "mine"]
+
+
+def test_a_partial_directory_without_a_log_is_cleared_too(request_):
+    left = request_.data_dir.with_name("m1.part") / "snapshots"
+    left.mkdir(parents=True)
+    (left / "junk").touch()
+    restore(DISK, request_)
+    assert not list(request_.data_dir.rglob("junk"))
+
+
+def test_a_state_without_its_hash_is_restored_on_request(request_):
+    request_.snapshot.write_bytes(request_.snapshot.read_bytes()[:-32])
+    assert restore(DISK, replace(request_, check_hash=False)).keys == 2

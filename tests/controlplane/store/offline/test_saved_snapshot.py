@@ -1,5 +1,6 @@
 import hashlib
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -8,6 +9,7 @@ from podling.controlplane.store.offline import saved_snapshot
 from podling.controlplane.store.offline.errors import OfflineError
 from podling.controlplane.store.offline.saved_snapshot import SnapshotWriter
 from podling.controlplane.wal.disk import OsDisk
+from podling.simulate.store.disk import MemoryDisk
 from tests.controlplane.store.offline.directories import machine, put
 
 DISK = OsDisk()
@@ -80,7 +82,7 @@ def test_a_cut_file_is_refused(tmp_path: Path, size: int) -> None:
     path = saved(tmp_path / "saved", state(b"a"))
     path.write_bytes(path.read_bytes()[:size])
 
-    with pytest.raises(OfflineError, match=r"too short|is damaged"):
+    with pytest.raises(OfflineError, match="too short" if size < 32 else "is damaged"):
         saved_snapshot.status(DISK, path)
 
 
@@ -113,3 +115,15 @@ def test_what_is_no_state_is_refused_in_any_case(tmp_path: Path) -> None:
 def test_a_missing_file_is_named(tmp_path: Path) -> None:
     with pytest.raises(OfflineError, match="missing does not exist"):
         saved_snapshot.status(DISK, tmp_path / "missing")
+
+
+def test_a_file_of_several_pieces_is_durable_once_it_has_its_name():
+    data = state(b"k" * 600_000)
+    digest = hashlib.sha256(data).digest()
+    disk = MemoryDisk(Random(0))
+    disk.make_directory(Path("/d"))
+    writer = SnapshotWriter(disk, Path("/d/saved"))
+    writer.write(data + digest)
+    writer.finish()
+    disk.crash()
+    assert saved_snapshot.hash_state(disk, Path("/d/saved")) == (digest, len(data) + 32)

@@ -28,3 +28,13 @@ def test_only_its_use_keeps_a_token_alive():
     assert tokens.user_of("idle", 9) is None  # At that time, it would be valid if it were kept.
     assert tokens.user_of("used", 18) == "used"
     assert tokens.user_of("used", 28) is None
+
+
+def test_a_new_member_knows_the_token_of_its_first_entry_until_it_forgets_the_user():
+    tokens = Tokens()
+    for name in ("anna", "ben"):
+        tokens.add(hash_of(name), name, 1, 0)
+    tokens.forget_user("ben")
+    assert [tokens.user_of(name, 0) for name in ("anna", "ben")] == ["anna", None]
+    tokens.forget_up_to(1)
+    assert tokens.user_of("anna", 0) is None
