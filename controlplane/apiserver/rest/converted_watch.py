@@ -8,8 +8,10 @@ from dataclasses import dataclass
 from podling.aiokit.tasks import TaskSet
 from podling.controlplane.apiserver.heavy_work import HeavyWork, weigh
 from podling.controlplane.apiserver.request.messages import Sink, Stream
+from podling.controlplane.apiserver.request.options import ListOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.storage import encoded
+from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watchers import WatchFormat
 from podling.kube.encoding import watch_frames
 from podling.kube.encoding.watch_frames import FrameDecoder, WatchEvent
@@ -64,6 +66,25 @@ class Judge:
             return watch_frames.MODIFIED if known else watch_frames.ADDED
         self._seen.discard(uid)
         return watch_frames.DELETED if known else None
+
+
+async def judge_for(
+    lists: ObjectLists, resource: Resource, namespace: str, options: ListOptions
+) -> Judge | None:
+    """Return the filter for a watch whose field selector needs webhook conversion, or None."""
+    if not resource.waits:
+        return None
+    selector = (await lists.select(resource, namespace, options)).converted
+    if not selector.requirements:
+        return None
+    seen: set[str] = set()
+    if options.resource_version not in ("", "0") and not options.send_initial_events:
+        wanted = ListOptions(
+            label_selector=options.label_selector, field_selector=options.field_selector
+        )
+        page = await lists.page(resource, namespace, wanted)
+        seen = {meta.uid(entry.decode()) for entry in page.entries}
+    return Judge(resource, selector, seen)
 
 
 class ConvertedWatch:

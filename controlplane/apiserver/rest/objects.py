@@ -26,7 +26,6 @@ from podling.controlplane.apiserver.request.messages import (
 from podling.controlplane.apiserver.request.negotiation import PatchType
 from podling.controlplane.apiserver.request.options import (
     DeleteOptions,
-    ListOptions,
     WriteOptions,
     delete_options,
     list_options,
@@ -41,7 +40,11 @@ from podling.controlplane.apiserver.request.structure import (
 )
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import list_responses, rendering
-from podling.controlplane.apiserver.rest.converted_watch import ConvertedWatch, Judge, StoredFrames
+from podling.controlplane.apiserver.rest.converted_watch import (
+    ConvertedWatch,
+    StoredFrames,
+    judge_for,
+)
 from podling.controlplane.apiserver.rest.rendering import Form
 from podling.controlplane.apiserver.watch_cache.object_lists import ObjectLists
 from podling.controlplane.apiserver.watch_cache.watch_streams import WatchStreams
@@ -179,26 +182,13 @@ class RestObjects:
             Caller(request.http, request.route, request.resource),
         )
         if waits:
-            judge = await self._converted_filter(request, list_options(query))
+            judge = await judge_for(
+                self._lists, request.resource, request.namespace, list_options(query)
+            )
             stream = ConvertedWatch(stream, request.kind, form, self._heavy, judge).write
         return ApiResponse(
             200, content_type=request.form.accepted.stream_type, stream=stream, web_socket=True
         )
-
-    async def _converted_filter(self, request: ObjectRequest, options: ListOptions) -> Judge | None:
-        """Return the filter for a watch whose field selector needs webhook conversion, or None."""
-        resource, namespace = request.resource, request.namespace
-        selector = (await self._lists.select(resource, namespace, options)).converted
-        if not selector.requirements:
-            return None
-        seen: set[str] = set()
-        if options.resource_version not in ("", "0") and not options.send_initial_events:
-            wanted = ListOptions(
-                label_selector=options.label_selector, field_selector=options.field_selector
-            )
-            page = await self._lists.page(resource, namespace, wanted)
-            seen = {meta.uid(entry.decode()) for entry in page.entries}
-        return Judge(resource, selector, seen)
 
     async def create(self, request: ObjectRequest) -> ApiResponse:
         call = self.call(request, "CreateOptions")

@@ -29,11 +29,13 @@ from podling.controlplane.apiserver.request.negotiation import JSON, PatchType
 from podling.controlplane.apiserver.request.options import NOT_OLDER_THAN, ListOptions
 from podling.controlplane.apiserver.resources.record import Resource
 from podling.controlplane.apiserver.rest import serving
+from podling.controlplane.apiserver.rest.converted_watch import Judge, judge_for
 from podling.controlplane.apiserver.storage.interface import StorageError
 from podling.controlplane.apiserver.users import User
 from podling.controlplane.apiserver.watch_cache.object_lists import Page
 from podling.controlplane.apiserver.watch_cache.watchers import Caller, WatchFormat
 from podling.controlplane.clusterpb import cluster_pb2, cluster_pb2_grpc
+from podling.kube.encoding.watch_frames import WatchEvent
 from podling.kube.objects import errors
 from podling.kube.objects.errors import ApiError
 
@@ -145,6 +147,7 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         )
         try:
             async with self._authorized(context, resource, request, "watch") as caller:
+                judge = await judge_for(self._core.lists, resource, request.namespace, options)
                 stream = await self._core.watches.open(
                     resource, request.namespace, options, FRAMES, caller
                 )
@@ -167,6 +170,10 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
                     state = False
                 elif state:  # A watch that resumed here would miss the other initial objects.
                     event.resource_version = ""
+                if judge and event.type not in _BOOKMARKS:
+                    if not (change := await self._selected_change(context, judge, event)):
+                        continue
+                    event.type = getattr(cluster_pb2.WatchEvent, change)
                 if resource.converts and event.type not in _BOOKMARKS:
                     (event.object,) = await self._converted(context, resource, [event.object])
                 if request.bookmarks or event.type not in _BOOKMARKS:
@@ -174,6 +181,17 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
         if sink.broken:
             text = "the watch was cut off: its client read too slowly, or the server failed"
             await status_codes.abort(context, errors.TooManyRequests(text))
+
+    async def _selected_change(
+        self, context: Any, judge: Judge, event: cluster_pb2.WatchEvent
+    ) -> str | None:
+        """Return the type that an event has under a selector of converted fields, if any."""
+        change = cluster_pb2.WatchEvent.Type.Name(event.type)
+        stored = WatchEvent(change, orjson.loads(event.object), event.object)
+        try:
+            return await self._core.heavy.run(weigh(event.object, waits=True), judge.change, stored)
+        except ApiError as error:
+            await status_codes.abort(context, error)
 
     async def _converted(
         self, context: Any, resource: Resource, values: list[bytes]
@@ -242,6 +260,8 @@ class ObjectsService(cluster_pb2_grpc.ObjectsServicer):
     ) -> AsyncIterator[Caller]:
         """Authorize and audit a list or watch. Raises ApiError, also for an unsupported verb."""
         query = {"watch": "true"} if verb == "watch" else {}
+        if requested.label_selector:
+            query["labelSelector"] = requested.label_selector
         if requested.field_selector:
             query["fieldSelector"] = requested.field_selector
         if requested.resource_version:

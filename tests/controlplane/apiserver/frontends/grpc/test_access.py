@@ -39,7 +39,8 @@ async def test_a_list_of_secrets_is_audited_and_needs_an_allowed_address(tmp_pat
         assert (await refused(client.objects.List(SECRETS)))[0] == grpc.StatusCode.PERMISSION_DENIED
         assert (await refused(client.cluster.Status(cluster_pb2.StatusRequest())))[1]["code"] == 403
         allowed.add("127.0.0.1")
-        await client.objects.List(SECRETS)
+        await client.objects.List(cluster_pb2.ListRequest(kind=SECRETS.kind, label_selector="app"))
+    assert log.events()[-1]["requestURI"] == "/api/v1/secrets?labelSelector=app"
     seen = [(e["verb"], e["sourceIPs"], e["responseStatus"]["code"]) for e in log.events()]
     assert seen == [("list", ["127.0.0.1"], 403), ("list", ["127.0.0.1"], 200)]
 

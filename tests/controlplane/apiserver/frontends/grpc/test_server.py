@@ -448,3 +448,29 @@ async def test_a_role_for_one_name_allows_only_its_verb_with_that_selector(api, 
         assert (await refused(call))[1]["code"] == 403
     watch = admin.objects.Watch(cluster_pb2.WatchRequest(**allowed), **bob)
     assert (await refused(watch.read()))[1]["code"] == 403
+
+
+async def test_a_watch_selects_by_a_field_that_only_the_converted_object_has(api, admin, tmp_path):
+    async def changes(watch, count):
+        events = [await watch.read() for _ in range(count)]
+        watch.cancel()
+        return [(each.type, orjson.loads(each.object)["metadata"]["name"]) for each in events]
+
+    kind = cluster_pb2.Kind(api_version="stable.example.com/v2", kind="Crontab")
+    (tmp_path / "webhook").mkdir()
+    async with running_webhook(tmp_path / "webhook") as webhook:
+        await define(api, webhook.definition())
+        for name in "ab":
+            await api.create(CRONTABS, crontab(name) | {"hostPort": f"{name}:1"})
+        watches = []
+        for version in ("", str(await api.reached())):
+            request = cluster_pb2.WatchRequest(
+                kind=kind, field_selector="host=b", resource_version=version
+            )
+            watches.append(admin.objects.Watch(request, timeout=PATIENCE))
+            await watches[-1].initial_metadata()
+        await api.patch(f"{CRONTABS}/a", {"hostPort": "b:1"})
+        await api.patch(f"{CRONTABS}/b", {"hostPort": "c:1"})
+        later = [(WatchEvent.ADDED, "a"), (WatchEvent.DELETED, "b")]
+        assert await changes(watches[0], 3) == [(WatchEvent.ADDED, "b"), *later]
+        assert await changes(watches[1], 2) == later
