@@ -13,7 +13,9 @@ from podling.proxy.services.unsafe_addresses import is_machine_local, without_un
 from tests.proxy.objects import endpoint, endpoint_slice, service
 
 WEB = Frontend("127.23.0.9", 80)
-NODE = ProxyNode("a", "10.0.0.1", True, (6443,), (ip_network("127.23.0.0/16"),))
+NODE = ProxyNode(
+    "a", "10.0.0.1", True, (6443,), (ip_network("127.23.0.0/16"), ip_network("fd00::/8"))
+)
 
 
 def build(services: Iterable[Object], slices: Iterable[Object], node: ProxyNode = NODE) -> Table:
@@ -298,3 +300,15 @@ def test_the_slice_of_a_headless_service_is_read_on_request():
     found = endpoint_slice([endpoint(ON_A.address)])
     found["metadata"]["labels"]["service.kubernetes.io/headless"] = ""
     assert [port.ready for port in routing_table.read_slice(found, headless=True)] == [{ON_A: ""}]
+
+
+def test_one_service_with_a_local_policy_or_with_hints_needs_the_locations_of_nodes():
+    services = [service(), service("local", internalTrafficPolicy="Local")]
+    read = list(map(routing_table.read_service, services))
+    shared = ProxyNode("a", "10.0.0.1", False, (), ())
+    assert routing_table.needs_nodes(read, {}, shared)
+    assert not routing_table.needs_nodes(read[:1], {}, shared)
+    assert not routing_table.needs_nodes(read, {}, NODE)
+    hinted = endpoint("127.23.65.2") | {"hints": {"forZones": [{"name": "east"}]}}
+    slices = map(routing_table.read_slice, [endpoint_slice([]), endpoint_slice([hinted])])
+    assert routing_table.needs_nodes([], routing_table.by_service(slices), NODE)
