@@ -136,8 +136,9 @@ async def test_while_it_is_off_no_user_needs_to_be_known(members: Members) -> No
     assert store.auth.root() is None
     assert await store.auth.identify(token) is None
     await store.put(rq.PutRequest(b"z"))
-    with pytest.raises(errors.AuthNotEnabled):
-        await store.auth.authenticate("root", "secret")
+    for password in ("secret", "wrong"):
+        with pytest.raises(errors.AuthNotEnabled):
+            await store.auth.authenticate("root", password)
 
 
 async def test_a_users_name_does_not_count_towards_the_size_of_a_request(members: Members) -> None:

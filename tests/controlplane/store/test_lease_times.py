@@ -66,7 +66,7 @@ async def test_only_a_leader_that_still_has_its_quorum_answers_peers():
             await network.of(leader).query_handler(question)
 
 
-@pytest.mark.parametrize(("delay", "attempts"), [(0, range(8, 13)), (60, [1])])
+@pytest.mark.parametrize(("delay", "attempts"), [(0, [10, 11]), (60, [1])])
 @in_virtual_time
 async def test_a_leader_that_answers_nonsense_or_nothing_is_given_up_in_time(delay, attempts):
     questions = []

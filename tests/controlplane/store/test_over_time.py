@@ -243,6 +243,7 @@ async def test_only_a_read_of_many_keys_waits_for_its_turn():
         for read, waits in [
             (many, True),
             (many._replace(limit=100), False),
+            (many._replace(limit=1), False),
             (many._replace(key=b"1"), False),
             (many._replace(count_only=True), False),
             (many._replace(limit=1, sort_order=rq.SortOrder.DESCEND), True),

@@ -263,8 +263,10 @@ async def test_a_member_that_was_away_for_long_catches_up_by_a_snapshot(members:
     away = next(server for server in servers if server is not leader)
     await members.stop(away)
     lease = (await leader.store.lease_grant(rq.LeaseGrantRequest(100))).id
-    for number in range(600):
-        await put(leader.store, b"%d" % (number % 50), b"%d" % number, lease)
+    for first in range(0, 600, 50):
+        await asyncio.gather(
+            *(put(leader.store, b"%d" % n, b"%d" % (first + n), lease) for n in range(50))
+        )
     await until(lambda: leader.store.status().replica.first_index > 200, "the log is compacted")
     back = await members.restart(away)
     assert await value(back.store, b"49") == b"599"

@@ -353,3 +353,12 @@ async def test_each_part_of_a_batch_has_the_revision_from_which_to_resume(fragme
     ]
     world.put(b"e", value=bytes(200))
     assert keys(await world.next()) == [(b"e", 7)]
+
+
+async def test_a_revision_that_begins_within_a_response_ends_there():
+    world = World(max_response_bytes=150)
+    world.stream.create(everything())
+    await world.next()
+    for written in ([b"a"], [b"b"], [b"c", b"d"]):
+        world.put(*written)
+    assert keys(await world.next()) == [(b"a", 2), (b"b", 3), (b"c", 4), (b"d", 4)]

@@ -9,6 +9,8 @@ import pytest
 from podling.controlplane.store import errors
 from podling.controlplane.store.etcd.caller import Caller
 from tests.controlplane.store.etcd.direct import DirectClient
+from tests.controlplane.store.simulated import cluster
+from tests.virtual_time import in_virtual_time
 
 ROOT = Caller(certificate_name="root")
 OLD, NEW = (
@@ -78,8 +80,13 @@ CALLS = [
 NEED_OTHER_MEMBERS = {"MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"}
 
 
-async def test_every_method_serves_root_and_refuses_an_unknown_caller(members, member):
-    await members.upgraded()
+@in_virtual_time
+async def test_every_method_serves_root_and_refuses_an_unknown_caller():
+    async with cluster(1) as (_, server):
+        await call_every_method(server.store)
+
+
+async def call_every_method(member):
     client = DirectClient(member)
     unary = {path.split("/")[-1]: m for path, m in client.methods.items() if not m.streams_out}
     assert unary.keys() - {name for name, *_ in CALLS} == NEED_OTHER_MEMBERS

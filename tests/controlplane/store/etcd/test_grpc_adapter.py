@@ -5,12 +5,13 @@ import contextlib
 import logging
 
 import pytest
-from h2.events import DataReceived
+from h2.events import DataReceived, StreamEnded, StreamReset
 
 from podling.aiokit.rpc import framing
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.client_calls import ClientCalls
+from podling.controlplane.store.etcd.admission import MAX_CALLS, MAX_STREAMS
 from podling.controlplane.store.etcd.grpc_listener import GrpcListener, ListenerConfig, MemoryBudget
 from tests.aiokit.rpc.frames import connected
 from tests.controlplane.store.etcd.direct import watch
@@ -117,3 +118,14 @@ async def test_a_member_that_has_not_caught_up_never_begins_to_serve(
     await member.caught_up()
     await asyncio.sleep(0)
     assert said(caplog, "etcd.grpc_listener") == []
+
+
+async def test_one_connection_carries_more_streams_than_grpcs_usual_hundred(member):
+    async with listening(member) as (_, client):
+        for number in [ask(client, "Watch/Watch", watch(key=b"a")) for _ in range(110)]:
+            assert isinstance(
+                await client.event(number, DataReceived, StreamEnded, StreamReset), DataReceived
+            )
+        # There is room for all calls and streams that are admitted.
+        assert client.h2.remote_settings.max_concurrent_streams == MAX_CALLS + MAX_STREAMS
+        assert client.h2.remote_settings.initial_window_size == 32 << 10

@@ -1,17 +1,21 @@
 """Who calls over gRPC: let in by certificate, known by its name or by a token."""
 
+import asyncio
+import ssl
 from collections.abc import Callable
 from pathlib import Path
 
 import grpc
 import grpc.aio
 import pytest
+from prometheus_client import CollectorRegistry
 
 from podling.aiokit.clock import system_wall_clock
 from podling.cluster.identity.certificates import Authority, Subject
 from podling.controlplane.etcdpb import auth_pb2, auth_pb2_grpc, rpc_pb2
 from podling.controlplane.store import auth_requests
 from podling.controlplane.store.config import StoreConfig
+from podling.controlplane.store.etcd.http_endpoints import HttpConfig, HttpEndpoints
 from podling.controlplane.store.etcd.server_certificate import ServerCertificate
 from podling.controlplane.store.store import Store
 from tests.controlplane.store.etcd.clients import Client, refusal
@@ -105,3 +109,21 @@ async def test_the_name_in_the_certificate_is_the_user_unless_there_is_a_token(
             await kv.Put(rpc_pb2.PutRequest(key=b"b"), metadata=[(key, f"Bearer {token}")])
         guess = kv.Put(rpc_pb2.PutRequest(key=b"a"), metadata=[("token", "guess.1")])
         assert await refusal(guess) == ("UNAUTHENTICATED", "etcdserver: invalid auth token")
+
+
+async def test_each_listener_negotiates_its_own_protocol(members, store, tmp_path):
+    context = ssl.create_default_context(cafile=tmp_path / "ca.crt")
+    context.load_cert_chain(tmp_path / "client.crt", tmp_path / "client.key")
+    context.set_alpn_protocols(["h2", "http/1.1"])
+    tls = ServerCertificate(tmp_path / "server.crt", tmp_path / "server.key", None)
+    probes = HttpEndpoints(HttpConfig("127.0.0.1:0", tls), store, CollectorRegistry())
+    await probes.start()
+    for listener, protocol in [(members.servers[0].listener, "h2"), (probes, "http/1.1")]:
+        reader, writer = await asyncio.open_connection("127.0.0.1", listener.port, ssl=context)
+        assert writer.get_extra_info("ssl_object").selected_alpn_protocol() == protocol
+        # An answer shows that the server has finished its half of the handshake too.
+        if listener is probes:
+            writer.write(b"GET /livez HTTP/1.1\r\nHost: store\r\n\r\n")
+        await reader.readexactly(1)
+        writer.transport.abort()
+    await probes.stop()

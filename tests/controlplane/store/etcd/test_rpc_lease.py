@@ -4,10 +4,12 @@ import asyncio
 
 import pytest
 
+from podling.aiokit.tasks import TaskSet
 from podling.controlplane.etcdpb import rpc_pb2
 from podling.controlplane.store import errors
 from podling.controlplane.store import requests as rq
 from podling.controlplane.store.etcd.caller import Caller
+from podling.controlplane.store.etcd.rpc_lease import RENEWALS
 from tests.controlplane.store.etcd.direct import DirectClient, messages
 from tests.controlplane.store.simulated import cluster, require_users
 from tests.virtual_time import in_virtual_time
@@ -64,3 +66,23 @@ async def test_a_renewal_is_made_for_its_caller_and_a_refusal_ends_the_stream():
         requests = messages([rpc_pb2.LeaseKeepAliveRequest(ID=7)])
         stream = client.stream("Lease/LeaseKeepAlive", requests, Caller(certificate_name="root"))
         assert [(each.ID, each.TTL) async for each in stream] == [(7, 60)]
+
+
+@in_virtual_time
+async def test_all_streams_share_the_room_for_renewals_and_one_that_ends_gives_it_back():
+    async with cluster() as (network, _, lonely, _), TaskSet("test") as tasks:
+        network.isolate(lonely.replica.member_id)
+        client = DirectClient(lonely.store)
+
+        async def renew(count):
+            await anext(renewing(client, range(count)))
+
+        async def pending():
+            await asyncio.sleep(0.01)
+            return lonely.replica.status().pending_proposals
+
+        first = tasks.spawn(renew(RENEWALS - 1), name="first")
+        tasks.spawn(renew(5), name="second")
+        assert await pending() == RENEWALS
+        first.cancel()
+        assert await pending() == 5

@@ -62,3 +62,9 @@ def test_it_covers_exactly_what_is_in_the_union(seed):
 def test_a_backward_range_is_covered_only_where_its_start_is():
     ranges = KeyRanges([(b"a", b"c")])
     assert [ranges.covers(start, b"a") for start in (b"b", b"c")] == [True, False]
+
+
+def test_a_backward_range_adds_nothing_and_takes_nothing_away():
+    for order in itertools.permutations([(b"b", b"c"), (b"d", b"f"), (b"e", b"a"), (b"x", b"a")]):
+        ranges = KeyRanges(order)
+        assert bytes(key for key in b"abcdefx" if ranges.covers(bytes([key]))) == b"bde"

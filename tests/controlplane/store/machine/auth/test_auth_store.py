@@ -101,6 +101,7 @@ def test_a_caller_is_checked_only_while_authentication_is_enabled(who, admin, ke
             (partial(store.check_read, key=b"\0", range_end=b"\0"), keys),
             (partial(store.check_write, key=b"\0", range_end=b"\0"), keys),
             (store.check_current, current),
+            (store.check_authenticated, admin if admin is errors.UserEmpty else None),
         ]:
             with pytest.raises(error) if error and store.enabled else nullcontext():
                 check(who)

@@ -33,6 +33,7 @@ def auth():
 def test_a_request_without_keys_needs_only_a_user(auth, check, subject):
     check(auth, Leases(), Identity("anna", 5), subject)
     for nobody in (None, Identity("", 5)):
+        check(AuthStore(), Leases(), nobody, subject)
         with pytest.raises(errors.UserEmpty):
             check(auth, Leases(), nobody, subject)
 
