@@ -86,3 +86,23 @@ async def test_a_resumed_watch_skips_only_the_changes_of_others(range_end):
         world.stream.create(rq.WatchCreateRequest(b"a", range_end, start_revision=start))
         await world.next()
         assert [each.kv.mod_revision for each in (await world.next()).events] == expected
+
+
+async def test_a_write_does_not_look_at_all_the_ranges_before_its_key():
+    async def write():
+        world.put(b"0999/a")
+
+    world = World()
+    await create(world, 1000)
+    assert await lines_of(write()) < 1500
+
+
+async def test_a_count_of_the_past_walks_the_shorter_of_the_range_and_the_history():
+    async def count(*arguments):
+        return world.machine.store.count(*arguments)
+
+    world = World()
+    for number in range(300):
+        world.put(b"%03d" % number)
+    assert await lines_of(count(b"0", b"z", 299)) < 600
+    assert await lines_of(count(b"000", b"002", 2)) < 600

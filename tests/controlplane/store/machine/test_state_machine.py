@@ -64,3 +64,4 @@ def test_alarms_are_listed_by_type_and_member_and_disarmed_once(machine):
     assert list(map(machine.alarms.listed, rq.AlarmType)) == [alarms, alarms[:2], alarms[2:]]
     for affected in (alarms[:1], []):
         assert do(machine, rq.AlarmRequest(rq.AlarmAction.DEACTIVATE, *alarms[0])) == (1, affected)
+    assert [each in machine.alarms for each in alarms] == [False, True, True, True]

@@ -96,6 +96,7 @@ RANGE = f"04 {'00' * 51} {A} {B}"
     [
         ("", "version none"),
         ("00 0d", "version 0"),
+        ("02 0d 00", "3 bytes, read 2"),
         ("01 63", "unknown kind 99"),
         (f"01 {RANGE}", "damaged"),
         (f"02 0a {A} {ONE} {RANGE}", "not a replicated command"),

@@ -1,6 +1,7 @@
 """Watchers: whatever the reader's pace, every event of interest once, in order, revisions whole."""
 
 import itertools
+import pickle
 
 import pytest
 from hypothesis import given, settings
@@ -208,3 +209,11 @@ def test_watchers_of_one_range_share_their_events_and_leave_one_by_one(end, prev
 def test_a_range_that_ends_at_its_start_is_empty():
     with pytest.raises(errors.EmptyWatchRange):
         Watchers(Mvcc, 1).add(b"a", b"a", start_revision=0, filters=frozenset(), on_ready=list)
+
+
+@pytest.mark.parametrize("end", [b"", b"z"])
+def test_nothing_is_kept_of_a_range_that_nobody_watches_any_more(end):
+    watchers = Watchers(Mvcc, 1)
+    options = {"start_revision": 0, "filters": frozenset(), "on_ready": list}
+    watchers.remove(watchers.add(b"once watched", end, **options))
+    assert b"once watched" not in pickle.dumps(watchers)
