@@ -52,6 +52,7 @@ async def test_calls_and_streams_are_bounded_apart_and_make_room_however_they_en
             for more in (put, lambda *given: anext(stream(*given))):
                 with pytest.raises(errors.TooManyRequests):
                     await asyncio.wait_for(more(None, ANONYMOUS), 1)
+            assert not any(each.done() for each in calls)
             calls.pop().cancel()
             await streams.pop().aclose()
             slow.end.set()
