@@ -316,3 +316,9 @@ async def test_a_sandbox_that_turns_up_without_a_pod_is_removed_unless_the_node_
         "uid": node.uid,
         "fieldPath": "spec.containers{app}",
     }
+
+
+@on_virtual_node
+async def test_even_the_shortest_deadline_ends_a_pod_in_time(node):
+    await node.run(pod(activeDeadlineSeconds=1), 2)
+    assert node.wire.times("StopContainer") == [1]

@@ -296,3 +296,11 @@ async def test_a_command_s_exit_code_decides_and_its_output_is_cut(response, exp
 async def test_a_hook_sleeps_no_longer_than_it_may(action, took) -> None:
     assert await Prober(None).run_hook({"sleep": action}, target(), 5) == Answer(True, "")
     assert now() == took
+
+
+async def test_a_hook_is_not_repeated_in_plain_text_to_a_server_that_speaks_tls() -> None:
+    handshake_failure = b"\x15\x03\x03\x00\x02\x02\x28"
+    async with replying(handshake_failure) as (port, requests):
+        hook = {"httpGet": {"port": port, "scheme": "HTTPS"}}
+        assert not (await Prober(None).run_hook(hook, target(), LIMIT)).success
+    assert not [each for each in requests if each.startswith(b"GET")]
