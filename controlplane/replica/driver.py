@@ -362,6 +362,9 @@ class Driver:
                 self._refused = True
         for request, index in ready.reads:
             self._reads.answered(request, index, self.applied_index)
+        # The reads that arrived meanwhile need a request of their own.
+        if ready.reads and self._reads.waiting:
+            self.wake()
         if ready.committed:
             self.growth.applied(ready.committed)
             self._notices.committed()
