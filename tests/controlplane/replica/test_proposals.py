@@ -1,10 +1,18 @@
 import asyncio
 import random
+import struct
+import weakref
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 
-from podling.controlplane.replica.errors import NoLeader, ProposalTimeout, ReplicaStopped
+from podling.controlplane.replica.errors import (
+    NoLeader,
+    ProposalTimeout,
+    ReplicaStopped,
+    TooManyProposals,
+)
 from podling.controlplane.replica.proposals import (
     Proposal,
     Proposals,
@@ -131,3 +139,55 @@ async def test_a_batch_is_limited_but_never_empty(proposals: Proposals, add: Add
 def test_a_newer_envelope_is_named() -> None:
     with pytest.raises(UnknownEnvelope, match="format 9"):
         command_of(b"\x09" + bytes(30))
+
+
+@pytest.mark.parametrize("end", ["applied", "forgotten", "expired", "closed"])
+@pytest.mark.parametrize("cancelled", [False, True])
+async def test_each_end_frees_exactly_the_room_of_its_proposals(proposals, add, end, cancelled):
+    ended = [add(bytes(100)) for _ in range(3)]
+    submit_queued(proposals, term=1, request=7)
+    for each in ended * 2:
+        if cancelled:
+            each.future.cancel()
+        {
+            "applied": partial(proposals.applied, each.data, None),
+            "forgotten": partial(proposals.forget, each),
+            "expired": partial(proposals.expire, 10),
+            "closed": partial(proposals.close, ReplicaStopped()),
+        }[end]()
+        if each.future.done() and not cancelled:
+            each.future.exception()
+    proposals.refused(7)
+    assert (len(proposals), proposals.failed) == (0, 3 if end in ("expired", "closed") else 0)
+    for _ in range(10):
+        add(bytes(100))
+    with pytest.raises(TooManyProposals):
+        add(b"x")
+
+
+async def test_a_forwarded_request_is_remembered_until_its_last_proposal_ends(proposals, add):
+    finished = weakref.ref(add(b"1").future)
+    proposals.forget(*submit_queued(proposals, term=1, request=6))
+    first = add(b"2")
+    second = add(b"3")
+    submit_queued(proposals, term=1, request=7)
+    proposals.forget(first)
+    proposals.expire(0)
+    assert finished() is None
+    proposals.refused(7)
+    assert (proposals.in_flight, proposals.take(10_000)) == (False, [second])
+
+
+@pytest.mark.parametrize(("room", "count"), [(199, 1), (200, 2)])
+async def test_a_batch_counts_envelopes_and_the_overhead_of_entries(proposals, add, room, count):
+    sent = [add(bytes(59)) for _ in range(3)]
+    assert proposals.take(room) == sent[:count]
+
+
+async def test_an_envelope_has_the_version_the_proposer_and_a_sequence_number():
+    proposals = Proposals(7, max_count=2, max_bytes=9, max_command_bytes=9)
+    for number in (1, 2):
+        data = proposals.add(b"", asyncio.Future(), 1).data
+        assert (data, command_of(data)) == (struct.pack("<BQQ", 1, 7, number), b"")
+    with pytest.raises(UnknownEnvelope):
+        command_of(data[:-1])

@@ -80,3 +80,43 @@ async def test_an_answer_to_a_request_from_before_a_restart_confirms_nothing() -
         assert not waiting.future.done()
         reads.answered(request, index=9, applied=9)
         assert waiting.future.result() == 9
+
+
+async def test_the_last_read_of_a_request_takes_the_request_with_it() -> None:
+    reads = Reads()
+    cancelled = read(20)
+    early = read()
+    for each in (cancelled, early):
+        reads.add(each)
+    reads.next_request(now=3)
+    cancelled.future.cancel()
+    reads.expire(9)
+    assert (reads.sent_before(3), reads.sent_before(4), reads.waiting) == (False, True, False)
+    reads.expire(10)
+    assert isinstance(early.future.exception(), NoLeader)
+    assert (reads.sent_before(4), reads.waiting) == (False, False)
+
+
+async def test_a_retry_stays_due_after_a_late_answer_and_a_tick() -> None:
+    reads = Reads()
+    for _ in range(2):
+        reads.add(read())
+        reads.next_request(0)
+        reads.retry()
+    reads.answered(1, index=1, applied=1)
+    reads.expire(1)
+    assert reads.next_request(1) == 3
+
+
+async def test_confirmed_reads_finish_by_index_whichever_others_have_ended() -> None:
+    reads = Reads()
+    at_index = {1: read(), 5: read(20), 2: read(20), 3: read(20)}
+    for index, each in at_index.items():
+        reads.add(each)
+        reads.answered(reads.next_request(0), index, applied=0)
+    reads.expire(10)
+    at_index[2].future.cancel()
+    reads.applied(3)
+    reads.close(ReplicaStopped())
+    assert at_index[3].future.result() == 3
+    assert [type(at_index[n].future.exception()) for n in (1, 5)] == [NoLeader, ReplicaStopped]

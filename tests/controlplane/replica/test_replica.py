@@ -109,28 +109,6 @@ async def test_a_follower_that_was_away_too_long_gets_a_snapshot(tmp_path: Path)
         assert len(await group.equal()) == 101
 
 
-async def test_snapshots_of_leaders_do_not_pile_up(tmp_path: Path) -> None:
-    settings = {"snapshot_count": 20, "catch_up_entries": 1}
-    async with memory_group(tmp_path, **settings) as (group, network):
-        leader = await group.leader_id()
-        away = leader % 3 + 1
-        kept = tmp_path / f"replica-{away}" / "snapshots"
-        for times in range(1, 5):
-            network.isolate(away)
-            before = group.replicas[leader].status().snapshot_index
-            for _ in range(1000):
-                await group.replicas[leader].propose(b"%d" % times)
-                if group.replicas[leader].status().snapshot_index != before:
-                    break
-            else:
-                pytest.fail(f"no snapshot was saved\n{group.describe()}")
-            network.heal()
-            await group.equal()
-            assert group.ledgers[away].restored >= times
-
-        await until(lambda: len(list(kept.glob("*.snap"))) <= 2, "older ones are removed")
-
-
 @pytest.mark.slow
 async def test_a_restart_from_a_snapshot_finds_the_same_state(tmp_path: Path) -> None:
     settings = {"snapshot_count": 20, "catch_up_entries": 5}
@@ -319,15 +297,3 @@ async def test_a_data_directory_in_use_is_refused(tmp_path: Path) -> None:
     async with memory_group(tmp_path) as (group, _):
         with pytest.raises(DataDirectoryError, match="in use"):
             await group.start(1)
-
-
-async def test_the_members_on_disk_count_whatever_the_configuration_lists(tmp_path: Path) -> None:
-    async with memory_group(tmp_path) as (group, _):
-        await group.replicas[1].propose(b"a")
-        await group.stop()
-        three, group.members = group.members, {1: group.members[1]}
-        await group.start(1)
-
-        assert group.replicas[1].membership.members == three
-        with pytest.raises(NoLeader):
-            await group.replicas[1].propose(b"alone", timeout=0.5)

@@ -57,7 +57,7 @@ def test_what_is_no_membership_is_named(data: bytes) -> None:
 
 def test_a_newer_format_is_named() -> None:
     newer = json.loads(encode(THREE)) | {"format": 2}
-    with pytest.raises(UnknownMembership, match="format 2, this program knows 1"):
+    with pytest.raises(UnknownMembership, match=r"^a membership of format 2, this program knows 1"):
         decode(json.dumps(newer).encode())
 
 
@@ -140,3 +140,16 @@ def test_what_cannot_be_is_refused() -> None:
         gone.with_removed(3)
     with pytest.raises(MemberNotLearner):
         THREE.with_promoted(1)
+
+
+def test_the_encoding_stays_the_same_because_members_compare_the_bytes() -> None:
+    membership = Membership({7: Member("a", ("p",), ("c",), True)}, frozenset({8, 1}), 3)
+    assert encode(membership) == (
+        b'{"format":1,"version":3,"members":[{"id":7,"name":"a","peerURLs":["p"],'
+        b'"clientURLs":["c"],"learner":true}],"removed":[1,8]}'
+    )
+
+
+def test_the_limit_on_learners_does_not_keep_a_voter_out() -> None:
+    mixed = THREE.with_added(4, Member("", (), learner=True))
+    assert mixed.with_added(5, Member("", ("host:1",))).members[5].addresses == ("host:1",)

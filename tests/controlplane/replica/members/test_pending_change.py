@@ -148,3 +148,11 @@ async def test_the_caller_may_have_stopped_waiting(changes: PendingChange, chang
         await change.future
     changes.forget(change)
     assert changes.waiting is None
+
+
+async def test_only_its_own_caller_withdraws_a_queued_change(changes, change) -> None:
+    changes.report_removed(5)
+    changes.forget(Change(BASE, OTHER, deadline=10.0))
+    assert changes.waiting is change
+    changes.forget(change)
+    assert changes.waiting is None

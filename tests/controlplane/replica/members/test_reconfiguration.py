@@ -89,3 +89,35 @@ def test_a_learner_counts_as_started_when_it_is_promoted() -> None:
     check_promote(members(1, waiting=1).with_added(7, LEARNER), 7)
     with pytest.raises(NotEnoughStarted, match="with member 7, 2 of 4"):
         check_promote(members(1, waiting=2).with_added(7, LEARNER), 7)
+
+
+def refusal(check, *arguments):
+    try:
+        check(*arguments)
+    except (NotEnoughStarted, UnhealthyCluster) as error:
+        return type(error)
+    return None
+
+
+@pytest.mark.parametrize("size", range(1, 7))
+def test_a_change_must_leave_more_than_half_started_and_connected(size: int) -> None:
+    everybody = others(*range(2, size + 1))
+    for count in range(size + 1):
+        partly = members(count, size - count)
+        allowed = 2 * count > size + 1 or count == size == 1
+        assert refusal(check_add, partly, VOTER, 1, everybody) == (
+            None if allowed else NotEnoughStarted
+        )
+        allowed = 2 * (count + 1) > size + 1
+        assert refusal(check_promote, partly.with_added(9, LEARNER), 9) == (
+            None if allowed else NotEnoughStarted
+        )
+        allowed = 2 * (count - 1) > size - 1
+        assert (refusal(check_remove, partly, 1, 1, everybody) is None) == allowed
+        connected = others(*range(2, count + 1), 9)
+        assert (refusal(check_remove, members(size), 1, 1, connected) is None) == allowed
+
+
+def test_absent_members_are_named_or_else_numbered() -> None:
+    with pytest.raises(UnhealthyCluster, match=r"^m2, 3 are not connected"):
+        check_add(members(2, waiting=1), LEARNER, 1, others())

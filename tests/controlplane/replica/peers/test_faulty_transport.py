@@ -4,14 +4,18 @@ import random
 
 import pytest
 
-from podling.aiokit.links import Effect, Links
-from podling.controlplane.raft.messages import InstallSnapshot, SnapshotMeta
+from podling.aiokit.links import HERE, Effect, Links
+from podling.controlplane.raft.messages import Heartbeat, InstallSnapshot, SnapshotMeta
+from podling.controlplane.raftpb import peer_pb2 as pb
+from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.faulty_transport import FaultyTransport
 from podling.controlplane.replica.peers.grpc_transport import GrpcTransportConfig
 from podling.controlplane.replica.transport import QueryFailed
 from tests.controlplane.replica import contract_transport
-from tests.controlplane.replica.contract_transport import Pieces, append
+from tests.controlplane.replica.contract_transport import Pieces, Recorder, append
 from tests.controlplane.replica.linked_peers import Peers
+from tests.controlplane.replica.peers.scripted_peer import hurried, scripted_peer, unused_url
+from tests.controlplane.replica.skipping import skip
 from tests.waiting import until
 
 
@@ -51,3 +55,48 @@ async def test_messages_do_not_overtake_those_that_were_delayed(linked):
         one.send([append(number + 1)])
     await until(lambda: len(received.messages) == 3, "all have arrived")
     assert received.messages == [append(1), append(2), append(3)]
+
+
+async def test_a_bounded_number_of_messages_arrives_after_the_delay(linked):
+    links, one, received = linked
+    sent = [Heartbeat(1, 2, 1, number) for number in range(4100)]
+    links.replace(lambda *_: Effect(3.0, 0.0))
+    one.send(sent)
+    await skip(2)
+    assert received.messages == []
+    await skip(1)
+    await until(lambda: len(received.messages) >= 4096)
+    for number, rules in enumerate([lambda *_: None, None, None], 1):
+        links.replace(rules)
+        one.send([append(number)])
+    await until(lambda: append(3) in received.messages[-2:])
+    assert received.messages == [*sent[:4096], append(1), append(2), append(3)]
+
+
+async def test_each_part_of_a_snapshot_crosses_the_link_and_nameless_peers_go_by_their_ids(linked):
+    links, one, received = linked
+    crossed = []
+    links.replace(lambda *ends: crossed.append(ends))
+    one.send_snapshot(InstallSnapshot(1, 2, 1, SnapshotMeta(9, 1)), Pieces([bytes(150_000)]))
+    await until(lambda: received.snapshots)
+    one.set_members({0xAB: Member("", ())}, frozenset(), 1)
+    one.send([Heartbeat(1, peer, 1, 0) for peer in (0xAB, 0xCD)])
+    out = HERE, "replica-2"
+    assert crossed == [out, out[::-1], out, out, (HERE, "ab"), (HERE, "cd")]
+
+
+@pytest.mark.parametrize(("source", "timeout", "reach"), [(HERE, 3, 4), ("replica-2", 4, 3)])
+async def test_a_query_needs_both_directions(source, timeout, reach):
+    async def answer(call):
+        return pb.Answer(data=b"yes").SerializeToString()
+
+    links = Links()
+    async with scripted_peer(Ask=answer) as url:
+        members = {1: Member("", (unused_url(),)), 2: Member("replica-2", (url,))}
+        one = FaultyTransport(GrpcTransportConfig(7, 1, members, None), random.Random(1), links)
+        await one.start(Recorder())
+        assert await one.query(2, b"", 30) == b"yes"
+        links.replace(lambda sender, _: Effect(0.0, 1.0) if sender == source else None)
+        with pytest.raises(QueryFailed, match="no response within 3 s"):
+            await hurried(one.query(2, b"", timeout, reach=reach))
+        await one.stop()

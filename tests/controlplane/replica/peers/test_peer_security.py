@@ -1,5 +1,9 @@
 """Who may call: the caller_check of one member, without any connection."""
 
+import contextlib
+import ssl
+from dataclasses import replace
+
 import pytest
 
 from podling.controlplane.replica.members.membership import Member
@@ -12,6 +16,7 @@ from podling.controlplane.replica.peers.peer_security import (
     PeerTls,
     peer_address,
 )
+from tests.controlplane.replica.linked_peers import Peers
 
 BY_NAME = PeerTls(b"", b"", b"")
 BY_HOST = PeerTls(b"", b"", b"", by_host=True)
@@ -104,3 +109,49 @@ def test_by_host_the_url_says_whether_there_is_tls(
     url: str, tls: PeerTls | None, way: PeerAddress
 ) -> None:
     assert peer_address(url, tls) == way
+
+
+def test_the_metadata_is_what_other_releases_send_and_expect() -> None:
+    old = {
+        "podling-cluster": "c1",
+        "podling-from": "1",
+        "podling-to": "2",
+        "podling-commands": "1a",
+    }
+    new = old | {
+        "podling-wire": "2",
+        "podling-membership": "1b",
+        "podling-name": "one",
+        "podling-urls": "a,b",
+    }
+    me = Member("one", ("a", "b"))
+    check = CallerCheck(0xC1, 1, None, {1: me}, version=27, command_version=26)
+    assert dict(check.call_metadata(2)) == new
+    assert dict(replace(check, members={}).call_metadata(2))["podling-name"] == ""
+    check.wire_version = 1
+    assert (dict(check.call_metadata(2)), check.answer_metadata()) == (old, ())
+    called = caller_check(2, None)
+    assert called.admit(new.items(), "") == Caller(1, 26, 2, 27, me)
+    assert called.admit(old.items(), "") == Caller(1, 26, 1, 0, Member("", ()))
+
+
+def test_a_peer_without_metadata_is_old_and_of_no_cluster() -> None:
+    assert caller_check(1, None).common_version(None) == 1
+    with pytest.raises(CallRefused, match="belongs to cluster 0"):
+        caller_check(1, None).admit(None, "")
+
+
+def test_certificates_need_no_files_may_have_comments_and_are_never_shown(tmp_path) -> None:
+    issued = Peers.create(tmp_path).issue("one")
+    issued.files[2].write_text("being renewed")
+    tls = PeerTls("# Zürich\n".encode() + issued.ca, issued.certificate, issued.key)
+    assert repr(tls) == "PeerTls(...)"
+    there = ssl.MemoryBIO()
+    back = ssl.MemoryBIO()
+    client = issued.client_context.newest().wrap_bio(back, there, server_hostname="one")
+    server = tls.server_context.newest().wrap_bio(there, back, server_side=True)
+    for end in (client, server) * 3:
+        with contextlib.suppress(ssl.SSLWantReadError):
+            end.do_handshake()
+    assert client.selected_alpn_protocol() == "h2"
+    assert (("commonName", "one"),) in server.getpeercert()["subject"]

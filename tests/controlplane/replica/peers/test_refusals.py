@@ -30,3 +30,16 @@ def test_strangers_are_remembered_up_to_a_bound() -> None:
         assert refusals.line("ipv4:10.0.0.1:5000", f"member {number}", 0.0)
     assert refusals.line("ipv4:10.0.0.1:5000", "member 0", 0.0), "forgotten, so logged again"
     assert refusals.line("ipv4:10.0.0.1:5000", f"member {MAX_CALLERS}", 0.0) is None
+
+
+def test_the_caller_that_was_logged_longest_ago_is_forgotten_first() -> None:
+    refusals = Refusals()
+    refusals.line("early:1", "no", 40)
+    for number in range(99):
+        refusals.line(f"{number}:1", "no", 50)
+    assert refusals.line("early:1", "no", 99) is None
+    assert refusals.line("early:1", "no", 100)
+    refusals.line("late:1", "no", 100)
+    assert refusals.line("early:1", "no", 100) is None
+    assert refusals.line("0:1", "no", 100)
+    assert refusals.line("late:1", "no", 160) == "call from late:1 refused: no"

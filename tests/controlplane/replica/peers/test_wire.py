@@ -154,3 +154,11 @@ def test_unreadable_entries_are_named() -> None:
     message = pb.Message(append_request=pb.AppendRequest(entries=b"nonsense"))
     with pytest.raises(UnknownMessage, match="not a list of entries"):
         wire.decode(message)
+
+
+def test_a_snapshot_with_unreadable_members_and_a_batch_without_a_version_are_refused() -> None:
+    snapshot = raft.SnapshotMeta(1, 1, Configuration(context=b'{"format":99}'))
+    with pytest.raises(UnknownMessage, match="format 99"):
+        wire.decode(wire.encode(raft.InstallSnapshot(1, 2, 3, snapshot)))
+    with pytest.raises(UnknownMessage, match="version 0"):
+        wire.decode_batch(pb.Batch())

@@ -177,3 +177,41 @@ async def test_the_member_may_be_saving_the_same_snapshot_itself(
 
     assert state(data_dir) == STATE
     assert files(data_dir) == [snapshot_file.path_of(data_dir.snapshots_path, SNAPSHOT).name]
+
+
+@pytest.mark.parametrize("by", ["kept", "forget", "receive"])
+async def test_a_stream_that_is_superseded_after_its_last_byte_is_refused(received, by) -> None:
+    arguments = {"kept": (SNAPSHOT, 1), "forget": (), "receive": (SNAPSHOT, 0, 0, stream(FILE))}
+
+    async def chunks():
+        yield FILE
+        await getattr(received, by)(*arguments[by])
+
+    with pytest.raises(SnapshotRefused, match="superseded"):
+        await received.receive(SNAPSHOT, 0, len(FILE), chunks())
+    await received.forget()
+
+
+async def test_a_file_of_unknown_size_or_with_a_failed_write_is_not_resumed(received) -> None:
+    async def failing():
+        yield FILE[:100]
+        raise OSError("no room")
+
+    with pytest.raises(Broken):
+        await received.receive(SNAPSHOT, 0, 0, stream(FILE[:100], breaks=True))
+    assert await received.kept(SNAPSHOT, 0) == 0
+    with pytest.raises(SnapshotRefused, match="no room"):
+        await received.receive(SNAPSHOT, 0, len(FILE), failing())
+    assert await received.kept(SNAPSHOT, len(FILE)) == 0
+
+
+async def test_another_or_a_dropped_state_is_read_from_its_file(received, data_dir) -> None:
+    later = replace(SNAPSHOT, index=91)
+    await received.receive(later, 0, 0, stream(b"".join(snapshot_file.encode(0xC1, later, []))))
+    await received.receive(SNAPSHOT, 0, 0, stream(FILE))
+    assert received.loaded(later) == []
+    await received.receive(SNAPSHOT, 0, 0, stream(FILE))
+    snapshot_file.path_of(data_dir.snapshots_path, SNAPSHOT).unlink()
+    received.drop_loaded()
+    with pytest.raises(FileNotFoundError):
+        received.loaded(SNAPSHOT)
