@@ -1,3 +1,5 @@
+import os
+import random
 import stat
 from collections.abc import Iterator
 from pathlib import Path
@@ -7,12 +9,20 @@ import pytest
 from podling.controlplane.raft.messages import Entry, EntryKind, HardState, SnapshotMeta
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.wal import snapshot_file
-from podling.controlplane.wal.data_dir import RESTORED_INDEX, DataDir, Recovered, needs_log
+from podling.controlplane.wal.data_dir import (
+    RESTORED_INDEX,
+    DataDir,
+    Recovered,
+    needs_log,
+    parse_identity,
+)
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import Damaged, DataDirectoryError
 from podling.controlplane.wal.segments import Identity
-from podling.controlplane.wal.snapshot_file import SnapshotPart
+from podling.controlplane.wal.snapshot_file import SnapshotName, SnapshotPart
+from podling.simulate.store.disk import MemoryDisk
 from tests.controlplane.raft.first_start import first_start
+from tests.controlplane.wal.open_files import open_files
 
 ME = Identity(0xC1, 0xA)
 DISK = OsDisk()
@@ -300,3 +310,65 @@ def test_a_single_entry_between_the_snapshot_and_the_log_is_missed(data_dir: Dat
 
     with pytest.raises(DataDirectoryError, match="the log begins with 7"):
         data_dir.recover(FIRST)
+
+
+def test_the_layout_is_the_one_that_other_releases_read(data_dir: DataDir) -> None:
+    write_entries(data_dir.recover(FIRST), 1, 1)
+    path = write_snapshot(data_dir, 26, term=27)
+    assert sorted(str(each.relative_to(data_dir.path)) for each in data_dir.path.rglob("*")) == [
+        "lock",
+        "member.json",
+        "snapshots",
+        "snapshots/000000000000001a-000000000000001b.snap",
+        "wal",
+        "wal/0000000000000001-0000000000000001.wal",
+    ]
+    assert snapshot_file.names(DISK, path.parent) == [SnapshotName(path, 26, 27)]
+    assert (
+        data_dir.path / "member.json"
+    ).read_text() == '{\n  "format": 2,\n  "cluster_id": "c1",\n  "member_id": "a"\n}\n'
+    assert open_files(data_dir.path) == ["lock"]
+
+
+def test_ids_are_unsigned_numbers_of_64_bits() -> None:
+    def parse(text):
+        return parse_identity(Path(), b'{"format":1,"cluster_id":"0","member_id":"%s"}' % text)
+
+    assert parse(b"f" * 16) == (Identity(0, 2**64 - 1), 1)
+    for text in (b"-1", b"1" + b"0" * 16):
+        with pytest.raises(DataDirectoryError, match="16 hexadecimal digits"):
+            parse(text)
+
+
+def test_even_the_first_committed_entry_is_missed(data_dir: DataDir) -> None:
+    write_entries(data_dir.recover(FIRST), 1, 0, committed=1)
+    with pytest.raises(DataDirectoryError, match=r"the log with 0, but 1 were committed\."):
+        data_dir.recover(FIRST)
+
+
+def test_two_members_need_their_logs_from_the_second_entry_on() -> None:
+    assert needs_log(SnapshotMeta(2, 1, Configuration(frozenset({1}), learners=frozenset({2}))))
+
+
+def test_a_torn_record_is_reported(data_dir: DataDir, caplog) -> None:
+    write_entries(data_dir.recover(FIRST), 1, 9)
+    os.truncate(next(data_dir.log_path.iterdir()), 120)
+    assert data_dir.recover(FIRST).stored == FIRST
+    assert "cut off at byte 78" in caplog.text
+
+
+def test_the_names_that_a_start_has_seen_survive_a_power_cut() -> None:
+    files = {
+        Path("/member.json"): b'{"format":2,"cluster_id":"c1","member_id":"a"}',
+        snapshot_file.path_of(Path("/snapshots"), FIRST.snapshot): b"".join(
+            snapshot_file.encode(0xC1, FIRST.snapshot, [])
+        ),
+    }
+    for seed in range(8):
+        disk = MemoryDisk(random.Random(seed))
+        disk.make_directory(Path("/snapshots"))
+        for path, content in files.items():
+            disk.open(path).write(0, content, sync=True)
+        DataDir.open(disk, Path("/"), ME).recover(FIRST)
+        disk.crash()
+        assert {path: disk.read(path) for path in files} == files

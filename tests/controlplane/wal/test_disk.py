@@ -1,11 +1,17 @@
+import contextlib
+import errno
+import os
 import stat
 import threading
+import time
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from podling.controlplane.wal.disk import OsDisk
 from tests.contract.disk import DiskContract
+from tests.controlplane.wal.open_files import open_files
 
 
 class TestOsDisk(DiskContract):
@@ -20,11 +26,13 @@ class TestOsDisk(DiskContract):
 
 def test_jobs_run_in_a_thread_of_that_name() -> None:
     worker = OsDisk().start_worker("test-disk")
-    names: list[str] = []
-    worker.submit(lambda: names.append(threading.current_thread().name), lambda _: None)
+    threads: list[threading.Thread] = []
+    worker.submit(lambda: threads.append(threading.current_thread()), lambda _: None)
     worker.close()
 
-    assert names == ["test-disk"]
+    assert [(each.name, each.daemon, each.is_alive()) for each in threads] == [
+        ("test-disk", True, False)
+    ]
 
 
 def test_directories_and_files_are_for_their_owner_only(tmp_path: Path) -> None:
@@ -38,10 +46,82 @@ def test_directories_and_files_are_for_their_owner_only(tmp_path: Path) -> None:
 
 def test_durable_writes_are_reported_with_their_time(tmp_path: Path) -> None:
     reported: list[float] = []
+    began = time.perf_counter()
     file = OsDisk(reported.append).open(tmp_path / "file")
     file.write(0, b"no", sync=False)
     file.write(2, b"yes", sync=True)
     file.close()
 
     assert len(reported) == 1
-    assert reported[0] > 0
+    assert 0 < reported[0] <= time.perf_counter() - began
+
+
+@pytest.fixture
+def synced(monkeypatch) -> list[tuple[str, int]]:
+    """What the kernel is asked to make durable, which otherwise only a power cut would show."""
+    calls = []
+    write = os.pwrite
+
+    def note(kind, handle):
+        calls.append((kind, os.fstat(handle).st_ino))
+
+    def write_two_bytes(handle, buffers, offset, flags):
+        assert flags == os.RWF_DSYNC
+        note("write", handle)
+        return write(handle, buffers[0][:2], offset)
+
+    monkeypatch.setattr(os, "fsync", partial(note, "all"))
+    monkeypatch.setattr(os, "fdatasync", partial(note, "data"))
+    monkeypatch.setattr(os, "pwritev", write_two_bytes)
+    return calls
+
+
+def test_short_writes_are_continued_and_only_what_must_be_durable_is_synced(tmp_path, synced):
+    path = tmp_path / "file"
+    with contextlib.closing(OsDisk().open(path)) as file:
+        file.write(0, b"ab", sync=False)
+        file.write(2, b"cdefg", sync=True)
+        file.sync()
+        file.truncate(6)
+    write = ["write"] * 3 if hasattr(os, "RWF_DSYNC") else ["data"]
+    assert synced == [(kind, path.stat().st_ino) for kind in (*write, "data", "all")]
+    assert path.read_bytes() == b"abcdef"
+
+
+def test_the_directory_of_each_new_name_is_synced(tmp_path, synced):
+    one = tmp_path / "one"
+    OsDisk().make_directory(one / "two")
+    OsDisk().rename(one / "two", one / "three")
+    assert synced == [("all", each.stat().st_ino) for each in (one, tmp_path, one)]
+
+
+@pytest.mark.parametrize(("code", "fails"), [(errno.EINVAL, False), (errno.EIO, True)])
+def test_a_file_system_need_not_support_syncing_directories(tmp_path, monkeypatch, code, fails):
+    def fail(handle):
+        raise OSError(code, "failed")
+
+    monkeypatch.setattr(os, "fsync", fail)
+    with pytest.raises(OSError, match="failed") if fails else contextlib.nullcontext():
+        OsDisk().sync_directory(tmp_path)
+    assert open_files(tmp_path) == []
+
+
+def test_an_injected_fault_stops_the_write_and_names_the_file_as_it_is_called_now(tmp_path):
+    def fail(durable):
+        raise OSError(errno.EIO, "injected")
+
+    with contextlib.closing(OsDisk(before_write=fail).open(tmp_path / "old")) as file:
+        new = (tmp_path / "old").rename(tmp_path / "new")
+        with pytest.raises(OSError, match=r"injected: .*/new'"):
+            file.write(0, b"a", sync=False)
+    assert new.read_bytes() == b""
+    with pytest.raises(NotADirectoryError):
+        OsDisk().sync_directory(new)
+
+
+def test_a_refused_lock_leaves_no_descriptor(tmp_path):
+    lock = OsDisk().lock(tmp_path / "lock")
+    with pytest.raises(BlockingIOError):
+        OsDisk().lock(tmp_path / "lock")
+    lock.release()
+    assert open_files(tmp_path) == []

@@ -9,6 +9,8 @@ from podling.controlplane.wal import encoding, records, snapshot_file
 from podling.controlplane.wal.disk import OsDisk
 from podling.controlplane.wal.errors import Damaged
 from podling.controlplane.wal.records import RecordKind
+from podling.controlplane.wal.snapshot_file import SnapshotPart
+from tests.controlplane.wal.open_files import open_files
 
 META = SnapshotMeta(5, 1)
 HEAD = (RecordKind.SNAPSHOT, struct.pack("<Q", 0xC1) + encoding.encode_snapshot(META))
@@ -44,3 +46,23 @@ def test_a_head_its_chunks_and_their_count_are_a_snapshot(tmp_path):
 def test_any_other_sequence_of_records_is_damage(tmp_path, parts, reason):
     with pytest.raises(Damaged, match=reason):
         check(tmp_path / "a.snap", parts)
+
+
+def test_only_a_reader_that_names_no_cluster_accepts_any(tmp_path):
+    check(tmp_path / "a.snap", [HEAD, CHUNK, END])
+    assert snapshot_file.read_head(OsDisk(), tmp_path / "a.snap", None) == META
+    with pytest.raises(Damaged, match="cluster c1, not to 0"):
+        snapshot_file.read_head(OsDisk(), tmp_path / "a.snap", 0)
+
+
+def test_a_part_replaces_an_earlier_attempt_and_leaves_nothing_when_abandoned(tmp_path):
+    part = SnapshotPart(OsDisk(), tmp_path, META)
+    part.path.write_bytes(b"an earlier attempt")
+    with pytest.raises(Damaged, match="nothing was written"):
+        part.finish(0xC1)
+    part.write(b"new")
+    (tmp_path / "link").hardlink_to(part.path)
+    for _ in range(2):
+        part.abandon()
+    assert [each.read_bytes() for each in tmp_path.iterdir()] == [b"new"]
+    assert open_files(tmp_path) == []
