@@ -65,4 +65,6 @@ async def test_a_held_notice_is_released_once_unless_an_append_carries_it() -> N
         await at(seconds)
         step()
         assert notices.held == held, seconds
+    notices.committed()
+    await at(1)
     assert woken == [0.113]

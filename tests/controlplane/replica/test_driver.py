@@ -358,3 +358,30 @@ async def test_each_change_of_term_or_leader_is_logged_once(stage, caplog):
     caplog.set_level("DEBUG")
     await stage.hear(Heartbeat(2, 1, 6, 0))
     assert "send 1->2 HeartbeatResponse term=6" in caplog.text
+
+
+@staged
+async def test_a_candidate_leads_as_soon_as_its_own_vote_is_on_disk(stage):
+    replica = await stage.start(members=ALONE)
+    assert (replica.leads, now()) == (True, 0)
+
+
+@staged
+async def test_a_follower_forwards_proposals_in_messages_of_the_configured_size(stage):
+    replica = await stage.follow(max_append_bytes=300)
+    await stage.calls(replica.propose(bytes(100)) for _ in range(5))
+    await at(0.1)
+    assert [(when, len(each.commands)) for when, each in stage.link.sent] == [
+        (0, 2),
+        (0.005, 2),
+        (0.01, 1),
+    ]
+
+
+@staged
+async def test_a_write_that_ends_after_the_stop_is_not_acknowledged(stage):
+    replica = await stage.follow()
+    stage.slow_disk(0.1)
+    await stage.append(None)
+    await replica.stop()
+    assert stage.link.sent == []

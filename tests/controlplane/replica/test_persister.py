@@ -14,6 +14,7 @@ from podling.controlplane.wal.disk import OnDone, OsDisk
 from podling.controlplane.wal.log_reader import LogContents, read_log
 from podling.controlplane.wal.log_writer import LogWriter
 from podling.controlplane.wal.segments import Identity
+from tests.virtual_time import in_virtual_time
 
 ME = Identity(1, 1)
 
@@ -158,3 +159,13 @@ async def test_a_disk_that_fails_is_reported_once_and_written_to_no_more(bench: 
     assert [str(error) for error in bench.failures] == ["no fsync"]
     assert bench.written == []
     assert bench.worker.jobs == []
+
+
+@in_virtual_time
+async def test_a_write_is_late_from_the_very_end_of_its_time(tmp_path: Path) -> None:
+    bench = Bench(tmp_path)
+    await asyncio.sleep(5)
+    bench.persister.add(ready(1, 1))
+    assert [bench.persister.hangs(at, 10) for at in (15, 15)] == [False, True]
+    assert not bench.persister.idle
+    assert bench.read().entries == []

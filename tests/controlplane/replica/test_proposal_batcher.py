@@ -126,3 +126,22 @@ def test_the_wait_ends_although_uvloop_rounds_timers_to_milliseconds(last: int) 
         return batcher.hold(1, in_flight=False)
 
     assert not any(uvloop.run(held_after_the_timer()) for _ in range(5))
+
+
+def test_the_long_wait_behind_a_batch_becomes_the_short_one_when_that_is_done(line: Line) -> None:
+    line.add(8)
+    line.add(2)
+    line.committed()
+    line.later()
+    assert line.gone == [(0, 8), (8 * DELAY_EACH, 2)]
+
+
+@pytest.mark.parametrize(("committed", "seconds"), [(False, 0.005), (True, 0.002)])
+def test_later_proposals_do_not_prolong_the_wait(line: Line, committed, seconds) -> None:
+    line.add(8)
+    if committed:
+        line.committed()
+    line.add(1)
+    line.time.new_loop("client").call_later(0.001, line.add, 1)
+    line.later()
+    assert line.gone == [(0, 8), (seconds, 2)]

@@ -1,5 +1,6 @@
 """The deadlines and outcomes of requests to a replica, including transfers and changes."""
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -21,6 +22,7 @@ from podling.controlplane.replica.errors import (
     MembershipRefused,
     NoLeader,
     NotEnoughStarted,
+    NotForLearners,
     OldMembers,
     ProposalTimeout,
     ReplicaStopped,
@@ -272,3 +274,12 @@ async def test_only_the_strict_check_counts_the_members_that_have_started(stage,
 async def test_the_last_voter_stays_even_without_the_strict_check(stage):
     replica = await stage.start(members=ALONE, strict_reconfiguration=False)
     assert outcome(await stage.call(replica.remove_member(1))) is MembershipRefused
+
+
+@staged
+async def test_a_learner_only_catches_up(stage):
+    replica = await stage.follow(members={**THREE.members, 1: replace(NEW_LEARNER, name="m1")})
+    calls = await stage.calls([replica.propose(b"a"), replica.read_index(), replica.catch_up()])
+    await stage.confirm_read()
+    assert list(map(outcome, calls)) == [NotForLearners, NotForLearners, 1]
+    assert replica.status().learner

@@ -226,3 +226,11 @@ async def test_a_stopped_replica_leaves_no_thread_and_no_open_file(tmp_path):
         assert open_files(tmp_path)
     assert set(threading.enumerate()) <= threads
     assert open_files(tmp_path) == []
+
+
+@staged
+async def test_entries_after_a_snapshot_do_not_count_among_those_kept_before_it(stage):
+    replica = await stage.follow(snapshot_count=2, catch_up_bytes=30)
+    await stage.append(None, LARGE, commit=False)
+    await stage.hear(Heartbeat(2, 1, 1, 2))
+    assert bounds(replica) == (2, 2)

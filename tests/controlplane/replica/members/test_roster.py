@@ -1,5 +1,7 @@
 """What one replica knows of the members: in force, applied, and whom to reach."""
 
+from dataclasses import replace
+
 from podling.controlplane.raft.quorum import Configuration
 from podling.controlplane.replica.members.membership import Member, Membership, configuration_of
 from podling.controlplane.replica.members.roster import Roster
@@ -104,3 +106,21 @@ def test_a_learner_is_one_from_its_initial_membership_on() -> None:
     mine.applied(configuration_of(added.with_promoted(4)))
 
     assert not mine.learner
+
+
+def test_until_the_start_the_members_are_those_of_the_settings() -> None:
+    stranger = Roster(9, FIRST)
+    assert (stranger.membership, stranger.configuration, stranger.learner) == (
+        THREE,
+        Configuration(),
+        False,
+    )
+    assert stranger.reached(Configuration(frozenset({1, 7}))) == FIRST
+
+
+def test_an_outgoing_voter_is_reached_at_its_last_address() -> None:
+    mine = roster(begins=FOUR)
+    mine.reached(configuration_of(FOUR))
+    joint = replace(configuration_of(FOUR.with_removed(4)), outgoing=FOUR.voters)
+    mine.applied(joint)
+    assert mine.reached(joint) == FOUR.members

@@ -17,7 +17,13 @@ from podling.controlplane.replica.peers.grpc_transport import GrpcTransport, Grp
 from podling.controlplane.replica.peers.peer_security import CallerCheck, PeerTls, open_channel
 from podling.controlplane.replica.transport import QueryFailed, TransportError
 from tests.controlplane.replica.contract_transport import Pieces, Recorder
-from tests.controlplane.replica.peers.scripted_peer import Silent, scripted_peer, unused_url
+from tests.controlplane.replica.peers.scripted_peer import (
+    Silent,
+    hurried,
+    scripted_peer,
+    unused_url,
+)
+from tests.controlplane.replica.skipping import skip
 from tests.waiting import until
 
 SNAPSHOT = InstallSnapshot(1, 2, 1, SnapshotMeta(9, 1))
@@ -196,3 +202,12 @@ async def test_a_transport_that_cannot_listen_everywhere_listens_nowhere(host):
     with pytest.raises(TransportError):
         await GrpcTransport(config, random.Random(1)).start(Recorder())
     listeners.bind(free.removeprefix("http://"))[0].close()
+
+
+async def test_a_call_of_a_peer_cuts_the_wait_for_the_next_attempt_short(host):
+    host.transport.set_members(host.members | {2: Member("two", ())}, frozenset(), 1)
+    await hurried(until(lambda: len(host.heard.lost) >= 10))
+    attempts = len(host.heard.lost)
+    await host.stream()
+    await skip(0)
+    assert len(host.heard.lost) > attempts

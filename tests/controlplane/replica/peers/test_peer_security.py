@@ -1,11 +1,14 @@
 """Who may call: the caller_check of one member, without any connection."""
 
+import asyncio
 import contextlib
+import socket
 import ssl
 from dataclasses import replace
 
 import pytest
 
+from podling.aiokit.rpc.framing import RpcError
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.peer_security import (
     Caller,
@@ -14,9 +17,12 @@ from podling.controlplane.replica.peers.peer_security import (
     CallRefused,
     PeerAddress,
     PeerTls,
+    open_channel,
     peer_address,
 )
 from tests.controlplane.replica.linked_peers import Peers
+from tests.controlplane.replica.peers.scripted_peer import hurried
+from tests.controlplane.replica.stage import now
 
 BY_NAME = PeerTls(b"", b"", b"")
 BY_HOST = PeerTls(b"", b"", b"", by_host=True)
@@ -155,3 +161,22 @@ def test_certificates_need_no_files_may_have_comments_and_are_never_shown(tmp_pa
             end.do_handshake()
     assert client.selected_alpn_protocol() == "h2"
     assert (("commonName", "one"),) in server.getpeercert()["subject"]
+
+
+@pytest.mark.parametrize(("secure", "seconds"), [(True, 5), (False, 5 + 10 + 5)])
+async def test_a_silent_machine_is_given_up_in_the_handshake_or_by_keepalives(
+    tmp_path, secure, seconds
+):
+    tls = Peers.create(tmp_path).issue("one") if secure else None
+
+    async def stay(port):
+        with contextlib.suppress(RpcError):
+            async with asyncio.timeout(30), open_channel(f"127.0.0.1:{port}", tls) as channel:
+                with silent.accept()[0] as accepted:
+                    accepted.sendall(bytes.fromhex("000000040000000000"))  # HTTP/2's SETTINGS
+                    await channel.closed.wait()
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        began = now()
+        await hurried(stay(silent.getsockname()[1]))
+    assert seconds - 0.01 < now() - began < seconds + 0.9
