@@ -91,3 +91,10 @@ def test_zeros_before_an_intact_record_are_damage(zeros, frame):
 def test_the_search_passes_over_broken_records_until_they_claim_a_gigabyte():
     for length, found in (2**20, 92), (2**29, 46):
         assert records.find_intact(framed(b"a", length=length) * 4 + framed(b"a"), 0) == found
+
+
+def test_a_flipped_bit_is_damage_also_in_a_record_that_ends_with_the_file():
+    data = framed(b"abc")
+    for at in range(len(data)):
+        with pytest.raises(Corrupt):
+            list(records.decode(data[:at] + bytes([data[at] ^ 16]) + data[at + 1 :], 0))

@@ -102,3 +102,11 @@ def test_a_writer_that_could_not_begin_a_segment_can_be_closed(disk):
     with pytest.raises(OSError, match="No space"):
         writer.reset(None, 5)()
     writer.close()()
+
+
+def test_a_new_segment_survives_a_power_cut_with_its_head():
+    for seed in range(8):
+        disk = MemoryDisk(random.Random(seed))
+        opened(disk, 512)
+        disk.crash()
+        assert read_log(disk, ROOT, ME).end == HEAD
