@@ -360,11 +360,8 @@ class Driver:
             if not self._changes.refused(request, reason):
                 self._proposals.refused(request)
                 self._refused = True
-        for request, index in ready.reads:
-            self._reads.answered(request, index, self.applied_index)
-        # The reads that arrived meanwhile need a request of their own.
-        if ready.reads and self._reads.waiting:
-            self.wake()
+        if ready.reads:
+            self._confirm_reads(ready)
         if ready.committed:
             self.growth.applied(ready.committed)
             self._notices.committed()
@@ -372,6 +369,13 @@ class Driver:
             self._callbacks.applied()
             if self._has_more(ready.committed):
                 self.wake()
+
+    def _confirm_reads(self, ready: Ready) -> None:
+        for request, index in ready.reads:
+            self._reads.answered(request, index, self.applied_index)
+        # The reads that arrived meanwhile need a request of their own.
+        if self._reads.waiting:
+            self.wake()
 
     def _has_more(self, applied: Sequence[Entry]) -> bool:
         """Whether there may be work left after applying these entries.
