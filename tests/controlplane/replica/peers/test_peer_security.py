@@ -1,7 +1,14 @@
 """Who may call: the caller_check of one member, without any connection."""
 
+import asyncio
+import contextlib
+import socket
+import ssl
+from dataclasses import replace
+
 import pytest
 
+from podling.aiokit.rpc.framing import RpcError
 from podling.controlplane.replica.members.membership import Member
 from podling.controlplane.replica.peers.peer_security import (
     Caller,
@@ -10,8 +17,12 @@ from podling.controlplane.replica.peers.peer_security import (
     CallRefused,
     PeerAddress,
     PeerTls,
+    open_channel,
     peer_address,
 )
+from tests.controlplane.replica.linked_peers import Peers
+from tests.controlplane.replica.peers.scripted_peer import hurried
+from tests.controlplane.replica.stage import now
 
 BY_NAME = PeerTls(b"", b"", b"")
 BY_HOST = PeerTls(b"", b"", b"", by_host=True)
@@ -104,3 +115,68 @@ def test_by_host_the_url_says_whether_there_is_tls(
     url: str, tls: PeerTls | None, way: PeerAddress
 ) -> None:
     assert peer_address(url, tls) == way
+
+
+def test_the_metadata_is_what_other_releases_send_and_expect() -> None:
+    old = {
+        "podling-cluster": "c1",
+        "podling-from": "1",
+        "podling-to": "2",
+        "podling-commands": "1a",
+    }
+    new = old | {
+        "podling-wire": "2",
+        "podling-membership": "1b",
+        "podling-name": "one",
+        "podling-urls": "a,b",
+    }
+    me = Member("one", ("a", "b"))
+    check = CallerCheck(0xC1, 1, None, {1: me}, version=27, command_version=26)
+    assert dict(check.call_metadata(2)) == new
+    assert dict(replace(check, members={}).call_metadata(2))["podling-name"] == ""
+    check.wire_version = 1
+    assert (dict(check.call_metadata(2)), check.answer_metadata()) == (old, ())
+    called = caller_check(2, None)
+    assert called.admit(new.items(), "") == Caller(1, 26, 2, 27, me)
+    assert called.admit(old.items(), "") == Caller(1, 26, 1, 0, Member("", ()))
+
+
+def test_a_peer_without_metadata_is_old_and_of_no_cluster() -> None:
+    assert caller_check(1, None).common_version(None) == 1
+    with pytest.raises(CallRefused, match="belongs to cluster 0"):
+        caller_check(1, None).admit(None, "")
+
+
+def test_certificates_need_no_files_may_have_comments_and_are_never_shown(tmp_path) -> None:
+    issued = Peers.create(tmp_path).issue("one")
+    issued.files[2].write_text("being renewed")
+    tls = PeerTls("# Zürich\n".encode() + issued.ca, issued.certificate, issued.key)
+    assert repr(tls) == "PeerTls(...)"
+    there = ssl.MemoryBIO()
+    back = ssl.MemoryBIO()
+    client = issued.client_context.newest().wrap_bio(back, there, server_hostname="one")
+    server = tls.server_context.newest().wrap_bio(there, back, server_side=True)
+    for end in (client, server) * 3:
+        with contextlib.suppress(ssl.SSLWantReadError):
+            end.do_handshake()
+    assert client.selected_alpn_protocol() == "h2"
+    assert (("commonName", "one"),) in server.getpeercert()["subject"]
+
+
+@pytest.mark.parametrize(("secure", "seconds"), [(True, 5), (False, 5 + 10 + 5)])
+async def test_a_silent_machine_is_given_up_in_the_handshake_or_by_keepalives(
+    tmp_path, secure, seconds
+):
+    tls = Peers.create(tmp_path).issue("one") if secure else None
+
+    async def stay(port):
+        with contextlib.suppress(RpcError):
+            async with asyncio.timeout(30), open_channel(f"127.0.0.1:{port}", tls) as channel:
+                with silent.accept()[0] as accepted:
+                    accepted.sendall(bytes.fromhex("000000040000000000"))  # HTTP/2's SETTINGS
+                    await channel.closed.wait()
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        began = now()
+        await hurried(stay(silent.getsockname()[1]))
+    assert seconds - 0.01 < now() - began < seconds + 0.9
