@@ -320,5 +320,7 @@ async def test_a_sandbox_that_turns_up_without_a_pod_is_removed_unless_the_node_
 
 @on_virtual_node
 async def test_even_the_shortest_deadline_ends_a_pod_in_time(node):
+    await node.start()
+    await asyncio.sleep(0.7)  # The start time is a whole second, so little of the deadline is left.
     await node.run(pod(activeDeadlineSeconds=1), 2)
     assert node.wire.times("StopContainer") == [1]
