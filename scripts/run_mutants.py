@@ -162,12 +162,15 @@ class Mutation:
         """The tests that run the mutant's statement, with the most promising first."""
         wanted = {(mutant.source.name, line) for line in mutant.statements}
         reaching = [test for test in tests if test.lines & wanted]
+        preference = 4
         if mutant.constant and not reaching:
-            reaching = tests  # Only other modules read it.
+            # Only other modules read it, so nearness is all that speaks for a test.
+            reaching = tests
+            preference = 1000
 
         def cost(test: Test) -> float:
             nearness = mutant_choice.nearness(mutant.source.name, self.items[test.index].nodeid)
-            return test.seconds / (1 + self.kills[test.index]) / 4**nearness
+            return test.seconds / (1 + self.kills[test.index]) / preference**nearness
 
         reaching = sorted(reaching, key=cost)
         chosen = []
