@@ -5,12 +5,12 @@ from functools import partial
 from typing import Any
 
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
-from podling.controlplane.scheduler.plugins.plugin import Plugin
+from podling.controlplane.scheduler.plugins.plugin import GetObject, Plugin
 from podling.controlplane.scheduler.plugins.volume_binding import NO_VOLUMES, PodVolumes
 from podling.controlplane.scheduler.pod_info import PodInfo, pod_info
 from podling.controlplane.scheduler.profiles import Listers, Profile, default_profile
 from podling.controlplane.scheduler.snapshot import Snapshot
-from podling.kube.objects import volumes
+from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
 from tests import manifests
 
@@ -125,3 +125,13 @@ def a_claim(class_name: str = "delayed", volume: str = "", **annotations: str) -
         },
         "status": {"phase": "Bound" if volume else "Pending"},
     }
+
+
+def reader(*objects: Object) -> GetObject:
+    """What a plug-in reads these objects with."""
+    known = {(each["kind"], meta.key(each)): each for each in objects}
+    return lambda kind, key: known.get((kind.kind, key))
+
+
+def mounts(*claims: str) -> list[Object]:
+    return [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims]

@@ -12,9 +12,14 @@ from podling.controlplane.scheduler.plugins import (
     node_resources_fit,
     node_unschedulable,
 )
+from podling.controlplane.scheduler.plugins.inter_pod_affinity import InterPodAffinity
+from podling.controlplane.scheduler.plugins.taint_toleration import TaintToleration
+from podling.controlplane.scheduler.plugins.volume_binding import PodVolumes, VolumeBinding
 from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.profiles import EnabledPlugin, Profile
 from podling.controlplane.scheduler.snapshot import Snapshot
 from tests.controlplane.scheduler.objects import a_node, a_pod, a_profile, expression, node_affinity
+from tests.twin import objects as a
 
 DEDICATED = {"key": "dedicated", "value": "db", "effect": "NoSchedule"}
 
@@ -141,3 +146,47 @@ def test_a_port_of_the_node_is_given_once() -> None:
     node = a_node(running=[a_pod("a", host_port=80)])
     assert filter_reasons(a_pod(host_port=80), node) == [node_ports.PORTS]
     assert filter_reasons(a_pod(host_port=81), node) == []
+
+
+def test_the_toleration_of_a_daemon_set_passes_a_cordon() -> None:
+    toleration = {
+        "key": "node.kubernetes.io/unschedulable",
+        "operator": "Exists",
+        "effect": "NoSchedule",
+    }
+    assert filter_reasons(a_pod(tolerations=[toleration]), a_node(unschedulable=True)) == []
+
+
+def test_scores_are_weighted_and_a_plugin_that_only_scores_rejects_nothing() -> None:
+    plugins = (
+        EnabledPlugin(VolumeBinding(lambda _: PodVolumes("no")), filters=False),
+        EnabledPlugin(InterPodAffinity()),
+        EnabledPlugin(TaintToleration(), 3, filters=False),
+        EnabledPlugin(node_resources_fit.NodeResourcesFit(), 2),
+    )
+    nodes = [a_node("n1", taints=[DEDICATED]), a_node("n2", taints=[a.taint("PreferNoSchedule")])]
+    cycle = Cycle(
+        a_pod(requests={"cpu": "1", "memory": "2Gi"}), Snapshot.of(nodes), Profile(plugins)
+    )
+    assert (cycle.rejection, cycle.filter(nodes[0]), cycle.spans_nodes) == (None, None, False)
+    assert cycle.score(nodes) == [3 * 100 + 2 * 75, 2 * 75]
+    assert cycle.replacing(nodes[0]) is cycle
+
+
+@pytest.mark.parametrize(
+    ("own", "of_rival", "reason"),
+    [
+        ("podAffinity", None, "node(s) didn't match pod affinity rules"),
+        ("podAntiAffinity", None, "node(s) didn't match pod anti-affinity rules"),
+        (None, "podAntiAffinity", "node(s) didn't satisfy existing pods anti-affinity rules"),
+    ],
+)
+def test_a_node_must_fit_with_and_without_its_nominated_pods(own, of_rival, reason) -> None:
+    def relating(name, rule, other):
+        affinity = rule and a.required(rule, [a.beside(labels={"app": other})])
+        return a_pod(name, labels={"app": name}, affinity=affinity)
+
+    node = a_node(running=[a_pod("bystander")])
+    snapshot = Snapshot.of([node], {"n1": {"default/q": relating("q", of_rival, "p")}})
+    cycle = Cycle(relating("p", own, "q"), snapshot, a_profile())
+    assert cycle.filter_promised(node).reasons == (reason,)

@@ -5,7 +5,9 @@ from random import Random
 from podling.controlplane.scheduler.decide import Placement, Unschedulable
 from podling.controlplane.scheduler.decide import decide as decide_by
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
+from podling.controlplane.scheduler.plugins.volume_binding import PodVolumes
 from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.profiles import Profile
 from podling.controlplane.scheduler.snapshot import Cluster, Snapshot
 from tests.controlplane.scheduler.objects import (
     a_node,
@@ -132,3 +134,27 @@ def test_the_names_in_a_term_must_agree_and_those_of_terms_add_up() -> None:
     assert naming("a", "b", "x").feasible == naming("a", operator="NotIn").feasible == 2
     assert why(naming("ab")) == "0/4 nodes are available: pod affinity terms conflict."
     assert naming("d").rejected_by == {"NodeAffinity", "NodeResourcesFit"}
+
+
+def test_a_refusal_says_who_refused_and_whether_nodes_were_tried() -> None:
+    nodes = on(a_node(pods="0"))
+    pod = a_pod(resourceClaims=[{"name": "gpu", "resourceClaimName": "absent"}])
+    whole = decide_by(pod, nodes, a_profile(PodVolumes("no claim")), DICE)
+    assert whole == Unschedulable("0/1 nodes are available: no claim.", {"VolumeBinding"})
+    tried = decide(a_pod(), nodes, DICE)
+    assert tried == Unschedulable("0/1 nodes are available: 1 Too many pods.", {"NodeResourcesFit"})
+    assert (whole.filtered, tried.filtered) == (False, True)
+    assert decide(
+        a_pod(status={"nominatedNodeName": "a"}), on(*map(a_node, "ab")), DICE
+    ) == Placement("a", 1)
+
+
+def test_a_profile_without_node_affinity_ignores_the_names_of_nodes() -> None:
+    terms = [{"matchFields": [expression("metadata.name", "In", "absent")]}]
+    pod = a_pod(affinity=node_affinity("required", {"nodeSelectorTerms": terms}))
+    assert decide_by(pod, on(a_node()), Profile(()), DICE) == Placement("n1", 1)
+
+
+def test_the_better_of_two_nodes_is_always_chosen() -> None:
+    nodes = on(a_node("small"), a_node("large", cpu="8"))
+    assert {decide(a_pod(), nodes, Random(seed)) for seed in range(9)} == {Placement("large", 2)}

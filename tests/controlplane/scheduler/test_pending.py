@@ -117,3 +117,81 @@ def test_the_back_off_of_an_unfit_pod_grows_only_in_a_long_queue(pending: Pendin
         pending.unfit("0", now)
         pending.wake(now)
     assert pending.next_due() == 52
+
+
+def drain(pending: PendingPods) -> list[str]:
+    return list(iter(pending.pop, None))
+
+
+def test_a_pod_that_returns_or_loses_priority_goes_to_the_back(pending: PendingPods) -> None:
+    add(pending, "c", "b", "a")
+    pending.remove("c")
+    assert pending.place("c") is None
+    add(pending, "c")
+    pending.add("b", -1, now=0)
+    assert drain(pending) == ["a", "c", "b"]
+
+
+def test_a_pod_is_handed_out_once_however_its_priority_changes(pending: PendingPods) -> None:
+    for priority in (0, 1, 0):
+        pending.add("a", priority, now=0)
+    assert drain(pending) == ["a"]
+    pending.add("a", 2, now=0)
+    assert (drain(pending), pending.place("a")) == ([], Place.DECIDING)
+
+
+def test_a_new_pod_inherits_nothing_from_one_of_the_same_name(pending: PendingPods) -> None:
+    add(pending, "a", "gone", "parked")
+    drain(pending)
+    pending.failed("a", now=0)
+    pending.failed("gone", now=0)
+    pending.unfit("parked", now=0)
+    for key in ("a", "gone", "parked"):
+        pending.remove(key)
+    add(pending, "a")
+    pending.failed("a", now=0)
+    pending.failed("gone", now=0)
+    assert drain(pending) == ["a"]
+    pending.failed("a", now=0.5)
+    pending.advance(1)
+    assert drain(pending) == []
+    pending.advance(1.5)
+    assert (drain(pending), pending.next_due()) == (["a"], FOREVER)
+
+
+def test_only_the_named_pods_are_woken_and_each_has_its_own_time(pending: PendingPods) -> None:
+    add(pending, "a", "b", "c", "d")
+    pending.wake(now=0)
+    for now, key in enumerate(drain(pending), 10):
+        pending.unfit(key, now)
+    pending.wake(13, [])
+    pending.wake(13, ["unknown", "c", "d"])
+    assert drain(pending) == ["c"]
+    for due, key in ((14, "d"), (110, "a"), (111, "b")):
+        assert pending.next_due() == due
+        pending.advance(due)
+        assert drain(pending) == [key]
+
+
+@pytest.mark.parametrize("itself", [True, False])
+def test_no_change_during_any_attempt_is_missed(pending: PendingPods, itself: bool) -> None:
+    add(pending, "a")
+    for now in range(4):
+        pending.wake(now)
+        pending.advance(now)
+        assert drain(pending) == ["a"]
+        if itself:
+            pending.add("a", 0, now)
+        else:
+            pending.wake(now)
+        pending.unfit("a", now)
+        assert pending.next_due() == now + 1
+
+
+def test_a_long_queue_is_retried_at_a_hundred_pods_a_second(pending: PendingPods) -> None:
+    add(pending, *map(str, range(150)))
+    pending.failed(pending.pop(), now=0)
+    pending.advance(10)
+    pending.unfit(pending.pop(), now=10)
+    pending.wake(10)
+    assert pending.next_due() == 11.5

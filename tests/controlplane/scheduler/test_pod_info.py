@@ -5,8 +5,9 @@ import pytest
 from podling.controlplane.scheduler.pod_info import HostPort, pod_info
 from podling.kube.objects import quantity
 from podling.kube.objects.meta import Object
-from tests.controlplane.scheduler.objects import a_pod, pod
+from tests.controlplane.scheduler.objects import a_pod, expression, mounts, pod
 from tests.manifests import an_owner
+from tests.twin.objects import preferred, required
 
 
 def container(cpu: str, **more: str) -> Object:
@@ -100,3 +101,62 @@ def test_host_ports_clash_on_the_same_address_and_protocol(
 ) -> None:
     assert HostPort(*one).clashes(HostPort(*other)) is clash
     assert HostPort(*other).clashes(HostPort(*one)) is clash
+
+
+@pytest.mark.parametrize(
+    ("version", "kind", "group"),
+    [
+        ("v1", "ReplicationController", "web"),
+        ("apps/v1", "ReplicaSet", "web"),
+        ("apps/v1", "StatefulSet", "web"),
+        ("apps/v1", "DaemonSet", None),
+        ("example.com/v1", "StatefulSet", None),
+    ],
+)
+def test_only_the_replicas_of_three_kinds_are_spread_by_default(version, kind, group) -> None:
+    assert a_pod(owner=an_owner(kind) | {"apiVersion": version}).group == group
+
+
+def test_the_start_and_the_nomination_come_from_the_status_if_there_is_one() -> None:
+    bare = pod_info({"metadata": {"name": "p"}, "spec": {"containers": [{}]}})
+    assert (bare.started, bare.nominated_node, bare.node_name, bare.unreadable) == ("",) * 4
+    assert (bare.priority, bare.namespace_labels, bare.images, bare.waits) == (0, {}, (), True)
+    full = a_pod(status={"startTime": "then", "nominatedNodeName": "n1"})
+    assert (full.started, full.nominated_node) == ("then", "n1")
+
+
+def test_a_victim_is_marked_by_the_scheduler_and_being_deleted() -> None:
+    mark = {"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}
+    assert a_pod(deleting=True, conditions=[mark]).preempted
+    assert not a_pod(conditions=[mark]).preempted
+    for other in ({"status": "False"}, {"reason": "EvictionByEvictionAPI"}, {"type": "Ready"}):
+        assert not a_pod(deleting=True, conditions=[mark | other]).preempted
+
+
+def test_pods_that_differ_only_in_name_are_alike_unless_they_have_claims_or_a_nomination() -> None:
+    assert a_pod("a").signature == a_pod("b").signature != a_pod("b", priority=1).signature
+    assert a_pod(volumes=mounts("data")).signature is None
+    assert a_pod(resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]).signature is None
+    assert a_pod(status={"nominatedNodeName": "n1"}).signature is None
+
+
+def test_each_container_without_a_request_counts_unless_the_pod_has_one() -> None:
+    containers = [container("1"), container("0"), {"name": "x"}, {"name": "y"}]
+    assert a_pod(containers=containers).assumed_cpu == quantity.parse("1200m").nanos
+    whole = a_pod(containers=containers, resources={"requests": {"cpu": "2"}})
+    assert whole.assumed_cpu == quantity.parse("2").nanos
+    assert whole.assumed_memory == quantity.parse("800Mi").nanos
+
+
+def test_the_port_of_a_registry_is_no_tag() -> None:
+    found = a_pod(containers=[{"image": "host:5000/a/b"}, {"image": "host:5000/a/b:1"}])
+    assert found.images == ("host:5000/a/b:latest", "host:5000/a/b:1")
+
+
+def test_a_selector_that_cannot_be_parsed_is_noticed_wherever_it_is() -> None:
+    bad = {"topologyKey": "zone", "labelSelector": {"matchExpressions": [expression("a", "In")]}}
+    pods = [a_pod(topologySpreadConstraints=[{}, bad])]
+    for rule in ("podAffinity", "podAntiAffinity"):
+        pods.append(a_pod(affinity=required(rule, [{}, bad])))
+        pods.append(a_pod(affinity=preferred(rule, {}, {"weight": 1, "podAffinityTerm": bad})))
+    assert ["values set can't be empty" in each.unreadable for each in pods] == [True] * 5

@@ -222,7 +222,8 @@ def test_which_victims_violate_a_budget(budget, violations) -> None:
 
 
 @pytest.mark.parametrize(
-    ("candidates", "chosen"), [((1, 0), "1"), ((3, 25), "2"), ((1, 75), "2"), ((1, 100), "3")]
+    ("candidates", "chosen"),
+    [((1, 0), "1"), ((3, 25), "2"), ((1, 75), "2"), ((1, 99), "2"), ((1, 100), "3")],
 )
 def test_the_search_ends_with_enough_candidates_of_which_one_keeps_the_budgets(
     candidates, chosen
@@ -231,3 +232,38 @@ def test_the_search_ends_with_enough_candidates_of_which_one_keeps_the_budgets(
     profile = replace(a_profile(), preemption_candidates=candidates)
     found = preemption.preempt(running("p", 9), Snapshot.of(nodes), profile, [NONE_MAY_GO])
     assert found.node_name == chosen
+
+
+@pytest.mark.parametrize("priority", [-(2**31), -(2**30), 0])
+def test_one_victim_costs_less_than_two_however_low_their_priority(priority) -> None:
+    two = full("two", running("a", priority), running("b", priority))
+    one = a_node("one", [a_pod("c", priority=priority, requests={"cpu": "2"})], cpu="2")
+    assert victims(preempt(two, one, requests={"cpu": "2"})) == ("one", ["c"])
+
+
+def test_the_youngest_of_equals_goes_and_the_most_important_uses_up_the_budget() -> None:
+    assert victims(preempt(full("n1", since("a", 2), since("b", 3), since("c", 1)))) == (
+        "n1",
+        ["b"],
+    )
+    node = full("n1", running("a", 1, **DB), running("b", 2, **DB))
+    assert victims(preempt(node, budgets=(replace(NONE_MAY_GO, allowed=1),))) == ("n1", ["b"])
+
+
+def test_a_large_victim_leaves_room_for_a_lesser_pod_to_stay() -> None:
+    pods = [a_pod("large", priority=2, requests={"cpu": "3"}), running("small", 1)]
+    assert victims(preempt(a_node("n1", pods), requests={"cpu": "2"})) == ("n1", ["large"])
+
+
+def test_each_node_gives_its_reason() -> None:
+    nodes = [a_node(name, unschedulable=True) for name in "xy"]
+    nodes += [full(str(low), running("a", low), running("b", 10)) for low in (9, 10)]
+    assert preempt(*nodes, requests={"cpu": "2"}) == (
+        "0/4 nodes are available: 1 Insufficient cpu, 1 No preemption victims found for incoming "
+        "pod, 2 Preemption is not helpful for scheduling."
+    )
+
+
+def test_a_node_that_needs_no_victim_is_the_best() -> None:
+    nodes = full("full", running("a", 1)), a_node("roomy", [running("b", 1)])
+    assert preempt(*nodes) == Preemption("roomy", ())

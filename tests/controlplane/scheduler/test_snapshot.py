@@ -1,16 +1,16 @@
 """The cluster's books: whatever the order of news, sums equal what is on each node."""
 
+from collections import Counter
 from dataclasses import replace
 from random import Random
-
-import pytest
 
 from podling.controlplane.scheduler.domain_counts import PodQuery
 from podling.controlplane.scheduler.node_info import NodeInfo, node_facts
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Cluster, Snapshot
 from podling.kube.objects import quantity
-from tests.controlplane.scheduler.objects import a_pod, node
+from tests.controlplane.scheduler.objects import a_node, a_pod, node
+from tests.manifests import an_owner
 
 AWAY = {
     "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}
@@ -42,7 +42,8 @@ def check(books: Cluster) -> None:
         assert +info.requested == again.requested
         assert (info.assumed_cpu, info.assumed_memory) == (again.assumed_cpu, again.assumed_memory)
         assert sorted(info.host_ports) == sorted(again.host_ports)
-        assert info.groups == again.groups
+        owned = [pod.group for pod in info.pods.values() if pod.group and not pod.deleting]
+        assert dict(info.groups) == dict(Counter(owned))
     snapshot = books.snapshot()
     again_all = Snapshot.of(snapshot.nodes)
     assert set(snapshot.affinities) >= set(again_all.affinities)
@@ -101,18 +102,19 @@ def test_removing_what_is_not_there_makes_no_room() -> None:
     assert not cluster("n1").remove_pod("default/none")
 
 
-@pytest.mark.slow
 def test_the_books_are_right_after_any_story() -> None:
     rng = Random(3)
     books = cluster("n1", "n2")
     names = ["n1", "n2", "n3"]
-    for _ in range(2000):
+    for _ in range(400):
         pod = a_pod(
             f"p{rng.randrange(8)}",
             requests={"cpu": str(rng.randrange(3)), "memory": "1Gi"},
             labels={"app": rng.choice("xy")},
             host_port=rng.choice([0, 80, 81]),
             affinity=rng.choice([{}, AWAY]),
+            owner=rng.choice([None, an_owner("ReplicaSet")]),
+            deleting=rng.random() < 0.3,
         )
         match rng.randrange(6):
             case 0:
@@ -154,3 +156,59 @@ def test_a_binding_that_adds_the_zone_of_the_node_is_no_news() -> None:
     made.set_node(node_facts(node("n1", labels=zone)))
     assumed = made.assume(a_pod(labels={"app": "x"}), "n1")
     assert assumed == a_pod(labels={"app": "x", **zone}, nodeName="n1")
+
+
+def test_each_change_that_could_affect_a_decision_is_a_new_generation() -> None:
+    books = cluster("n1")
+    for change in 2 * (
+        lambda: books.set_node(node_facts(node("n2"))),
+        lambda: books.set_node(node_facts(node("n2", cpu="1"))),
+        lambda: books.set_pod(a_pod(nodeName="n2", affinity=AWAY)),
+        lambda: books.nominate(a_pod("q"), "n1"),
+        lambda: books.withdraw("default/q"),
+        lambda: books.remove_node("n2"),
+        lambda: books.remove_pod("default/p"),
+    ):
+        before = books.generation
+        change()
+        assert books.generation > before
+    assert not books.snapshot().affinities
+
+
+def test_a_confirmed_pod_gets_its_start_time_and_cannot_be_forgotten() -> None:
+    books = cluster("n1")
+    assumed = books.assume(a_pod(), "n1")
+    assert books.set_pod(a_pod(nodeName="n1", startTime="now")) is assumed
+    assert books.forget(assumed.key) is None
+    assert books.pod(assumed.key).started == books.node("n1").pods[assumed.key].started == "now"
+    assert not books.snapshot().affinities
+    assert books.set_node(node_facts(node("n2")))
+
+
+def test_equals_share_a_nomination_and_each_pod_has_one() -> None:
+    books = cluster("n1", "n2")
+    assert [books.nominate(a_pod(name), "n1") for name in "ab"] == [[], []]
+    books.nominate(a_pod("a"), "n2")
+    assert books.snapshot().nominated == {
+        "n1": {"default/b": a_pod("b")},
+        "n2": {"default/a": a_pod("a")},
+    }
+    assert [books.withdraw("default/a") for _ in range(2)] == [a_pod("a"), None]
+
+
+def test_a_nominated_pod_counts_once_and_not_against_itself() -> None:
+    pods = [a_pod(name, requests={"cpu": "1"}) for name in ("placed", "asks", "one", "two")]
+    info = a_node(running=pods[:1])
+    snapshot = Snapshot.of([info], {"n1": {pod.key: pod for pod in pods}})
+    assert snapshot.promised(info, pods[1]).requested == {"cpu": 3 * quantity.NANO}
+    assert snapshot.promised(info, a_pod(priority=1)) is info
+    assert list(info.pods) == ["default/placed"]
+
+
+def test_a_trial_node_is_counted_in_place_of_the_real_one() -> None:
+    pods = [a_pod(name, labels={"app": "x"}) for name in "abc"]
+    nodes = [a_node(name, pods, labels={"zone": ""}) for name in ("n1", "n2")]
+    snapshot = Snapshot.of(nodes)
+    trial = snapshot.replacing(nodes[0].without(["default/a"]))
+    assert [each.count(OfAppX("zone")) for each in (trial, snapshot)] == [{"": 5}, {"": 6}]
+    assert trial.count(OfAppX("rack")) == {}

@@ -223,6 +223,8 @@ def test_a_file_may_spell_out_the_defaults_of_upstream() -> None:
         ("pluginConfig: [&a {name: NodeAffinity}, *a]", "[1].name: Duplicate"),
         (strategy("resources: [&a {name: cpu}, *a]"), "[1].name: Duplicate"),
         (args("Best", ""), "does not exist"),
+        ("plugins: {score: {enabled: [{name: Best}]}}", "does not exist"),
+        ("plugins: {filter: {enabled: [{name: ImageLocality}]}}", "does not extend filter"),
         (args("VolumeBinding", "kind: Other"), "must be VolumeBindingArgs"),
         (strategy(f"requestedToCapacityRatio: {{shape: {PEAK}}}"), "must not be specified"),
     ],
@@ -252,3 +254,45 @@ def test_arguments_reach_their_plugins() -> None:
     assert points(plugin("NodeAffinity", f"addedAffinity: {{{wish}}}"), a_pod(), *nodes) == [100, 0]
     deaf = plugin("InterPodAffinity", "ignorePreferredTermsOfExistingPods: true")
     assert points(deaf, a_pod(labels=WEB), *nodes) is None
+
+
+def test_a_file_without_profiles_has_the_default_one() -> None:
+    config = load(HEAD)
+    [found] = config.profiles(Listers())
+    assert (found.scheduler_name, config.warnings) == ("default-scheduler", ())
+    assert weights(found) == weights(a_profile())
+    with pytest.raises(ConfigurationError, match="profiles"):
+        load(f"{HEAD}profiles: []\nprofiles: []")
+
+
+@pytest.mark.parametrize(
+    ("fields", "least", "most"),
+    [
+        ("percentageOfNodesToScore: %d", 0, 100),
+        (args("InterPodAffinity", "hardPodAffinityWeight: %d"), 0, 100),
+        (args("DefaultPreemption", "minCandidateNodesPercentage: %d"), 0, 100),
+        (args("DefaultPreemption", "minCandidateNodesAbsolute: %d"), 0, 2**31 - 1),
+        (
+            args("PodTopologySpread", f"defaultingType: List, {BY_DISK.replace('1', '%d')}"),
+            1,
+            2**31 - 1,
+        ),
+        (strategy("resources: [{name: x, weight: %d}]"), 1, 100),
+        (ratio("[{utilization: %d}]"), 0, 100),
+        (ratio("[{score: %d}]"), 0, 10),
+    ],
+)
+def test_a_number_must_be_in_its_range(fields: str, least: int, most: int) -> None:
+    for valid, invalid in ((least, least - 1), (most, most + 1)):
+        profile(fields % valid)
+        with pytest.raises(ConfigurationError, match="Expected `int`"):
+            profile(fields % invalid)
+
+
+@pytest.mark.parametrize("point", ["reserve", "preBind"])
+@pytest.mark.parametrize("name", ["VolumeBinding", "DynamicResources"])
+def test_a_plugin_that_filters_by_claims_must_also_bind_them(point: str, name: str) -> None:
+    off = {"disabled": [{"name": name}]}
+    with pytest.raises(ConfigurationError, match=f"{point}: {name} must be enabled"):
+        profile(f"plugins: {{{point}: {off}}}")
+    assert not profile(f"plugins: {{{point}: {off}, filter: {off}}}").filters_by(name)

@@ -15,6 +15,7 @@ from podling.controlplane.scheduler.devices.inventory import (
     Inventory,
     read_slice,
     read_taint_rule,
+    selects,
 )
 from podling.controlplane.scheduler.devices.requests import ClaimError, requests_of
 from podling.kube.objects.meta import Object
@@ -290,3 +291,101 @@ def test_each_claim_gets_its_own_results_and_the_configuration_that_applies() ->
         "results": [{"request": "gpu", "driver": DRIVER, "pool": "n1", "device": "a", **asked}],
         "config": [{"source": "FromClass", "requests": ["gpu"], "opaque": "x"}],
     }
+
+
+def test_what_a_driver_or_a_claim_leaves_out_is_no_obstacle() -> None:
+    plain = a_slice(
+        {"name": "a"}, {"name": "b", "allowMultipleAllocations": True}, generation=0, of=2
+    )
+    empty = a_slice(of=2)
+    del empty["spec"]["devices"], empty["spec"]["pool"]["generation"]
+    for each in (plain, empty):
+        del each["spec"]["nodeName"]
+    inventory = inventory_of([plain, empty])
+    claims = [constrained(1, "matchAttribute"), ONE, ONE, ONE]
+    assert list(map(names, allocate(inventory, claims))) == ["-", "a", "b", "b"]
+    assert allocate(inventory, [{}, {"spec": {}}]) == [{"devices": {}}] * 2
+    assert Allocator(inventory, Allocations(), NODE).allocate(requests_of(ONE, {"gpus": {}}.get))
+
+
+def test_a_device_is_free_when_its_last_claim_lets_go() -> None:
+    def holding(devices: str) -> Object:
+        return {
+            "devices": {
+                "results": [{"driver": DRIVER, "pool": "n1", "device": each} for each in devices]
+            }
+        }
+
+    allocations = Allocations()
+    for key, allocation, frees, taken in [
+        ("x", holding("ab"), False, "ab"),
+        ("x", holding("ab"), False, "ab"),
+        ("y", holding("bc"), False, "abc"),
+        ("x", holding("b"), True, "bc"),
+        ("y", None, True, "b"),
+        ("x", {"devices": {}}, True, ""),
+        ("x", None, False, ""),
+    ]:
+        assert allocations.set(key, allocation) is frees
+        held = filter(allocations.is_allocated, read_slice(THREE[0]).devices)
+        assert "".join(each.id.device for each in held) == taken
+
+
+def test_a_request_may_need_nothing_of_what_others_have_used_up() -> None:
+    watching = a_claim(exactly(adminAccess=True, count=3))
+    assert list(map(names, allocate(inventory_of(PARTITIONED), [ONE, watching]))) == ["a", "awb"]
+    assert list(map(names, allocate(inventory_of(shared()), [ONE, wanting("0")]))) == ["a", "a"]
+
+
+def test_each_share_has_an_id_of_its_own() -> None:
+    small = {"capacity": {"requests": {"memory": "1"}}}
+    claims = [
+        a_claim(exactly("x", **small), exactly("y", **small)) | {"metadata": {"uid": uid}}
+        for uid in "12"
+    ]
+    found = allocate(inventory_of(shared()), claims)
+    assert len({result["shareID"] for each in found for result in each["devices"]["results"]}) == 4
+
+
+@pytest.mark.parametrize(
+    ("selector", "effect", "device"),
+    [
+        (None, "NoSchedule", "a"),
+        ({}, "NoExecute", "-"),
+        ({}, "None", "a"),
+        ({"pool": "n2"}, "NoSchedule", "a"),
+        ({"driver": DRIVER, "pool": "n1", "device": "a"}, "NoSchedule", "-"),
+    ],
+)
+def test_the_taint_of_a_rule_must_be_tolerated_too(selector, effect, device) -> None:
+    rule = {"spec": {"deviceSelector": selector, "taint": {"key": "more", "effect": effect}}}
+    inventory = inventory_of([a_slice(gpu("a", taints=[TAINT]))], [rule])
+    assert names(*allocate(inventory, [a_claim(exactly(tolerations=[TAINT]))])) == device
+
+
+def test_constraints_and_configuration_stay_within_their_claim() -> None:
+    full = {"name": "d", "attributes": {f"{DRIVER}/numa": {"int": 1}}}
+    inventory = inventory_of([a_slice(gpu("a"), gpu("b", numa=1), full)])
+    claim = a_claim(*map(exactly, "xy"), constraints=[SAME_NUMA], config=[{"requests": ["y"]}])
+    requests = [each for one in (ONE, claim) for each in requests_of(one, {"gpus": GPUS}.get)]
+    found = allocation_result(
+        claim, Allocator(inventory, Allocations(), NODE).allocate(requests), "n1"
+    )
+    assert names(found) == "bd"
+    assert found["devices"]["config"] == [{"source": "FromClaim", "requests": ["y"]}]
+
+
+def test_one_local_device_ties_a_claim_to_its_node_and_each_pool_is_offered_once() -> None:
+    mixed = a_slice(
+        gpu("a", allNodes=True), gpu("b", nodeName="n1"), node="", perDeviceNodeSelection=True
+    )
+    far = a_slice(gpu("c"), node="", nodeSelector=rack("2"), of=2, driver="other")
+    inventory = inventory_of([mixed, far, a_slice(gpu("d"), node="n2")])
+    [found] = allocate(inventory, [ALL])
+    assert (names(found), found["nodeSelector"], len(inventory.pools("n1"))) == ("ab", HERE, 2)
+
+
+def test_one_term_of_a_node_selector_is_enough() -> None:
+    assert selects(
+        {"nodeSelectorTerms": rack("2")["nodeSelectorTerms"] + HERE["nodeSelectorTerms"]}, NODE
+    )

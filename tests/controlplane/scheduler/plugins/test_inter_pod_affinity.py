@@ -4,8 +4,10 @@ from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins import inter_pod_affinity
 from podling.controlplane.scheduler.plugins.inter_pod_affinity import InterPodAffinity
 from podling.controlplane.scheduler.pod_info import PodInfo
+from podling.controlplane.scheduler.snapshot import Snapshot
 from tests.controlplane.scheduler.objects import a_node, a_pod, points
 from tests.controlplane.scheduler.objects import verdicts as verdicts_of
+from tests.twin.objects import HOST, beside, preferred
 
 
 def term(app: str, topology_key: str = "zone", **more: Any) -> dict[str, Any]:
@@ -96,3 +98,47 @@ def test_pods_that_are_there_may_like_to_have_another_near() -> None:
     nodes = zones([wanting("podAffinity", term("cache"))])
     assert points(InterPodAffinity(), CACHE, *nodes) == [100, 100, 0, 0]
     assert points(InterPodAffinity(hard_weight=0), CACHE, *nodes) is None
+
+
+def test_one_neighbor_must_match_all_terms_in_all_their_domains() -> None:
+    pod = wanting("podAffinity", term("web"), beside(HOST, {"tier": "1"}))
+    halves = [a_pod("x", labels={"app": "web"}), a_pod("y", labels={"tier": "1"})]
+    whole = a_pod("z", labels={"app": "web", "tier": "1"})
+    assert verdicts(pod, *zones(halves)) == [NEAR] * 4
+    assert verdicts(pod, *zones([whole])) == [[], NEAR, NEAR, NEAR]
+
+
+def test_a_pod_is_not_the_first_if_any_of_its_domains_has_another() -> None:
+    pod = wanting("podAffinity", term("web"), term("web", HOST))
+    assert verdicts(pod, *zones([], [], [], [a_pod("x", labels={"app": "web"})])) == [NEAR] * 4
+
+
+def test_any_term_of_an_anti_affinity_closes_its_domain() -> None:
+    pod = wanting("podAntiAffinity", term("db"), term("cache", HOST), term("cache"))
+    assert verdicts(pod, *zones([CACHE])) == [APART, APART, [], []]
+    assert verdicts(CACHE, *zones([pod], [], [a_pod("plain")])) == [UNWELCOME, UNWELCOME, [], []]
+    assert verdicts(
+        pod, a_node(running=[a_pod("db", labels={"app": "db"})], labels={"zone": ""})
+    ) == [APART]
+
+
+def test_terms_about_other_pods_do_not_concern_a_pod() -> None:
+    nodes = zones([wanting("podAntiAffinity", term("db"))], [wanting("podAffinity", term("cache"))])
+    assert InterPodAffinity().prepare(a_pod(), Snapshot.of(nodes)) is None
+    assert InterPodAffinity(0).prepare(CACHE, Snapshot.of(nodes)) is None
+
+
+def test_the_wishes_of_both_sides_add_up_for_each_pod() -> None:
+    def wishing(name: str, rule: str, weight: int, app: str) -> PodInfo:
+        wish = {"weight": weight, "podAffinityTerm": term(app, HOST)}
+        return a_pod(name, labels={"app": name}, affinity=preferred(rule, wish))
+
+    pod = wishing("db", "podAffinity", 3, "cache")
+    nodes = zones(
+        [CACHE, a_pod("second", labels={"app": "cache"})],
+        [wishing("foe", "podAntiAffinity", 4, "db")],
+        [wanting("podAffinity", term("db"))],
+    )
+    for plugin in (InterPodAffinity(), InterPodAffinity(heeds_existing=False)):
+        assert points(plugin, pod, *nodes) == [100, 0, 50, 40]
+    assert points(InterPodAffinity(), pod, *zones()) is None

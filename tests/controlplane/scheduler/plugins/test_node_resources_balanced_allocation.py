@@ -1,3 +1,5 @@
+import pytest
+
 from podling.controlplane.scheduler.plugins.node_resources_balanced_allocation import (
     NodeResourcesBalancedAllocation,
 )
@@ -18,3 +20,12 @@ def test_more_resources_are_judged_by_the_standard_deviation_of_their_shares() -
     plugin = NodeResourcesBalancedAllocation([(name, 1) for name in ("cpu", "memory", "x", "y")])
     nodes = a_node(extended={"x": "1", "y": "1"}), a_node("n2"), a_node("n3", cpu="0", memory="0")
     assert points(plugin, a_pod(requests={"cpu": "9", "memory": "8Gi"}), *nodes) == [50, 75, 75]
+
+
+def test_a_pod_can_make_a_bad_balance_worse() -> None:
+    node = a_node(running=[a_pod("a", requests={"cpu": "2", "memory": "2Gi"})], extended={"x": "1"})
+    pod = a_pod(requests={"cpu": "1"})
+    assert points(NodeResourcesBalancedAllocation(), pod, node) == [75 + (75 - 87.5) / 2]
+    three = NodeResourcesBalancedAllocation([(name, 1) for name in ("cpu", "memory", "x")])
+    # The deviation of (1/2, 1/4, 0) is 0.2041, and that of (3/4, 1/4, 0) is 0.3118.
+    assert points(three, pod, node) == [pytest.approx(75 - (31.18 - 20.41) / 2, abs=0.01)]

@@ -76,3 +76,31 @@ def test_a_container_without_requests_is_scored_with_100m_and_200mi() -> None:
     node = a_node(running=[a_pod("other")], cpu="1", memory="1000Mi", pods="2", extended={"x": "1"})
     assert points(plugin, a_pod(), node) == [30]
     assert verdicts(plugin, a_pod(), node) == [[]]
+
+
+@pytest.mark.parametrize(
+    ("requests", "too_large"),
+    [
+        ({"cpu": "4", "memory": "8Gi"}, False),
+        ({"cpu": "4001m", "memory": "1"}, True),
+        ({"example.org/gpu": "1"}, False),
+        ({"example.com/gpu": "1n"}, True),
+        ({"example.com/gpu": "0"}, False),
+    ],
+)
+def test_a_pod_is_too_large_if_the_empty_node_would_refuse_it(requests, too_large) -> None:
+    plugin = NodeResourcesFit(ignored=frozenset({"example.org"}))
+    assert plugin.is_too_large(a_pod(requests=requests), BUSY) is too_large
+    assert bool(*verdicts(plugin, a_pod(requests=requests), a_node())) is too_large
+
+
+def test_a_resource_is_scored_only_on_the_nodes_that_have_it() -> None:
+    plugin = NodeResourcesFit(most_allocated, (("x", 3), ("cpu", 1)))
+    pod = a_pod(requests={"x": "1", "cpu": "4"})
+    assert points(plugin, pod, a_node(extended={"x": "5"}), a_node("n2", cpu="8")) == [40, 50]
+
+
+def test_cpu_and_memory_weigh_the_same_by_default() -> None:
+    assert points(NodeResourcesFit(), a_pod(requests={"cpu": "1", "memory": "6Gi"}), a_node()) == [
+        50
+    ]

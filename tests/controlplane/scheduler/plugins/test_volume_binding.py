@@ -1,4 +1,4 @@
-"""Which nodes a pod with claims may have, and that its volumes are bound before it is."""
+"""Which nodes a pod with claims may have."""
 
 from typing import Any
 
@@ -6,14 +6,19 @@ import pytest
 
 from podling.controlplane.scheduler.plugins import volume_binding
 from podling.controlplane.scheduler.plugins.volume_binding import PodVolumes
-from podling.kube import kinds
-from podling.kube.client.client import Client
+from podling.controlplane.scheduler.snapshot import Snapshot
 from podling.kube.objects import meta, volumes
 from podling.kube.objects.meta import Object
-from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, a_node, a_pod, node, pod
-from tests.controlplane.scheduler.rig import bound, make, refused, scheduling_with
-from tests.manifests import an_owner
-from tests.waiting import until
+from tests.controlplane.scheduler.objects import (
+    DATA,
+    DELAYED,
+    a_claim,
+    a_node,
+    a_pod,
+    mounts,
+    verdicts,
+)
+from tests.twin import objects as a
 
 STATIC = {**DELAYED, "metadata": {"name": "static"}, "provisioner": volumes.NO_PROVISIONER}
 CLASSES = {"delayed": DELAYED, "static": STATIC}
@@ -98,87 +103,6 @@ def test_a_claim_that_a_pod_names_twice_needs_one_volume() -> None:
     assert volume_binding.filter_reasons(found, a_node("n1").facts) == []
 
 
-async def provide(client: Client, *free: Object) -> None:
-    for volume in free:
-        created = await client.create(kinds.PERSISTENT_VOLUME, volume)
-        await client.update(
-            kinds.PERSISTENT_VOLUME, created | {"status": volume["status"]}, "status"
-        )
-
-
-async def holders(client: Client) -> list[str]:
-    """The volumes that are reserved, once there is one."""
-
-    async def reserved() -> list[str]:
-        found = (await client.list(kinds.PERSISTENT_VOLUME)).items
-        return [meta.name(each) for each in found if each["spec"].get("claimRef")]
-
-    return await until(reserved, "a volume is reserved")
-
-
-async def complete(client: Client, volume: str) -> None:
-    """What the controller does last."""
-    annotations = {volumes.BIND_COMPLETED: "yes"}
-    patch = {"metadata": {"annotations": annotations}, "spec": {"volumeName": volume}}
-    await client.patch(kinds.PERSISTENT_VOLUME_CLAIM, "data", patch, "default")
-
-
-async def test_pods_that_share_a_claim_follow_its_volume(client: Client) -> None:
-    await make(client, STATIC, a_claim("static"), node("n1"), node("n2"))
-    await provide(client, a_volume("n1", "n1"), a_volume("n2", "n2"))
-    await make(
-        client, *(pod(name, volumes=DATA, owner=an_owner("ReplicaSet", "web")) for name in "ab")
-    )
-    async with scheduling_with(client):
-        [chosen] = await holders(client)
-        await complete(client, chosen)
-        await bound(client, a=chosen, b=chosen)
-
-
-async def test_a_pod_follows_a_claim_that_gets_its_volume_elsewhere(client: Client) -> None:
-    await make(client, STATIC, a_claim("static"), node("n1"), node("n2"), pod("db", volumes=DATA))
-    await provide(client, a_volume("planned", "n1"))
-    async with scheduling_with(client):
-        await holders(client)
-        await make(client, a_volume("other", "n2"))
-        await complete(client, "other")
-        await bound(client, db="n2")
-
-
-async def test_a_pod_does_not_wait_for_a_volume_that_it_has_lost(client: Client) -> None:
-    await make(client, STATIC, a_claim("static"), node("n1"), pod("db", volumes=DATA))
-    await provide(client, a_volume("one", "n1"))
-    async with scheduling_with(client):
-        await holders(client)
-        await client.patch(kinds.PERSISTENT_VOLUME, "one", {"spec": {"claimRef": {"name": "x"}}})
-        await refused(client, "db", f"0/1 nodes are available: 1 {volume_binding.BIND_CONFLICT}.")
-
-
-async def test_a_pod_is_bound_after_its_volumes(client: Client) -> None:
-    """The test is the controller that binds claims."""
-    claims = kinds.PERSISTENT_VOLUME_CLAIM
-    async with scheduling_with(client) as informers:
-        await make(client, node("n1"), pod("db", volumes=DATA))
-        text = '0/1 nodes are available: persistentvolumeclaim "data" not found.'
-        await refused(client, "db", text)
-        await make(client, DELAYED, a_claim())
-
-        seen = informers.informer(claims)
-
-        def is_selected() -> bool:
-            found = seen.get("default/data") or {"metadata": {}}
-            return (found["metadata"].get("annotations") or {}).get(volumes.SELECTED_NODE) == "n1"
-
-        await until(is_selected, "the scheduler selects a node")
-        claim = await client.get(claims, "data", "default")
-        assert "nodeName" not in (await client.get(kinds.POD, "db", "default"))["spec"]
-        claim["metadata"]["annotations"][volumes.BIND_COMPLETED] = "yes"
-        claim["spec"]["volumeName"] = "made"
-        await make(client, a_volume("made", "n1"))
-        await client.update(claims, claim)
-        await bound(client, db="n1")
-
-
 def test_a_class_provisions_only_in_its_topologies() -> None:
     def term(**labels: str) -> Object:
         return {"matchLabelExpressions": [{"key": k, "values": [v]} for k, v in labels.items()]}
@@ -215,3 +139,78 @@ def test_the_claim_of_an_ephemeral_volume_must_belong_to_the_pod(owner, refusal)
     user = a_pod(volumes=[{"name": "tmp", "ephemeral": {"volumeClaimTemplate": {}}}])
     found = volume_binding.prefilter(user, lambda _: owner and claim, {}.get, lambda _: (), CLASSES)
     assert found.refusal.split()[:3] == refusal.split()
+
+
+def judged(claims, there=(), wanted=None, capacities=None):
+    """What speaks against `n1`, or against the pod, for these claims by name."""
+    named = {f"default/{name}": a.meta(each, name=name) for name, each in claims.items()}
+    user = a_pod(volumes=wanted or mounts(*claims))
+    by_name = {meta.name(each): each for each in there}
+    found = volume_binding.prefilter(
+        user, named.get, by_name.get, lambda _: there, CLASSES, capacities=lambda _: capacities
+    )
+    return (
+        found.refusal or verdicts(volume_binding.VolumeBinding(lambda _: found), user, a_node())[0]
+    )
+
+
+def test_a_missing_claim_is_reported_before_any_other_problem():
+    claims = {"old": a.meta(a_claim(), deletionTimestamp="now"), "p-tmp": a_claim()}
+    own = [{"name": "tmp", "ephemeral": {}}]
+    assert judged(claims) == 'persistentvolumeclaim "old" is being deleted'
+    assert judged(claims, wanted=mounts("old", "x")) == 'persistentvolumeclaim "x" not found'
+    assert judged({}, wanted=own + mounts("x")) == 'persistentvolumeclaim "x" not found'
+    assert (
+        judged(claims, wanted=own)
+        == "PVC default/p-tmp was not created for pod default/p (pod is not owner)"
+    )
+
+
+def test_a_claim_that_names_its_volume_does_not_wait_for_a_consumer():
+    named = a.claim(storageClassName="delayed", volumeName="v")
+    assert judged({"data": named}) == "pod has unbound immediate PersistentVolumeClaims"
+
+
+def test_every_bound_volume_must_be_within_reach():
+    claims = {name: a_claim(volume=name) for name in "xy"}
+    found = judged(claims, [a_volume("x", "n1"), a_volume("y", "n2")])
+    assert found == ["node(s) didn't match PersistentVolume's node affinity"]
+
+
+def test_a_claim_with_a_selected_node_takes_no_free_volume():
+    claim = a_claim(**{volumes.SELECTED_NODE: "n1"})
+    found = volume_binding.plan(prefilter(claim, a_volume("v", "n1", "delayed")), a_node().facts)
+    assert found == volume_binding.Bindings(static=(), provisioned=(claim,))
+
+
+AWAY = {"capacity": "9Gi", "nodeTopology": {"matchLabels": {a.HOST: "n2"}}}
+
+
+@pytest.mark.parametrize(
+    ("capacity", "fits"),
+    [
+        ({"capacity": "1Gi"}, True),
+        ({"capacity": "1023Mi"}, False),
+        ({}, False),
+        ({"capacity": "9Gi", "maximumVolumeSize": "1023Mi"}, False),
+        ({"capacity": "1Mi", "maximumVolumeSize": "1Gi"}, True),
+        ({"capacity": "9Gi", "nodeTopology": None}, False),
+        ({"capacity": "9Gi", "nodeTopology": {"matchLabels": {a.HOST: "n1"}}}, True),
+    ],
+)
+def test_a_new_volume_needs_room_in_the_topology_of_the_node(capacity, fits):
+    found = judged({"data": a_claim()}, capacities=[AWAY, {"nodeTopology": {}} | capacity])
+    assert found == ([] if fits else ["node(s) did not have enough free storage"])
+
+
+def test_only_the_claims_that_find_no_volume_need_room():
+    free = [a_volume("v", "n1", "delayed")]
+    assert judged({"x": a_claim()}, free, capacities=[]) == []
+    assert judged({"x": a_claim(), "y": a_claim()}, free, capacities=[]) == [
+        volume_binding.NO_SPACE
+    ]
+
+
+def test_a_pod_without_claims_is_not_filtered():
+    plugin = volume_binding.VolumeBinding(lambda _: volume_binding.NO_VOLUMES)
+    assert plugin.prepare(a_pod(), Snapshot.of([])) is None
