@@ -107,13 +107,14 @@ def refusal(code, cause=""):
 
 
 class Bench:
-    def __init__(self, components, provider=None, folders=None, **settings):
+    def __init__(self, components, provider=None, folders=None, scheduling=None, **settings):
         """`components` names controllers as `--controllers` does, and may include `scheduler`."""
         self._names = components.split()
         chosen = ",".join(name for name in self._names if name != "scheduler")
         self.config = replace(CONFIG, controllers=chosen, **settings)
         self.provider = provider
         self.folders = folders
+        self.scheduling = scheduling or SchedulerConfig()
         self._errors = []
         self._time = VirtualTime(lambda _, error, text: self._errors.append(f"{text}: {error!r}"))
         self._loop = self._time.new_loop("bench")
@@ -167,7 +168,7 @@ class Bench:
         parts = [recorder := EventRecorder(client, "components", self.clock)]
         shared = client, self.informers, recorder
         if "scheduler" in self._names:
-            scheduler = Scheduler(SchedulerConfig(), *shared, rng=self._rng, wall_clock=self.clock)
+            scheduler = Scheduler(self.scheduling, *shared, rng=self._rng, wall_clock=self.clock)
             parts.append(scheduler)
         context = ControllerContext(*shared, self.clock, self._rng)
         parts.append(ControllerManager(self.config, context, self.provider, self.folders))

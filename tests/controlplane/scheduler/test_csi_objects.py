@@ -1,46 +1,57 @@
-"""Pods wait for what CSI drivers publish, and are woken when it changes."""
+"""When the objects of CSI drivers are watched, and which of their changes may help a pod."""
 
-from podling.controlplane.scheduler.plugins.node_volume_limits import NO_DRIVER, TOO_MANY
-from podling.controlplane.scheduler.plugins.volume_binding import NO_SPACE
+import pytest
+
+from podling.controlplane.scheduler.plugins.plugin import ClaimChange
 from podling.kube import kinds
-from podling.kube.client.client import Client
-from podling.kube.objects import meta, volumes
-from tests.controlplane.scheduler.objects import DATA, DELAYED, a_claim, node, pod
-from tests.controlplane.scheduler.rig import make, refused, scheduling_with
-from tests.waiting import until
+from podling.kube.objects import meta, own_volumes
+from tests.twin import objects as a
 
-DRIVER = "disk.example.com"
+DRIVER = "default.example.com"
+CLASS = a.meta(a.storage_class(DRIVER), name="fast")
+NEWS = [ClaimChange("")]
 
 
-async def test_a_pod_waits_for_its_driver_for_a_free_slot_and_for_room(client: Client) -> None:
-    async def waits(reason: str) -> None:
-        await refused(client, "db", f"0/1 nodes are available: 1 {reason}.")
+def attachment(node):
+    spec = {"attacher": DRIVER, "nodeName": node, "source": {"persistentVolumeName": "v"}}
+    return a.thing("VolumeAttachment", f"on-{node}", spec=spec)
 
-    spec = {"storageCapacity": True, "preventPodSchedulingIfMissing": True}
-    await client.create(kinds.CSI_DRIVER, {"metadata": {"name": DRIVER}, "spec": spec})
-    spec = {"attacher": DRIVER, "nodeName": "n1", "source": {"persistentVolumeName": "old"}}
-    await client.create(kinds.VOLUME_ATTACHMENT, {"metadata": {"name": "old"}, "spec": spec})
-    for name, fields in {
-        "fragmented": {"maximumVolumeSize": "1Mi", "nodeTopology": {}},
-        "elsewhere": {"nodeTopology": {"matchLabels": {"zone": "b"}}},
-        "nowhere": {},
-    }.items():
-        capacity = {"metadata": {"name": name}, "storageClassName": "delayed", "capacity": "1Ti"}
-        await client.create(kinds.CSI_STORAGE_CAPACITY, capacity | fields, "default")
 
-    async with scheduling_with(client) as informers:
-        storage_class = {**DELAYED, "provisioner": DRIVER}
-        await make(client, node("n1"), storage_class, a_claim(), pod("db", volumes=DATA))
-        await waits(NO_DRIVER.format(DRIVER))
-        spec = {"drivers": [{"name": DRIVER, "nodeID": "1", "allocatable": {"count": 1}}]}
-        await client.create(kinds.CSI_NODE, {"metadata": {"name": "n1"}, "spec": spec})
-        await waits(TOO_MANY)
-        await client.delete(kinds.VOLUME_ATTACHMENT, "old")
-        await waits(NO_SPACE)
-        more = {"maximumVolumeSize": "1Gi"}
-        await client.patch(kinds.CSI_STORAGE_CAPACITY, "fragmented", more, "default")
-        claims = informers.informer(kinds.PERSISTENT_VOLUME_CLAIM)
-        await until(
-            lambda: volumes.SELECTED_NODE in meta.annotations(claims.get("default/data") or {}),
-            "the scheduler selects the node",
-        )
+def capacity(name):
+    return a.thing("CSIStorageCapacity", f"of-{name}", storageClassName=name)
+
+
+def known(bench):
+    listers = bench.binder.listers
+    driver = listers.storage(kinds.CSI_DRIVER, DRIVER)
+    capacities = bench.binder.volumes.csi.capacities(CLASS) or ()
+    return [meta.name(each) for each in (driver, *capacities, *listers.attachments("a")) if each]
+
+
+@pytest.mark.parametrize("sign", [CLASS, a.volume("foreign", csi=a.csi())])
+def test_they_are_watched_from_the_first_sign_of_a_foreign_driver(binding, sign):
+    driver = a.thing("CSIDriver", DRIVER, spec={"storageCapacity": True})
+    binding.create(driver, *map(attachment, "ab"), *map(capacity, ("fast", "slow")))
+    own = a.meta(a.storage_class(own_volumes.LOCAL), name="own")
+    binding.create(own, a.storage_class(), a.volume("plain"))
+    assert (binding.asked, known(binding)) == ([], [])
+    binding.create(sign)
+    assert known(binding) == [DRIVER, "of-fast", "on-a"]
+    binding.stop()
+    assert known(binding) == []
+    binding.start()
+    assert known(binding) == [DRIVER, "of-fast", "on-a"]
+    assert binding.changes == NEWS * 4  # There is one for each class and volume.
+
+
+def test_each_change_is_announced_once_but_of_an_attachment_only_its_end(binding):
+    binding.create(CLASS, a.storage_class(DRIVER))
+    for obj in (capacity("slow"), a.thing("CSIDriver", DRIVER, spec={})):
+        binding.create(obj)
+        assert (binding.changes, binding.binder.volumes.csi.capacities(CLASS)) == (NEWS, None)
+    binding.change("CSIDriver", storageCapacity=True)
+    assert (binding.changes, binding.binder.volumes.csi.capacities(CLASS)) == (NEWS, [])
+    binding.create(attachment("a"))
+    assert binding.changes == []
+    binding.delete("VolumeAttachment")
+    assert binding.changes == NEWS

@@ -2,7 +2,9 @@ from typing import Any
 
 from podling.controlplane.scheduler.pod_conditions import plan_patch
 from podling.kube.objects.meta import Object
+from tests.controlplane.bench import on_bench
 from tests.controlplane.scheduler.objects import pod
+from tests.twin import objects as a
 
 
 def waiting(**condition: Any) -> Object:
@@ -50,3 +52,33 @@ def test_a_new_generation_alone_is_not_written() -> None:
     pod = waiting(reason="Unschedulable", message="same")
     pod["metadata"]["generation"] = 2
     assert plan_patch(pod, "Unschedulable", "same", 10.0) is None
+
+
+@on_bench("scheduler")
+def test_a_verdict_is_retried_until_it_is_written_beside_the_other_conditions(bench) -> None:
+    with bench.refusing("PATCH *", 500):
+        bench.create(a.pod())
+        bench.report("Pod/p", conditions=[{"type": "Other", "status": "True"}])
+    bench.skip(10)
+    assert bench.conditions("Pod") == {"Other": "True", "PodScheduled": "False Unschedulable"}
+    bench.skip(300)
+    assert bench.told == ["Warning FailedScheduling: no nodes available to schedule pods"]
+    assert not bench.writes
+
+
+@on_bench("scheduler")
+def test_a_verdict_ends_with_its_pod_or_with_the_scheduler(bench) -> None:
+    with bench.refusing("PATCH *", 404):
+        bench.create(a.pod("gone"))
+    assert bench.writes == ["PATCH pods/gone/status"]
+    with bench.refusing("PATCH *", 500):
+        bench.create(a.pod(metadata={"finalizers": a.HOLD}))
+        bench.delete("Pod/p")
+        bench.wait(20)
+        assert not bench.writes
+        bench.create(a.pod("q"))
+        bench.stop()
+    assert bench.timers == []
+    bench.wait(20)
+    assert not bench.writes
+    bench.start()

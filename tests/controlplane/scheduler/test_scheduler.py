@@ -5,9 +5,7 @@ from typing import Any
 import orjson
 import pytest
 
-from podling.controlplane.scheduler import batch
 from podling.controlplane.scheduler.configuration.loading import SchedulerConfig
-from podling.controlplane.scheduler.decide import decide
 from podling.controlplane.scheduler.plugins.node_resources_fit import (
     NodeResourcesFit,
     most_allocated,
@@ -46,38 +44,6 @@ async def test_waiting_pods_are_spread_over_the_nodes(client: Client) -> None:
         assert len({each["spec"]["nodeName"] for each in found.items}) == 3
 
 
-async def test_a_pod_made_later_is_given_a_node_and_an_event_says_so(client: Client) -> None:
-    await make(client, node("n1"))
-    async with scheduling_with(client):
-        await make(client, pod("late"))
-        await bound(client, late="n1")
-        assert await reported(client, "Scheduled") == ["Successfully assigned default/late to n1"]
-
-
-async def test_a_pod_that_fits_nowhere_says_why_and_gets_the_node_that_comes(
-    client: Client,
-) -> None:
-    await make(client, node("small", cpu="1"))
-    async with scheduling_with(client):
-        await make(client, pod("big", requests={"cpu": "2"}))
-        message = "0/1 nodes are available: 1 Insufficient cpu."
-        await refused(client, "big", message)
-        [said] = await reported(client, "FailedScheduling")
-        assert said.startswith(message)
-        await make(client, node("large"))
-        await bound(client, big="large")
-
-
-async def test_room_that_another_pod_leaves_is_used(client: Client) -> None:
-    await make(client, node("n1", cpu="1"), pod("first", requests={"cpu": "1"}))
-    async with scheduling_with(client):
-        await bound(client, first="n1")
-        await make(client, pod("second", requests={"cpu": "1"}))
-        await refused(client, "second", "0/1 nodes are available: 1 Insufficient cpu.")
-        await client.delete(kinds.POD, "first", "default", grace_period_seconds=0)
-        await bound(client, second="n1")
-
-
 async def test_a_finished_pod_leaves_its_room(client: Client) -> None:
     await make(client, node("n1", cpu="1"), pod("first", requests={"cpu": "1"}))
     async with scheduling_with(client):
@@ -87,15 +53,6 @@ async def test_a_finished_pod_leaves_its_room(client: Client) -> None:
         done = {"status": {"phase": "Succeeded"}}
         await client.patch(kinds.POD, "first", done, "default", subresource="status")
         await bound(client, second="n1")
-
-
-async def test_a_node_that_is_uncordoned_is_used_at_once(client: Client) -> None:
-    await make(client, node("n1", unschedulable=True))
-    async with scheduling_with(client):
-        await make(client, pod("p"))
-        await refused(client, "p", "0/1 nodes are available: 1 node(s) were unschedulable.")
-        await client.patch(kinds.NODE, "n1", {"spec": {"unschedulable": None}})
-        await bound(client, p="n1")
 
 
 async def test_a_pod_is_woken_by_the_pod_that_it_wants_near(client: Client) -> None:
@@ -122,17 +79,6 @@ async def test_affinity_follows_the_labels_of_namespaces(client: Client) -> None
         await client.patch(kinds.NAMESPACE, "default", {"metadata": {"labels": team}})
         await client.patch(kinds.POD, "web", {"metadata": {"labels": {"try": "again"}}}, "default")
         await bound(client, web="n1")
-
-
-async def test_room_that_was_promised_to_a_deleted_pod_is_used(client: Client) -> None:
-    victim = pod("victim", requests={"cpu": "1"}, nodeName="n1")
-    await make(client, node("n1", cpu="2"), victim, pod("high", requests={"cpu": "2"}, priority=9))
-    async with scheduling_with(client):
-        await reported(client, "Preempted")
-        await make(client, pod("small", requests={"cpu": "1"}))
-        await refused(client, "small", "0/1 nodes are available: 1 Insufficient cpu.")
-        await client.delete(kinds.POD, "high", "default")
-        await bound(client, small="n1")
 
 
 async def test_a_preemptor_whose_node_is_lost_makes_room_on_another(client: Client) -> None:
@@ -183,24 +129,6 @@ async def test_a_node_that_evens_out_a_spread_wakes_a_pod_that_it_cannot_take(
         await reported(client, "FailedScheduling")
         await client.patch(kinds.NODE, "n2", {"metadata": {"labels": {"zone": "a"}}})
         await bound(client, p="n1")
-
-
-async def test_a_gated_pod_waits_for_its_gate(client: Client, server: Server) -> None:
-    await make(client, node("n1"))
-    async with scheduling_with(client):
-        await make(client, pod("gated", schedulingGates=[{"name": "x"}]), pod("free"))
-        await bound(client, free="n1")
-        assert server.bindings == 1
-        await refused(client, "gated", "Scheduling is blocked due to non-empty scheduling gates")
-        await client.patch(kinds.POD, "gated", {"spec": {"schedulingGates": None}}, "default")
-        await bound(client, gated="n1")
-
-
-async def test_pods_of_other_schedulers_are_left_alone(client: Client, server: Server) -> None:
-    await make(client, node("n1"), pod("other", schedulerName="mine"), pod("own"))
-    async with scheduling_with(client):
-        await bound(client, own="n1")
-        assert server.bindings == 1
 
 
 async def test_each_scheduler_name_has_its_own_plugins(client: Client) -> None:
@@ -301,24 +229,6 @@ async def test_many_pods_are_bound_within_the_bound_of_bindings_in_flight(
     assert server.bindings == 150
 
 
-async def test_a_pod_that_cannot_be_decided_about_does_not_stop_the_others(
-    client: Client, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
-) -> None:
-    usual = decide
-
-    def fail_on_one(pod: Any, *more: Any) -> Any:
-        if pod.key == "default/strange":
-            raise ZeroDivisionError
-        return usual(pod, *more)
-
-    monkeypatch.setattr(batch, "decide", fail_on_one)
-    await make(client, node("n1"), pod("strange"), pod("plain"))
-    async with scheduling_with(client):
-        await bound(client, plain="n1")
-        assert (await reported(client, "FailedScheduling"))[0].startswith("cannot decide: ")
-    assert "cannot schedule default/strange" in caplog.text
-
-
 WORD = node_affinity("required", {"nodeSelectorTerms": [
     {"matchExpressions": [expression("a", "Gt", "x")]}
 ]})  # fmt: skip
@@ -370,10 +280,18 @@ async def test_a_pod_whose_wishes_cannot_be_read_still_takes_its_room(
         await refused(client, "next", "0/1 nodes are available: 1 Insufficient cpu.")
 
 
-async def test_a_successor_starts_from_what_its_predecessor_left(client: Client) -> None:
-    await make(client, node("n1", cpu="1"), pod("first", requests={"cpu": "1"}))
-    async with scheduling_with(client):
-        await bound(client, first="n1")
-    await make(client, pod("second", requests={"cpu": "1"}))
-    async with scheduling_with(client):
-        await refused(client, "second", "0/1 nodes are available: 1 Insufficient cpu.")
+async def test_a_pod_that_cannot_be_decided_about_does_not_stop_the_others(
+    client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    class Faulty(NodeResourcesFit):
+        def prepare(self, pod: Any, snapshot: Any) -> Any:
+            if pod.key == "default/odd":
+                raise ZeroDivisionError
+            return pod
+
+    config = SchedulerConfig(lambda _: [Profile((EnabledPlugin(Faulty()),))], bindings_in_flight=1)
+    await make(client, node("n1"), pod("odd", priority=1), pod("plain"))
+    async with scheduling_with(client, config):
+        await bound(client, plain="n1")
+        await refused(client, "odd", "cannot decide: ZeroDivisionError()")
+    assert "cannot schedule default/odd" in caplog.text

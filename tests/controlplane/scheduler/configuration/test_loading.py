@@ -296,3 +296,9 @@ def test_a_plugin_that_filters_by_claims_must_also_bind_them(point: str, name: s
     with pytest.raises(ConfigurationError, match=f"{point}: {name} must be enabled"):
         profile(f"plugins: {{{point}: {off}}}")
     assert not profile(f"plugins: {{{point}: {off}, filter: {off}}}").filters_by(name)
+
+
+def test_a_strategy_without_resources_weighs_cpu_and_memory_alike() -> None:
+    plugins = {each.plugin.name: each.plugin for each in profile(strategy("")).plugins}
+    pod = a_pod(requests={"cpu": "1", "memory": "6Gi"})
+    assert points(plugins["NodeResourcesFit"], pod, a_node()) == [50]

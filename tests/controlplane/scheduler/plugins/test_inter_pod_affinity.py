@@ -1,8 +1,11 @@
 from typing import Any
 
+import pytest
+
 from podling.controlplane.scheduler.node_info import NodeInfo
 from podling.controlplane.scheduler.plugins import inter_pod_affinity
 from podling.controlplane.scheduler.plugins.inter_pod_affinity import InterPodAffinity
+from podling.controlplane.scheduler.plugins.plugin import PodRejected
 from podling.controlplane.scheduler.pod_info import PodInfo
 from podling.controlplane.scheduler.snapshot import Snapshot
 from tests.controlplane.scheduler.objects import a_node, a_pod, points
@@ -142,3 +145,9 @@ def test_the_wishes_of_both_sides_add_up_for_each_pod() -> None:
     for plugin in (InterPodAffinity(), InterPodAffinity(heeds_existing=False)):
         assert points(plugin, pod, *nodes) == [100, 0, 50, 40]
     assert points(InterPodAffinity(), pod, *zones()) is None
+
+
+def test_a_pod_whose_selector_cannot_be_parsed_goes_nowhere() -> None:
+    broken = term("web", labelSelector={"matchExpressions": [{"key": "a", "operator": "In"}]})
+    with pytest.raises(PodRejected, match=r"^parsing pod: "):
+        verdicts(wanting("podAntiAffinity", broken), a_node())

@@ -23,9 +23,14 @@ def test_more_resources_are_judged_by_the_standard_deviation_of_their_shares() -
 
 
 def test_a_pod_can_make_a_bad_balance_worse() -> None:
-    node = a_node(running=[a_pod("a", requests={"cpu": "2", "memory": "2Gi"})], extended={"x": "1"})
+    node = a_node(
+        running=[a_pod("a", requests={"cpu": "2", "memory": "2Gi"})],
+        extended={"ephemeral-storage": "1"},
+    )
     pod = a_pod(requests={"cpu": "1"})
     assert points(NodeResourcesBalancedAllocation(), pod, node) == [75 + (75 - 87.5) / 2]
-    three = NodeResourcesBalancedAllocation([(name, 1) for name in ("cpu", "memory", "x")])
+    three = NodeResourcesBalancedAllocation(
+        [(name, 1) for name in ("cpu", "memory", "ephemeral-storage")]
+    )
     # The deviation of (1/2, 1/4, 0) is 0.2041, and that of (3/4, 1/4, 0) is 0.3118.
     assert points(three, pod, node) == [pytest.approx(75 - (31.18 - 20.41) / 2, abs=0.01)]

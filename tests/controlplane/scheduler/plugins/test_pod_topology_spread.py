@@ -10,7 +10,7 @@ from podling.controlplane.scheduler.plugins.pod_topology_spread import (
     PodTopologySpread,
 )
 from podling.controlplane.scheduler.pod_info import PodInfo
-from podling.controlplane.scheduler.snapshot import Snapshot
+from podling.controlplane.scheduler.snapshot import Cluster, Snapshot
 from tests.controlplane.scheduler.objects import a_node, a_pod, points, verdicts
 from tests.manifests import an_owner
 from tests.twin.objects import HOST, ZONE, taint
@@ -207,3 +207,25 @@ def test_only_a_preference_for_hosts_judges_each_node_alone(pod, labels, spans):
     snapshot = Snapshot.of([a_node(labels=labels)])
     assert plugin.spans_nodes(plugin.prepare(pod, snapshot)) is spans
     assert plugin.prepare(a_pod(), snapshot) is None
+
+
+def test_a_replica_stops_counting_in_its_zone_when_its_deletion_begins():
+    cluster = Cluster()
+    for name in "ab":
+        cluster.set_node(a_node(name, labels={ZONE: name}).facts)
+    plugin = PodTopologySpread()
+    for deleting in (False, True):
+        cluster.set_pod(a_pod("old", owner=OWNER, nodeName="a", deleting=deleting))
+        state = plugin.prepare(a_pod(owner=OWNER), cluster.snapshot())
+        assert (plugin.score(state, cluster.snapshot().nodes) is None) == deleting
+
+
+def test_the_pods_on_a_node_that_the_policies_leave_out_cost_nothing():
+    nodes = (
+        crowded("a", 5, {"zone": "a"}, taints=[taint("NoSchedule")]),
+        crowded("b", 1, {"zone": "b"}),
+    )
+    assert points(PodTopologySpread(), preferring("zone", nodeTaintsPolicy="Honor"), *nodes) == [
+        100,
+        0,
+    ]
