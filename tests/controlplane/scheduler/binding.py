@@ -2,6 +2,7 @@
 
 import asyncio
 
+from podling.aiokit.tasks import TaskSet
 from podling.controlplane.scheduler.binder import Binder
 from podling.controlplane.scheduler.node_info import node_facts
 from podling.controlplane.scheduler.pod_info import pod_info
@@ -17,10 +18,10 @@ class BinderBench(Bench):
         """What the binder has announced in the last step."""
         self.outcomes = {}
         """By the name of the pod: `waits`, `done`, or the text of an error."""
-        self._tasks = []
 
     def start(self):
         async def subscribe():
+            self._tasks = TaskSet("bindings")
             self.binder = Binder(self.context.client, self.informers, self.changes.append)
             self._ends = self.binder.subscribe()
 
@@ -30,8 +31,7 @@ class BinderBench(Bench):
     def stop(self):
         for end in self._ends:
             end()
-        for task in self._tasks:
-            task.cancel()
+        self.run(self._tasks.close())
         super().stop()
 
     def step(self, work, seconds=1):
@@ -56,6 +56,7 @@ class BinderBench(Bench):
             self.outcomes[name] = str(error or "done")
 
         async def begin():
-            self._tasks += [asyncio.create_task(follow(name)) for name in steps]
+            for name in steps:
+                self._tasks.spawn(follow(name), name=name)
 
         self.step(begin())

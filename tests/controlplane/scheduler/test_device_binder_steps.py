@@ -164,10 +164,9 @@ def test_an_unschedulable_pod_gives_up_the_local_devices_that_nobody_else_uses(b
 
 def test_a_claim_keeps_its_devices_if_a_pod_has_got_a_node_meanwhile(bench):
     async def race(pod):
-        task = asyncio.create_task(bench.binder.devices.deallocate(pod))
-        await asyncio.sleep(0)
-        bench.binder.devices.assume(pod, node_facts(a.node("a")))
-        await task
+        devices = bench.binder.devices
+        asyncio.get_running_loop().call_soon(devices.assume, pod, node_facts(a.node("a")))
+        await devices.deallocate(pod)
 
     bench.create(user("q", "x", nodeName="node-a"))
     bench.report(X, allocation=allocation("one"))
@@ -175,3 +174,12 @@ def test_a_claim_keeps_its_devices_if_a_pod_has_got_a_node_meanwhile(bench):
     assert bench.asked == ["GET pods/q"]
     bench.step(race(bench.pod()))
     assert bench.asked == ["GET pods/p"]
+
+
+def test_each_change_of_the_supply_counts_at_once_and_may_help_any_pod(bench):
+    assert free(bench) == 2
+    rule = {"deviceSelector": {"device": "one"}, "taint": a.taint("NoSchedule")}
+    bench.create(a.thing("DeviceTaintRule", spec=rule))
+    assert (free(bench), bench.changes) == (1, [DeviceChange("")])
+    bench.delete("ResourceSlice")
+    assert (free(bench), bench.changes) == (0, [DeviceChange("")])

@@ -124,6 +124,13 @@ def test_the_wait_ends_when_the_volume_or_the_claim_is_lost(binding):
         assert binding.outcomes == {"p": problem}
 
 
+def test_the_wait_ends_when_the_claim_vanishes(binding):
+    binding.create(PROVISIONING, a.claim("x"), a.pod(volumes=mounts("x")))
+    binding.pre_bind(p=binding.reserve())
+    erase(binding, CLAIM)
+    assert binding.outcomes == {"p": 'persistentvolumeclaim "x" not found'}
+
+
 def test_anything_new_may_help_a_pod_and_so_may_the_end_of_a_limit(binding):
     limits = a.thing("CSINode", spec={"drivers": []})
     for obj in (a.claim(), a.volume("v"), a.storage_class(), limits):

@@ -19,7 +19,7 @@ def test_a_pod_that_requests_nothing_changes_no_balance() -> None:
 def test_more_resources_are_judged_by_the_standard_deviation_of_their_shares() -> None:
     plugin = NodeResourcesBalancedAllocation([(name, 1) for name in ("cpu", "memory", "x", "y")])
     nodes = a_node(extended={"x": "1", "y": "1"}), a_node("n2"), a_node("n3", cpu="0", memory="0")
-    assert points(plugin, a_pod(requests={"cpu": "9", "memory": "8Gi"}), *nodes) == [50, 75, 75]
+    assert points(plugin, a_pod(requests={"x": "9", "y": "1"}), *nodes) == [50, 75, 75]
 
 
 def test_a_pod_can_make_a_bad_balance_worse() -> None:
