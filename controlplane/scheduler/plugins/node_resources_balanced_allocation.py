@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from statistics import pstdev
 
 from podling.controlplane.scheduler.node_info import NodeInfo
-from podling.controlplane.scheduler.plugins.node_resources_fit import CPU_AND_MEMORY
+from podling.controlplane.scheduler.plugins.node_resources_fit import CPU_AND_MEMORY, is_scored
 from podling.controlplane.scheduler.plugins.plugin import MAX_SCORE, Plugin, score_by_usage
 from podling.controlplane.scheduler.pod_info import PodInfo, Resources
 from podling.controlplane.scheduler.snapshot import Snapshot
@@ -27,16 +27,20 @@ class NodeResourcesBalancedAllocation(Plugin[Resources]):
         """Score 75 if the pod leaves a node's balance unchanged, more if it improves it, less if
         not.
         """
+        names = [name for name in self._names if is_scored(name, state)]
         return score_by_usage(
-            nodes, lambda node: 75 + (self._balance(node, state) - self._balance(node, {})) / 2
+            nodes,
+            lambda node: (
+                75 + (self._balance(node, names, state) - self._balance(node, names, {})) / 2
+            ),
         )
 
-    def _balance(self, node: NodeInfo, more: Resources) -> float:
+    def _balance(self, node: NodeInfo, names: Sequence[str], more: Resources) -> float:
         """Return the node's balance: 100 if all resources are equally used, 50 if just one of two
         is full.
         """
         shares = []
-        for name in self._names:
+        for name in names:
             allocatable = node.facts.allocatable.get(name)
             if allocatable:
                 requested = node.requested.get(name, 0) + more.get(name, 0)

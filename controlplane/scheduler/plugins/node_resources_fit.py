@@ -30,6 +30,11 @@ Strategy = Callable[[int, int], float]
 """Maps (requested, allocatable) of one resource to a score from 0 to 100."""
 
 
+def is_scored(name: str, requests: Resources) -> bool:
+    """Whether a resource counts for a pod. Extended resources and huge pages must be requested."""
+    return name in ("cpu", "memory", "ephemeral-storage") or bool(requests.get(name))
+
+
 def least_allocated(requested: int, allocatable: int) -> float:
     return MAX_SCORE * max(allocatable - requested, 0) / allocatable
 
@@ -116,7 +121,7 @@ class NodeResourcesFit(Plugin[PodInfo]):
         total, weights = 0.0, 0
         for name, weight in self._resources:
             allocatable = node.facts.allocatable.get(name, 0)
-            if allocatable and (name in ("cpu", "memory") or pod.requests.get(name)):
+            if allocatable and is_scored(name, pod.requests):
                 total += weight * self._strategy(_requested(name, pod, node), allocatable)
                 weights += weight
         return total / weights if weights else 0.0

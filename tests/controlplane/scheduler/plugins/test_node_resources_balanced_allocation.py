@@ -34,3 +34,10 @@ def test_a_pod_can_make_a_bad_balance_worse() -> None:
     )
     # The deviation of (1/2, 1/4, 0) is 0.2041, and that of (3/4, 1/4, 0) is 0.3118.
     assert points(three, pod, node) == [pytest.approx(75 - (31.18 - 20.41) / 2, abs=0.01)]
+
+
+def test_an_extended_resource_counts_only_for_the_pods_that_request_it() -> None:
+    plugin = NodeResourcesBalancedAllocation([("cpu", 1), ("example.org/gpu", 1)])
+    node = a_node(extended={"example.org/gpu": "4"})
+    assert points(plugin, a_pod(requests={"cpu": "3"}), node) == [75]
+    assert points(plugin, a_pod(requests={"cpu": "3", "example.org/gpu": "1"}), node) == [62.5]

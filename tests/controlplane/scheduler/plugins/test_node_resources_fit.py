@@ -104,3 +104,9 @@ def test_cpu_and_memory_weigh_the_same_by_default() -> None:
     assert points(NodeResourcesFit(), a_pod(requests={"cpu": "1", "memory": "6Gi"}), a_node()) == [
         50
     ]
+
+
+def test_ephemeral_storage_is_scored_even_for_a_pod_that_requests_none() -> None:
+    there = a_pod("there", requests={"ephemeral-storage": "1"})
+    node = a_node(running=[there], extended={"ephemeral-storage": "4"})
+    assert points(NodeResourcesFit(resources=[("ephemeral-storage", 1)]), a_pod(), node) == [75]
