@@ -161,3 +161,20 @@ def test_the_futility_of_one_pod_says_nothing_about_another(bench):
         ] == [True] * 2
         bench.create(pod(f"high-{name}", 9, volumes=volumes))
         assert victims(bench) == [name]
+
+
+@on_bench("scheduler")
+def test_the_next_leader_waits_for_the_same_victims_although_cheaper_ones_have_come(bench):
+    bench.create(a.node("a"), pod("a", 5, on="a"), pod("p", 9))
+    bench.stop()
+    bench.create(a.node("b"), pod("b", 0, on="b"))
+    bench.start()
+    assert (nominations(bench), victims(bench)) == ({"p": "a"}, [])
+
+
+@on_bench("scheduler")
+def test_a_victim_that_serves_a_second_preemptor_still_counts_against_its_budget(bench):
+    guard(bench, disruptionsAllowed=1)
+    for name in "pqr":
+        bench.create(pod(name, 9, 2))
+    assert nominations(bench) == {"p": "a", "q": "a", "r": "c"}

@@ -258,3 +258,37 @@ def test_a_pod_of_another_scheduler_takes_its_room_and_the_end_of_a_domain_wakes
     assert bench.told == []
     bench.delete("Node/node-b")
     assert bound(bench) == ["p"]
+
+
+@on_bench("scheduler")
+def test_running_pods_are_seen_with_their_present_labels_and_those_of_their_namespace(bench):
+    def near(name, team):
+        term = a.beside(namespaceSelector={"matchLabels": {"team": team}})
+        return a.pod(name, labels={}, affinity=a.required("podAffinity", [term]))
+
+    shop = a.meta(a.thing("Namespace", "shop"), labels={"team": "one"})
+    bench.create(a.node("a"), shop, near("p", "one"))
+    bench.create(a.pod("there", namespace="shop", labels={}, nodeName="node-a"))
+    assert bound(bench) == []
+    bench.patch("Pod/there", metadata={"labels": a.WEB})
+    assert bound(bench) == ["p"]
+    bench.patch("Namespace/shop", metadata={"labels": {"team": "two"}})
+    bench.create(near("q", "one"), near("r", "two"))
+    assert bound(bench) == ["r"]
+
+
+@on_bench("scheduler")
+def test_a_pod_that_was_stored_without_a_scheduler_name_has_the_default_one(bench):
+    bench.create(a.node("a"))
+    bench.step(bench.server.store(kinds.POD, a.pod(namespace="default")))
+    assert bound(bench) == ["p"]
+
+
+@on_bench("scheduler")
+def test_a_pod_whose_claim_another_has_allocated_says_so(bench):
+    bench.create(a.node("a"), *DEVICES, a_claim(name="p"))
+    with bench.lagging("ResourceClaim"):
+        bench.report("ResourceClaim/p", allocation={"devices": {}})
+        bench.create(using("p"))
+        assert bench.events[FAILED].startswith('running PreBind plugin "DynamicResources": claim')
+    assert bound(bench) == ["p"]
