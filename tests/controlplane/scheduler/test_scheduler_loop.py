@@ -34,7 +34,7 @@ async def call(function, *arguments):
     return function(*arguments)
 
 
-def observe(bench, look):
+def observe(bench, look, preempts=False):
     """Restart with a profile that calls `look` at each decision."""
 
     class Observer(Plugin):
@@ -45,7 +45,9 @@ def observe(bench, look):
 
     bench.scheduling = SchedulerConfig(
         lambda listers: [
-            Profile((EnabledPlugin(Observer()), *default_profile(listers).plugins), preempts=False)
+            Profile(
+                (EnabledPlugin(Observer()), *default_profile(listers).plugins), preempts=preempts
+            )
         ]
     )
     bench.restart()
@@ -292,3 +294,37 @@ def test_a_pod_whose_claim_another_has_allocated_says_so(bench):
         bench.create(using("p"))
         assert bench.events[FAILED].startswith('running PreBind plugin "DynamicResources": claim')
     assert bound(bench) == ["p"]
+
+
+@on_bench("scheduler")
+def test_a_pod_that_somebody_else_binds_leaves_the_queue(bench):
+    bench.create(a.pod())
+    binding = a.thing("Binding", "p", apiVersion="v1", target={"name": "elsewhere"})
+    bench.step(bench.client.create_subresource(kinds.POD, "p", "binding", binding, "default"))
+    bench.create(a.node("a"))
+    assert (bench.writes, bench.told) == ([], [])
+
+
+@on_bench("scheduler")
+def test_a_stopped_scheduler_does_not_finish_its_bindings(bench):
+    bench.create(a.node("a"), *DEVICES, a_claim(name="p"))
+    bench.link.answer_delay = 2
+    bench.create(using("p"))
+    bench.stop()
+    bench.wait(9)
+    assert bench.asked == []
+    bench.link.answer_delay = 0
+    bench.start()
+    assert bound(bench) == ["p"]
+
+
+@on_bench("scheduler")
+def test_no_plugin_is_asked_about_the_replica_of_a_hopeless_pod(bench):
+    calls = []
+    observe(bench, lambda: calls.append("asked"), preempts=True)
+    bench.create(a.node("a", unschedulable=True))
+    bench.create(a.pod("p"))
+    [first] = bench.told
+    calls.clear()
+    bench.create(a.pod("q"))
+    assert (bench.told, calls) == ([first], [])
