@@ -174,9 +174,17 @@ class Source:
                     function.__code__ = changed
 
     def _plant_constant(self, name: str, text: str) -> None:
+        """Assign a constant again, and then the others of its module that are made from it."""
+        changed = {name}
+        for statement in filter(assigned_name, ast.parse(text).body):
+            if changed & {each.id for each in ast.walk(statement) if isinstance(each, ast.Name)}:
+                changed.add(assigned_name(statement))
+                self._assign(statement)
+
+    def _assign(self, statement: ast.stmt) -> None:
+        name = assigned_name(statement)
         original = getattr(self.module, name)
-        body = [each for each in ast.parse(text).body if assigned_name(each) == name]
-        exec(compile(ast.Module(body, []), self.path, "exec"), vars(self.module))  # noqa: S102
+        exec(compile(ast.Module([statement], []), self.path, "exec"), vars(self.module))  # noqa: S102
         for module_name, module in list(sys.modules.items()):
             if (
                 module_name.startswith(("podling.", "tests."))
