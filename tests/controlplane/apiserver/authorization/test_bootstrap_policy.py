@@ -68,6 +68,31 @@ def test_reconciling_twice_changes_nothing() -> None:
     ("who", "allowed", "refused"),
     [
         (
+            user("system:node:n", "system:nodes"),
+            [
+                "watch endpointslices.discovery.k8s.io",
+                "watch namespaces",
+                "watch httproutes.gateway.networking.k8s.io",
+                "watch networkpolicies.networking.k8s.io",
+            ],
+            ["list pods", "list secrets", "update ingresses.networking.k8s.io web/a"],
+        ),
+        (user("podling:hollow-nodes"), ["create nodes"], ["create deployments.apps web/"]),
+        (
+            user("podling:traffic-controller"),
+            [
+                "watch secrets",
+                "create services web/",
+                "patch ingresses/status.networking.k8s.io web/a",
+                "create gatewayclasses.gateway.networking.k8s.io",
+                "update certificatesigningrequests/approval.certificates.k8s.io a",
+                "create rolebindings.rbac.authorization.k8s.io web/",
+                "bind clusterroles.rbac.authorization.k8s.io podling:pod-directory",
+            ],
+            ["create pods web/", "bind clusterroles.rbac.authorization.k8s.io cluster-admin"],
+        ),
+        (ANONYMOUS, ["get configmaps kube-public/cluster-info"], ["get configmaps kube-public/a"]),
+        (
             ANONYMOUS,
             ["get /healthz", "get /livez", "get /version"],
             ["get /api", "get /metrics", "get /healthz/store", "get pods web/a"],
